@@ -99,10 +99,11 @@ function stepsOf(recovery: DecidedRecovery, { cause, willAct, isSettling }: Circ
   const accepted = `the unrecoverable data loss in ${shortNameList(accept, 3)}`;
   const byPerson = isSettling ? [] : personSteps(plan.steps, cause);
   if (willAct) {
-    const given = accept.length > 0 ? accepted : recovery.words.released.length > 0 ? "the data loss above" : null;
+    const allowedLoss = recovery.words.released.length > 0 ? "the data loss above" : null;
+    const acceptedLoss = accept.length > 0 ? accepted : allowedLoss;
     const { cluster } = recovery.words;
     const action = cluster === undefined ? "Recover the cluster" : `Restore the lost streams in cluster ${cluster}`;
-    const text = given === null ? action : `${action} and accept ${given}`;
+    const text = acceptedLoss === null ? action : `${action} and accept ${acceptedLoss}`;
     return [{ text, command: recoveryCommand("apply", recovery) }, ...byPerson];
   }
   const acceptance = acceptStep(`Accept ${accepted}`, accept);

@@ -103,8 +103,10 @@ function isInDoubt({ rules, regressions }: View, { account, name, divergence, re
 }
 
 function byFault(failed: readonly ServerHealth[]): Partial<Record<"silent" | "off" | "forgetful", readonly string[]>> {
-  const faultOf = (server: ServerHealth): "silent" | "off" | "forgetful" =>
-    isSilent(server) ? "silent" : server.kind === "disabled" ? "off" : "forgetful";
+  const faultOf = (server: ServerHealth): "silent" | "off" | "forgetful" => {
+    if (isSilent(server)) return "silent";
+    return server.kind === "disabled" ? "off" : "forgetful";
+  };
   const groups = Object.entries(Object.groupBy(failed, faultOf));
   return Object.fromEntries(groups.map(([fault, servers]) => [fault, servers.map(({ name }) => name)]));
 }
@@ -137,12 +139,11 @@ function startSteps(failed: readonly ServerHealth[]): readonly AdvisedStep[] {
 function emptyStartStep(view: View, failed: readonly ServerHealth[], irreplaceable: readonly string[]): AdvisedStep {
   const isOne = failed.length === 1;
   const start = "move the store directory aside and restart under the same name.";
-  const order = isOne
-    ? ""
-    : view.rules.emptyReplicasOutvote
-      ? " Restart one server at a time and wait for its replicas to catch up. Otherwise, two empty servers can elect " +
-        "a leader that has no data."
-      : " Leaders are elected only after all servers are online.";
+  const orderOfSeveral = view.rules.emptyReplicasOutvote
+    ? " Restart one server at a time and wait for its replicas to catch up. Otherwise, two empty servers can elect " +
+      "a leader that has no data."
+    : " Leaders are elected only after all servers are online.";
+  const order = isOne ? "" : orderOfSeveral;
   if (irreplaceable.length > 0) {
     const names = nameList(failed.map(({ name }) => name));
     const streams = shortNameList(irreplaceable, 3);

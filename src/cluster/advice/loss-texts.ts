@@ -37,7 +37,8 @@ export function diskLossTexts(
   const ifDisksLost = (streams: readonly StreamHealth[]): string =>
     homesOf(streams).length === 1 ? "If the disk is lost" : "If the disks are lost";
   const onlyThere = (streams: readonly StreamHealth[]): string => {
-    const verb = streams.some(({ group }) => group === null) ? "may be" : streams.length === 1 ? "is" : "are";
+    const definiteVerb = streams.length === 1 ? "is" : "are";
+    const verb = streams.some(({ group }) => group === null) ? "may be" : definiteVerb;
     const former = [...new Set(streams.flatMap(({ movedFrom }) => movedFrom))];
     const note = former.length > 0 ? ` (no longer on ${nameList(former)})` : "";
     return `${namesOf(streams)} ${verb} stored only on ${nameList(homesOf(streams))}${note}`;

@@ -64,54 +64,55 @@ export function clusterStatus(
   mirrors: readonly DifferingMirror[] = [],
 ): ClusterStatus {
   const { later } = clusterState;
-  const less = regressions(ledger, clusterState);
+  const losses = regressions(ledger, clusterState);
   const meta = diagnoseMeta(clusterState);
   const servers = later.servers.map((server) => diagnoseServer(server, later, ledger));
-  const streams = [...diagnoseStreams(clusterState), ...unlisted].map((verdict) =>
-    asUnfinished(
-      asMirror(withLostPositions(worseFor(streamStatus(verdict, clusterState), less), less), mirrors),
-      later,
-    ),
-  );
+  const streams = [...diagnoseStreams(clusterState), ...unlisted].map((verdict) => {
+    let status = streamStatus(verdict, clusterState);
+    status = withLostMessages(status, losses);
+    status = withLostPositions(status, losses);
+    status = withMirrorDivergence(status, mirrors);
+    return withUnfinishedRestore(status, later);
+  });
   // A stable sort: within one light they stay in the probe's order.
   streams.sort((a, b) => byLight(a.light, b.light));
   // Without a system credential Relight knows nothing about the servers. `notSeen` says so.
-  const blind = !isKnown(later.sight.system);
-  const told = [meta, ...servers].filter(({ light }) => !(blind && light === "unknown"));
+  const lacksSystemAccess = !isKnown(later.sight.system);
+  const serverVerdicts = [meta, ...servers].filter(({ light }) => !(lacksSystemAccess && light === "unknown"));
   // An account that could not be opened or listed may have lost streams that nobody else can see.
   const unopened = (later.sight.unopened ?? []).map(() => "yellow" as const);
   const forbidden = later.accounts
     .filter(({ inventory }) => isUnknown(inventory) && inventory.unseen === "forbidden")
     .map(() => "unknown" as const);
-  const light = worstLight([...told, ...streams].map((verdict) => verdict.light).concat(unopened, forbidden));
+  const light = worstLight([...serverVerdicts, ...streams].map((verdict) => verdict.light).concat(unopened, forbidden));
   const returned = later.servers.filter((server) => {
-    const back = removedAndBack(server, later, ledger);
-    return back !== null && back.kind !== "member-again";
+    const rejoin = removedAndBack(server, later, ledger);
+    return rejoin !== null && rejoin.kind !== "member-again";
   });
   return { light, meta, servers, streams, returned: returned.map(({ name }) => name), notSeen: blindSpots(later) };
 }
 
 /** A stream that holds less than before, with the same creation time, lost messages even if its replicas are well. */
-function worseFor(status: StreamStatus, less: readonly Regression[]): StreamStatus {
-  const sign = less.find(({ account, stream, kind }) => {
+function withLostMessages(status: StreamStatus, losses: readonly Regression[]): StreamStatus {
+  const loss = losses.find(({ account, stream, kind }) => {
     return account === status.account && stream === status.stream && (kind === "emptied" || kind === "went-back");
   });
-  if (sign === undefined || status.light === "red") return status;
-  const reason = `${sign.text}; ${status.reason}`;
-  return sign.certain ? { ...status, light: "red", reason, emptied: true } : { ...status, light: "yellow", reason };
+  if (loss === undefined || status.light === "red") return status;
+  const reason = `${loss.text}; ${status.reason}`;
+  return loss.certain ? { ...status, light: "red", reason, emptied: true } : { ...status, light: "yellow", reason };
 }
 
 /** Skipped messages need action. Repeated ones, and a position that an application may have chosen, are a warning. */
-function withLostPositions(status: StreamStatus, signs: readonly Regression[]): StreamStatus {
-  const own = signs.filter(
+function withLostPositions(status: StreamStatus, losses: readonly Regression[]): StreamStatus {
+  const positionLosses = losses.filter(
     ({ account, stream, lostPosition }) => lostPosition && account === status.account && stream === status.stream,
   );
-  if (own.length === 0) return status;
-  const hasSkipped = own.some(
+  if (positionLosses.length === 0) return status;
+  const hasSkipped = positionLosses.some(
     ({ certain, lostPosition }) => certain && lostPosition?.kind === "skipped" && !lostPosition.mayBeRecreated,
   );
   const texts = shortTextList(
-    own.map(({ text }) => text),
+    positionLosses.map(({ text }) => text),
     3,
   );
   return {
@@ -121,15 +122,15 @@ function withLostPositions(status: StreamStatus, signs: readonly Regression[]): 
   };
 }
 
-function asMirror(status: StreamStatus, mirrors: readonly DifferingMirror[]): StreamStatus {
-  const found = mirrors.find(({ account, stream }) => account === status.account && stream === status.stream);
-  if (!found) return status;
+function withMirrorDivergence(status: StreamStatus, mirrors: readonly DifferingMirror[]): StreamStatus {
+  const divergence = mirrors.find(({ account, stream }) => account === status.account && stream === status.stream);
+  if (!divergence) return status;
   const hint = remakeMirrorCommand(status.stream);
-  return { ...status, light: "red", reason: `the mirror has diverged: ${found.text}; ${status.reason}`, hint };
+  return { ...status, light: "red", reason: `the mirror has diverged: ${divergence.text}; ${status.reason}`, hint };
 }
 
 /** The replicas of a stream may be well although a restore has left it useless. A restore that is alive is no fault. */
-function asUnfinished(status: StreamStatus, probe: Probe): StreamStatus {
+function withUnfinishedRestore(status: StreamStatus, probe: Probe): StreamStatus {
   const stream = streamIn(probe, status.account, status.stream);
   if (!stream?.unfinished) return status;
   const { kind, run } = stream.unfinished;
@@ -151,13 +152,13 @@ function streamStatus(verdict: StreamVerdict, { earlier, later }: ClusterState):
   // A working stream is still red if its consumers deliver nothing, or its replicas differ.
   const faults = [
     ...(leaderless.length > 0 ? [`${countText(leaderless.length, "consumer")} without a leader`] : []),
-    ...differences.map((one) => `${one.replica.server} ${differenceText(one)}`),
+    ...differences.map((difference) => `${difference.replica.server} ${differenceText(difference)}`),
   ];
-  const worse = faults.length > 0 && (light === "green" || light === "yellow");
+  const turnsRed = faults.length > 0 && (light === "green" || light === "yellow");
   return {
     ...verdict,
-    reason: worse ? [verdict.reason, ...faults].join("; ") : verdict.reason,
-    light: worse ? "red" : light,
+    reason: turnsRed ? [verdict.reason, ...faults].join("; ") : verdict.reason,
+    light: turnsRed ? "red" : light,
     replicas: stream && isKnown(stream.config) ? stream.config.replicas : null,
     leader: stream ? knownOr(stream.leader, null) : null,
     messages: state?.messages ?? null,
@@ -196,9 +197,9 @@ export function vanishedStreams(ledger: Ledger, clusterState: ClusterState): rea
   );
   if (listed.size > 0 || later.sight.allServersAnswered !== true) return gone;
   // Only an account's own list tells a deletion from a loss. Without it, an empty cluster is still not called healthy.
-  const complete = new Set(later.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name));
+  const listedAccounts = new Set(later.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name));
   const unlisted = ledger.streams
-    .filter(({ account, goneOnRequestAt }) => goneOnRequestAt == null && !complete.has(account))
+    .filter(({ account, goneOnRequestAt }) => goneOnRequestAt == null && !listedAccounts.has(account))
     .map(({ account, name: stream, seenAt }): StreamVerdict => {
       const reason =
         `not found on any server (last seen at ${seenAt}). Pass credentials for account ${account} to check ` +
@@ -213,16 +214,16 @@ export function vanishedStreams(ledger: Ledger, clusterState: ClusterState): rea
  * that is an ordinary deploy. Pure.
  */
 export function allMadeAgain(ledger: Ledger, clusterState: ClusterState): readonly Regression[] {
-  const signs = regressions(ledger, clusterState).filter(({ kind }) => kind === "created-anew");
-  return signs.length < Math.max(2, allStreams(clusterState.later).length) ? [] : signs;
+  const losses = regressions(ledger, clusterState).filter(({ kind }) => kind === "created-anew");
+  return losses.length < Math.max(2, allStreams(clusterState.later).length) ? [] : losses;
 }
 
 /** The status with the streams of these signs in red. Pure. */
-export function withLostStreams(status: ClusterStatus, signs: readonly Regression[]): ClusterStatus {
-  if (signs.length === 0) return status;
-  const streams = status.streams.map((one): StreamStatus => {
-    const sign = signs.find(({ account, stream }) => account === one.account && stream === one.stream);
-    return sign ? { ...one, light: "red", reason: `${sign.text}; ${one.reason}` } : one;
+export function withLostStreams(status: ClusterStatus, losses: readonly Regression[]): ClusterStatus {
+  if (losses.length === 0) return status;
+  const streams = status.streams.map((current): StreamStatus => {
+    const loss = losses.find(({ account, stream }) => account === current.account && stream === current.stream);
+    return loss ? { ...current, light: "red", reason: `${loss.text}; ${current.reason}` } : current;
   });
   return { ...status, light: "red", streams };
 }

@@ -53,20 +53,20 @@ export function diagnoseServer(server: ObservedServer, probe: Probe, ledger?: Le
     if (member && isUnknown(member.standing)) return verdict("silent", `unreachable${since}`);
     if (member && isKnown(member.standing)) {
       const { offline, activeMs } = member.standing;
-      const heard = activeMs === null ? "" : ` (last contact ${Math.round(activeMs / 1000)} s ago)`;
-      const given = offline ? "marked offline" : `not yet marked offline${heard}`;
-      return verdict(offline ? "offline" : "silent", `unreachable${since}; ${given}`);
+      const contactText = activeMs === null ? "" : ` (last contact ${Math.round(activeMs / 1000)} s ago)`;
+      const offlineText = offline ? "marked offline" : `not yet marked offline${contactText}`;
+      return verdict(offline ? "offline" : "silent", `unreachable${since}; ${offlineText}`);
     }
-    const stranger = isKnown(meta) && isKnown(meta.peers) ? "; not a member of the meta group" : "";
-    return verdict("silent", `unreachable${since}${stranger}`);
+    const membershipText = isKnown(meta) && isKnown(meta.peers) ? "; not a member of the meta group" : "";
+    return verdict("silent", `unreachable${since}${membershipText}`);
   }
-  const back = removedAndBack(server, probe, ledger);
-  if (back !== null && back.kind !== "member-again") return verdict("returned", back.text);
+  const rejoin = removedAndBack(server, probe, ledger);
+  if (rejoin !== null && rejoin.kind !== "member-again") return verdict("returned", rejoin.text);
   const { jetstream, health } = server;
   if (isKnown(jetstream) && !jetstream.enabled) {
     // Many clusters have servers without JetStream. But if this one is a member, its JetStream was switched off.
-    const spoken = member !== undefined || servers.length === 1;
-    return spoken
+    const shouldRunJetStream = member !== undefined || servers.length === 1;
+    return shouldRunJetStream
       ? verdict(
           "jetstream-off",
           "JetStream is disabled (storage full, write error, or server removed from the cluster)",
@@ -114,9 +114,9 @@ export function removedAndBack(server: ObservedServer, { meta }: Probe, ledger?:
       "The server has just started, or was restarted after its removal";
     return { kind: "stranger", removedAt, text };
   }
-  const off = isKnown(server.jetstream) && !server.jetstream.enabled;
+  const isJetStreamDisabled = isKnown(server.jetstream) && !server.jetstream.enabled;
   const since = `was removed at ${timeText(removedAt)}`;
-  if (member && off) {
+  if (member && isJetStreamDisabled) {
     const text =
       `${since} and rejoined under the same name with JetStream disabled, so it counts toward quorum but stores no ` +
       "data";

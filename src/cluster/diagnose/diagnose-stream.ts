@@ -62,38 +62,39 @@ export function diagnoseStream(stream: ObservedStream, probe: Probe): Verdict {
   }
   const wanted = isKnown(stream.config) ? stream.config.replicas : undefined;
   const peers = isKnown(stream.peers) ? stream.peers.length : undefined;
-  const led = knownOr(stream.leader, null) !== null;
+  const hasLeader = knownOr(stream.leader, null) !== null;
   // If a leader does not name the members, at least the leader itself is up.
-  const count = led && peers === undefined ? Math.max(alive.length, 1) : alive.length;
-  const size = peers ?? (led ? count : alive.length > 0 ? (wanted ?? null) : null);
+  const onlineCount = hasLeader && peers === undefined ? Math.max(alive.length, 1) : alive.length;
+  const configuredSize = alive.length > 0 ? (wanted ?? null) : null;
+  const size = peers ?? (hasLeader ? onlineCount : configuredSize);
   const voters = votersOf(alive, knownOr(stream.replicas, []));
   const condition = streamCondition({
     size,
-    alive: count,
+    alive: onlineCount,
     voters,
-    led,
+    led: hasLeader,
     behind: behind.length > 0,
     wanted: wanted ?? null,
   });
   const quorum = quorumOf(size ?? 0);
-  const have = `${count} of ${size} replicas online`;
+  const onlineText = `${onlineCount} of ${size} replicas online`;
   const silent = down.length > 0 ? `; down: ${nameList(down)}` : "";
   switch (condition) {
     case "lost":
     case "unplaced":
-      return verdict(...describeUnheld(stream, probe));
+      return verdict(...describeWithoutReplicas(stream, probe));
     case "below-quorum": {
-      const empty = count < quorum ? "" : `, but ${count - voters} restarted empty`;
-      return verdict("no-quorum", `${have}${empty} (quorum: ${quorum})${silent}`);
+      const empty = onlineCount < quorum ? "" : `, but ${onlineCount - voters} restarted empty`;
+      return verdict("no-quorum", `${onlineText}${empty} (quorum: ${quorum})${silent}`);
     }
     case "leaderless":
-      return verdict("no-leader", `${have}, but no leader is elected${silent}`);
+      return verdict("no-leader", `${onlineText}, but no leader is elected${silent}`);
     default:
-      return verdict(...describeLed(stream, { down, behind, wanted, peers }));
+      return verdict(...describeWithLeader(stream, { down, behind, wanted, peers }));
   }
 }
 
-interface Led {
+interface ReplicaSummary {
   readonly down: readonly string[];
   readonly behind: readonly string[];
   readonly wanted: number | undefined;
@@ -101,11 +102,15 @@ interface Led {
 }
 
 /** Describes a stream with a leader, which can be read and written. */
-function describeLed(stream: ObservedStream, { down, behind, wanted, peers }: Led): readonly [StreamState, string] {
+function describeWithLeader(
+  stream: ObservedStream,
+  { down, behind, wanted, peers }: ReplicaSummary,
+): readonly [StreamState, string] {
   const faults: string[] = [];
   if (down.length > 0) {
-    const last = peers !== undefined && slackOf(peers, peers - down.length) === 0 ? " (no fault tolerance left)" : "";
-    faults.push(`${nameList(down)} ${down.length === 1 ? "is" : "are"} down${last}`);
+    const toleranceNote =
+      peers !== undefined && slackOf(peers, peers - down.length) === 0 ? " (no fault tolerance left)" : "";
+    faults.push(`${nameList(down)} ${down.length === 1 ? "is" : "are"} down${toleranceNote}`);
   }
   if (behind.length > 0) faults.push(`${nameList(behind)} ${behind.length === 1 ? "is" : "are"} lagging`);
   if (wanted !== undefined && peers !== undefined && peers < wanted) {
@@ -124,18 +129,18 @@ function describeLed(stream: ObservedStream, { down, behind, wanted, peers }: Le
 }
 
 /** Describes a stream without a leader that no living server is known to hold. */
-function describeUnheld(stream: ObservedStream, { sight, servers }: Probe): readonly [StreamState, string] {
+function describeWithoutReplicas(stream: ObservedStream, { sight, servers }: Probe): readonly [StreamState, string] {
   const { answer, replicas } = stream;
   if (answer.kind === "offline") {
     return ["gone", "all replicas are on offline servers"];
   }
-  const mute = servers.filter(({ answers, jetstream }) => {
+  const unlistedServers = servers.filter(({ answers, jetstream }) => {
     return answers === true && isKnown(jetstream) && jetstream.enabled && isUnknown(jetstream.streams);
   });
-  if (mute.length > 0) {
+  if (unlistedServers.length > 0) {
     return [
       "unknown",
-      `no response from the stream, and no stream list from ${nameList(mute.map(({ name }) => name))}`,
+      `no response from the stream, and no stream list from ${nameList(unlistedServers.map(({ name }) => name))}`,
     ];
   }
   if (isKnown(replicas) && replicas.length === 0) {
@@ -154,12 +159,12 @@ function describeUnheld(stream: ObservedStream, { sight, servers }: Probe): read
     "not-found": "the stream is not listed in its account",
     "not-asked": "the stream's account was not queried",
   }[answer.kind];
-  const blind = isUnknown(sight.system) ? ". Pass system account credentials to locate the stream" : "";
-  return ["unknown", `${why}${blind}`];
+  const credentialHint = isUnknown(sight.system) ? ". Pass system account credentials to locate the stream" : "";
+  return ["unknown", `${why}${credentialHint}`];
 }
 
 /** A consumer that was asked and did not answer counts as dead. One that could not be asked does not. */
-const mute: readonly UnknownReason[] = ["no-answer", "refused"];
+const unresponsiveReasons: readonly UnknownReason[] = ["no-answer", "refused"];
 
 /**
  * Names of a stream's consumers that deliver nothing: they have no leader, or did not answer. The latter must also be
@@ -171,13 +176,16 @@ export function silentConsumers({ consumers }: ObservedStream, before?: Observed
   return consumers
     .filter((consumer) => {
       if (isKnown(consumer.leader)) return consumer.leader === null;
-      return isMute(consumer) && (old === undefined || old.some((one) => one.name === consumer.name && isMute(one)));
+      return (
+        isUnresponsive(consumer) &&
+        (old === undefined || old.some((previous) => previous.name === consumer.name && isUnresponsive(previous)))
+      );
     })
     .map(({ name }) => name);
 }
 
-function isMute({ leader }: ObservedConsumer): boolean {
-  return isKnown(leader) ? leader === null : mute.includes(leader.unseen);
+function isUnresponsive({ leader }: ObservedConsumer): boolean {
+  return isKnown(leader) ? leader === null : unresponsiveReasons.includes(leader.unseen);
 }
 
 interface LivingPeers {
@@ -196,24 +204,24 @@ interface LivingPeers {
 export function livingPeers(stream: ObservedStream, probe: Probe): LivingPeers {
   const replicas = knownOr(stream.replicas, []);
   const answers = new Map(probe.servers.map((server) => [server.name, server.answers]));
-  const lives = (peer: ObservedPeer): boolean => {
+  const isOnline = (peer: ObservedPeer): boolean => {
     const { name } = peer;
     if (name === null) return false;
     if (replicas.some(({ server }) => server === name)) return true;
-    const own = answers.get(name);
-    if (own !== undefined && isKnown(own)) return own;
+    const serverAnswers = answers.get(name);
+    if (serverAnswers !== undefined && isKnown(serverAnswers)) return serverAnswers;
     if (name === knownOr(stream.leader, null)) return true;
     return inContact(peer) ?? false;
   };
   if (!isKnown(stream.peers)) return { alive: replicas.map(({ server }) => server), down: [], behind: [] };
   const label = ({ name, peer }: ObservedPeer): string => name ?? `an unknown peer (${peer})`;
-  const alive = stream.peers.filter(lives);
+  const alive = stream.peers.filter(isOnline);
   // Only a leader knows which followers are behind.
-  const led = knownOr(stream.leader, null) !== null;
-  const behind = led ? alive.filter(isBehind) : [];
+  const hasLeader = knownOr(stream.leader, null) !== null;
+  const behind = hasLeader ? alive.filter(isBehind) : [];
   return {
     alive: alive.map(label),
-    down: stream.peers.filter((peer) => !lives(peer)).map(label),
+    down: stream.peers.filter((peer) => !isOnline(peer)).map(label),
     behind: behind.map(label),
   };
 }

@@ -19,16 +19,16 @@ export interface MirrorPair {
 /** The mirrors with messages whose origins are in the same account, where both have a leader. Pure. */
 export function mirrorPairs(probe: Probe): readonly MirrorPair[] {
   return allStreams(probe).flatMap((mirror) => {
-    const of = knownOr(mirror.config, null)?.mirror;
-    const origin = of?.external === null ? streamIn(probe, mirror.account, of.name) : undefined;
+    const mirrored = knownOr(mirror.config, null)?.mirror;
+    const origin = mirrored?.external === null ? streamIn(probe, mirror.account, mirrored.name) : undefined;
     const hasMessages = isKnown(mirror.state) && mirror.state.messages > 0;
     return origin && isKnown(origin.state) && hasMessages ? [{ mirror, origin }] : [];
   });
 }
 
-export const aheadText = (origin: string, lasts: { readonly mirror: number; readonly origin: number }): string =>
-  `the mirror is at sequence ${lasts.mirror}, ahead of origin stream ${origin} at ${lasts.origin}, and will miss ` +
-  `the next ${countText(lasts.mirror - lasts.origin, "message")}`;
+export const aheadText = (origin: string, lastSeqs: { readonly mirror: number; readonly origin: number }): string =>
+  `the mirror is at sequence ${lastSeqs.mirror}, ahead of origin stream ${origin} at ${lastSeqs.origin}, and will miss ` +
+  `the next ${countText(lastSeqs.mirror - lastSeqs.origin, "message")}`;
 
 /** A probe takes less than this, also by the clocks of the servers. */
 const probeMs = 60_000;
@@ -42,10 +42,11 @@ export function mirrorsAhead({ earlier, later }: ClusterState, pairs = mirrorPai
     if (!isKnown(state) || !isKnown(origin.state) || state.lastSeq <= origin.state.lastSeq) return [];
     const before = streamIn(earlier, account, name)?.state;
     const wasAhead = before !== undefined && isKnown(before) && before.lastSeq > origin.state.lastSeq;
-    const stored = Date.parse(state.lastTime ?? "");
-    const isOld = stored < Date.parse(origin.state.lastTime ?? "") || stored < Date.parse(later.takenAt) - probeMs;
+    const lastMessageMs = Date.parse(state.lastTime ?? "");
+    const predatesProbe =
+      lastMessageMs < Date.parse(origin.state.lastTime ?? "") || lastMessageMs < Date.parse(later.takenAt) - probeMs;
     const text = aheadText(origin.name, { mirror: state.lastSeq, origin: origin.state.lastSeq });
-    return wasAhead || isOld ? [{ account, stream: name, text }] : [];
+    return wasAhead || predatesProbe ? [{ account, stream: name, text }] : [];
   });
 }
 

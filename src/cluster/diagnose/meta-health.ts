@@ -1,5 +1,5 @@
 import { nameList } from "../../text/text.ts";
-import type { ClusterState, ObservedMeta, Probe } from "../state/cluster-state.ts";
+import { allStreams, type ClusterState, type ObservedMeta, type Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import { quorumOf } from "../state/quorum.ts";
@@ -33,11 +33,11 @@ export function metaHealth(clusterState: ClusterState, servers: ReadonlyMap<stri
   const earlier =
     clusterState.earlier !== null && isKnown(clusterState.earlier.meta) ? clusterState.earlier.meta : null;
   const all = [...servers.values()];
-  const answers = all.filter(({ kind }) => kind === "alive" || kind === "starting");
+  const responding = all.filter(({ kind }) => kind === "alive" || kind === "starting");
   // Only a leader lists the members. Without one, all servers that answer count as members.
-  const living = later !== null && isKnown(later.peers) ? answers.filter(({ member }) => member) : answers;
+  const living = later !== null && isKnown(later.peers) ? responding.filter(({ member }) => member) : responding;
   const size = later?.size ?? 0;
-  const judged = (kind: MetaHealth["kind"], why: string): MetaHealth => ({
+  const verdict = (kind: MetaHealth["kind"], why: string): MetaHealth => ({
     kind,
     why,
     leader: later?.leader ?? null,
@@ -49,36 +49,36 @@ export function metaHealth(clusterState: ClusterState, servers: ReadonlyMap<stri
     changing: [earlier, later].every((meta) => meta !== null && knownOr(meta.pending, 0) > 0),
   });
   if (later === null || earlier === null)
-    return judged("unknown", "the meta group state was missing from one of the two probes");
+    return verdict("unknown", "the meta group state was missing from one of the two probes");
   for (const [meta, probe] of [
     [earlier, clusterState.earlier],
     [later, clusterState.later],
   ] as const) {
     const rivals = claimants(meta);
     if (rivals.length > 1) {
-      return judged("two-leaders", `${rivals.join(" and ")} each claimed to be the meta leader at ${probe?.takenAt}`);
+      return verdict("two-leaders", `${rivals.join(" and ")} each claimed to be the meta leader at ${probe?.takenAt}`);
     }
   }
   if (sizesDiffer(later, clusterState.later)) {
-    return judged("two-leaders", "servers report different meta group sizes (possible split brain)");
+    return verdict("two-leaders", "servers report different meta group sizes (possible split brain)");
   }
   if (later.leader === null && earlier.leader === null) {
-    return judged("down", later.whyNoLeader ?? "there is no meta leader");
+    return verdict("down", later.whyNoLeader ?? "there is no meta leader");
   }
   if (later.leader !== earlier.leader) {
-    return judged("electing", `the meta leader changed from ${earlier.leader ?? "none"} to ${later.leader ?? "none"}`);
+    return verdict("electing", `the meta leader changed from ${earlier.leader ?? "none"} to ${later.leader ?? "none"}`);
   }
   // If other servers name another leader, there may be two.
-  const others = [...new Set(later.claims.map(({ leader }) => leader))].filter(
+  const otherLeaders = [...new Set(later.claims.map(({ leader }) => leader))].filter(
     (named) => named !== null && named !== later.leader,
   );
-  if (others.length > 0) {
-    return judged(
+  if (otherLeaders.length > 0) {
+    return verdict(
       "two-leaders",
-      `${later.leader} is the meta leader, but other servers report ${others.join(", ")} as the leader`,
+      `${later.leader} is the meta leader, but other servers report ${otherLeaders.join(", ")} as the leader`,
     );
   }
-  return judged("led", "");
+  return verdict("led", "");
 }
 
 /** Servers that claim to lead the meta group. */
@@ -95,9 +95,9 @@ function sizesDiffer(meta: ObservedMeta, { servers }: Probe): boolean {
     const jetstream = servers.find((server) => server.name === name)?.jetstream;
     return jetstream !== undefined && isKnown(jetstream) && knownOr(jetstream.streams, 1) === 0;
   };
-  const told = meta.claims.filter(({ server }) => !isEmpty(server));
+  const reliableClaims = meta.claims.filter(({ server }) => !isEmpty(server));
   // With a leader, a follower may just be a moment behind.
-  return meta.leader === null && new Set(told.map(({ size }) => size)).size > 1;
+  return meta.leader === null && new Set(reliableClaims.map(({ size }) => size)).size > 1;
 }
 
 /** Reasons why Relight must not do anything. */
@@ -124,23 +124,25 @@ export function holdReasons(
  * partition, or two groups have the same name. Different names in only one probe mean an election.
  */
 function rivalLeaders(earlier: Probe, later: Probe): readonly string[] {
-  const claimed = (probe: Probe, both: boolean): ReadonlyMap<string, readonly string[]> => {
-    const found = new Map<string, readonly string[]>();
-    for (const account of probe.accounts) {
-      for (const stream of account.streams) {
-        const told = knownOr(stream.replicas, []).flatMap(({ leader }) => (leader === null ? [] : [leader]));
-        const named = [...new Set(told)].sort();
-        const key = streamKey(account.name, stream.name);
-        if (stream.claimants.length > 1) found.set(key, stream.claimants);
-        else if (both && named.length > 1) found.set(key, named);
-      }
-    }
-    return found;
-  };
-  const sure = new Map([...claimed(earlier, false), ...claimed(later, false)]);
-  const before = claimed(earlier, true);
-  for (const [key, servers] of claimed(later, true)) if (before.has(key) && !sure.has(key)) sure.set(key, servers);
-  return [...sure.entries()]
+  const rivals = new Map<string, readonly string[]>();
+  for (const { account, name, claimants: servers } of [...allStreams(earlier), ...allStreams(later)]) {
+    if (servers.length > 1) rivals.set(streamKey(account, name), servers);
+  }
+  const disputedEarlier = disputedLeaders(earlier);
+  for (const [key, servers] of disputedLeaders(later)) {
+    if (disputedEarlier.has(key) && !rivals.has(key)) rivals.set(key, servers);
+  }
+  return [...rivals]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([key, servers]) => `${key} may have multiple leaders: ${nameList(servers)}`);
+}
+
+/** By stream key: the leaders that its replicas follow, if there are several. */
+function disputedLeaders(probe: Probe): ReadonlyMap<string, readonly string[]> {
+  const disputed = new Map<string, readonly string[]>();
+  for (const { account, name, replicas } of allStreams(probe)) {
+    const leaders = new Set(knownOr(replicas, []).flatMap(({ leader }) => leader ?? []));
+    if (leaders.size > 1) disputed.set(streamKey(account, name), [...leaders].sort());
+  }
+  return disputed;
 }

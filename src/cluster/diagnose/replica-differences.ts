@@ -41,10 +41,10 @@ export function replicaDifferences(
 
 /** Whether a replica has the same counters as its leader in this probe, or is only behind. */
 export function isLikeLeader(replica: ObservedReplica, leader: ObservedReplica): boolean {
-  const { state: own } = replica;
-  const { state: its } = leader;
-  if (own.lastSeq !== its.lastSeq) return own.lastSeq < its.lastSeq;
-  return expiresLate(replica, leader) || counters.every((name) => own[name] === its[name]);
+  const { state: replicaState } = replica;
+  const { state: leaderState } = leader;
+  if (replicaState.lastSeq !== leaderState.lastSeq) return replicaState.lastSeq < leaderState.lastSeq;
+  return expiresLate(replica, leader) || counters.every((name) => replicaState[name] === leaderState[name]);
 }
 
 /** Each server removes old messages by its own timer. */
@@ -54,39 +54,43 @@ const expiresLate = ({ hasExpired, state }: ObservedReplica, leader: ObservedRep
 /** "is at sequence 12, ahead of leader n1 at 10". */
 export function differenceText({ kind, replica, leader }: ReplicaDifference): string {
   const { state } = replica;
-  const its = leader?.state ?? state;
+  const leaderState = leader?.state ?? state;
   switch (kind) {
     case "lost":
       return `reports ${countText(replica.lost, "lost message")}`;
     case "further":
-      return `is at sequence ${state.lastSeq}, ahead of leader ${leader?.server} at ${its.lastSeq}`;
+      return `is at sequence ${state.lastSeq}, ahead of leader ${leader?.server} at ${leaderState.lastSeq}`;
     case "firstSeq":
-      return `starts at sequence ${state.firstSeq}, but the leader starts at ${its.firstSeq}`;
+      return `starts at sequence ${state.firstSeq}, but the leader starts at ${leaderState.firstSeq}`;
     default:
-      return `has ${state[kind]} ${kind}, but the leader has ${its[kind]}`;
+      return `has ${state[kind]} ${kind}, but the leader has ${leaderState[kind]}`;
   }
 }
 
+/** How a replica differs from its leader in both probes; null: it does not, or only transiently. */
 function lastingDifference(
   replica: ObservedReplica,
   leader: ObservedReplica,
   before: ObservedStream,
 ): Exclude<ReplicaDifference["kind"], "lost"> | null {
-  const own = replicaOn(before, replica.server)?.state;
-  const its = replicaOn(before, leader.server)?.state;
-  if (!own || !its || replica.server === leader.server) return null;
-  const { state: now } = replica;
-  if (Math.min(own.lastSeq, now.lastSeq) > leader.state.lastSeq) return "further";
-  if (now.lastSeq !== leader.state.lastSeq || own.lastSeq !== its.lastSeq || expiresLate(replica, leader)) return null;
-  // Neither has a message of the first probe left, as in a busy queue. An equal gap is then chance.
-  if (now.lastSeq > own.lastSeq && Math.min(now.firstSeq, leader.state.firstSeq) > own.lastSeq) return null;
-  // If the gap changes, messages are just on their way.
-  return (
-    counters.find((name) => {
-      const gap = now[name] - leader.state[name];
-      return gap !== 0 && gap === own[name] - its[name];
-    }) ?? null
-  );
+  const replicaBefore = replicaOn(before, replica.server)?.state;
+  const leaderBefore = replicaOn(before, leader.server)?.state;
+  if (!replicaBefore || !leaderBefore || replica.server === leader.server) return null;
+  const replicaNow = replica.state;
+  const leaderNow = leader.state;
+  if (Math.min(replicaBefore.lastSeq, replicaNow.lastSeq) > leaderNow.lastSeq) return "further";
+  const isCaughtUpTwice = replicaNow.lastSeq === leaderNow.lastSeq && replicaBefore.lastSeq === leaderBefore.lastSeq;
+  if (!isCaughtUpTwice || expiresLate(replica, leader)) return null;
+  // A busy queue can replace all its messages between the probes. An equal gap is then a coincidence.
+  const hasNewMessages = replicaNow.lastSeq > replicaBefore.lastSeq;
+  const areOldMessagesGone = Math.min(replicaNow.firstSeq, leaderNow.firstSeq) > replicaBefore.lastSeq;
+  if (hasNewMessages && areOldMessagesGone) return null;
+  // A gap that changes is only replication in flight.
+  const hasConstantGap = (counter: (typeof counters)[number]): boolean => {
+    const gap = replicaNow[counter] - leaderNow[counter];
+    return gap !== 0 && gap === replicaBefore[counter] - leaderBefore[counter];
+  };
+  return counters.find(hasConstantGap) ?? null;
 }
 
 export function replicaOn(stream: ObservedStream, server: string): ObservedReplica | undefined {

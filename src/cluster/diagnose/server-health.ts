@@ -1,4 +1,8 @@
-import type { ClusterState, ObservedServer, Probe } from "../state/cluster-state.ts";
+/**
+ * Classifies each server. Only a server that is `gone` may be removed, so every doubt resolves to another kind. A
+ * ghost is a member of the meta group that the cluster knows only by its peer id.
+ */
+import type { ClusterState, ObservedPeer, ObservedServer, Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { isMeant } from "../state/peer-id.ts";
@@ -54,76 +58,102 @@ export interface SilenceFacts {
   readonly now: string;
 }
 
+/** The health of every server in the ledger, the latest probe or the meta group, by name. */
 export function healthOfServers(facts: SilenceFacts, rules: ClusterRules): ReadonlyMap<string, ServerHealth> {
-  const { clusterState, ledger, words, thresholds, now } = facts;
-  const { later } = clusterState;
-  const remembered = new Map(ledger.servers.map((server) => [server.name, server]));
-  const names = new Map<string, string>();
-  for (const { name, peer } of ledger.servers) names.set(name, peer);
-  for (const { name, peer } of later.servers) names.set(name, peer);
-  const members = isKnown(later.meta) ? knownOr(later.meta.peers, []) : [];
-  // A ghost is known only by its id. The ledger may know the name for it.
-  const byPeer = new Map([...names].map(([name, peer]) => [peer, name]));
-  for (const { name, peer } of members) if (!byPeer.has(peer)) names.set(name ?? peer, peer);
-
-  const byName = new Map<string, ServerHealth>();
-  for (const [name, peer] of names) {
-    const seen = later.servers.find((server) => server.name === name) ?? null;
-    const member = members.find((one) => one.peer === peer);
-    const health = member && isKnown(member.standing) ? member.standing : null;
-    const answers = seen !== null && knownOr(seen.answers, false);
-    const silentTwice = !answers && !answered(clusterState.earlier, name);
-    const heard = health !== null && !health.offline && (health.activeMs ?? Number.POSITIVE_INFINITY) < 10_000;
-    const byWord = words.gone.some((word) => isMeant(word, { name, peer }));
-    const offline = health?.offline ?? false;
-    const known = remembered.get(name);
-    const lastSeen = latest(seen?.lastSeen, known?.lastSeen);
-    const active = sinceActive(later, health);
-    // The ledger may be old, or the meta leader new. So the latest time counts.
-    const silentSince = answers ? null : latest(lastSeen, active);
-    const aliveUntil = answers ? now : (latest(lastSeen, active ?? known?.removedAt ?? known?.missedAt ?? now) ?? now);
-    // Silence counts from when the server was last heard. In addition, the cluster must call it offline.
-    const longEnough = silentSince !== null && Date.parse(now) - Date.parse(silentSince) >= thresholds.goneAfterMs;
-    const wait = Math.max(thresholds.goneAfterMs, offline ? 0 : rules.offlineAfterMs);
-    const gone = silentTwice && (byWord || (offline && longEnough));
-    byName.set(name, {
-      name,
-      peer,
-      kind: answers ? answering(seen, clusterState) : silentTwice && heard ? "contradicted" : gone ? "gone" : "silent",
-      member: member !== undefined,
-      offline,
-      silentSince,
-      lastSeen,
-      aliveUntil,
-      goneAt: answers || gone || silentSince === null ? null : new Date(Date.parse(silentSince) + wait).toISOString(),
-      byWord,
-      removedAt: member !== undefined && !answers ? null : (known?.removedAt ?? null),
-      seen,
-    });
-  }
-  return byName;
+  const { later } = facts.clusterState;
+  const peerIds = new Map([...facts.ledger.servers, ...later.servers].map(({ name, peer }) => [name, peer]));
+  // A ghost is listed under its id, unless the ledger or the probe knows its name.
+  const namedPeers = new Set(peerIds.values());
+  for (const { name, peer } of metaMembers(later)) if (!namedPeers.has(peer)) peerIds.set(name ?? peer, peer);
+  return new Map([...peerIds].map(([name, peer]) => [name, assessServer(facts, rules, name, peer)]));
 }
 
-function answering(seen: ObservedServer, { earlier, later }: ClusterState): "alive" | "starting" | "disabled" {
-  const jetstream = knownOr(seen.jetstream, null);
-  const errors = isKnown(seen.health) ? seen.health.errors.join("\n") : "";
+const metaMembers = ({ meta }: Probe): readonly ObservedPeer[] => (isKnown(meta) ? knownOr(meta.peers, []) : []);
+
+function assessServer(facts: SilenceFacts, rules: ClusterRules, name: string, peer: string): ServerHealth {
+  const { clusterState, ledger, words, thresholds, now } = facts;
+  const observed = clusterState.later.servers.find((server) => server.name === name) ?? null;
+  const entry = ledger.servers.find((server) => server.name === name);
+  const membership = metaMembers(clusterState.later).find((member) => member.peer === peer);
+  const standing = membership ? knownOr(membership.standing, null) : null;
+  const server = {
+    name,
+    peer,
+    member: membership !== undefined,
+    offline: standing?.offline ?? false,
+    lastSeen: latest(observed?.lastSeen, entry?.lastSeen),
+    byWord: words.gone.some((nameOrPeerId) => isMeant(nameOrPeerId, { name, peer })),
+    removedAt: entry?.removedAt ?? null,
+    seen: observed,
+  };
+  if (observed?.answers === true) {
+    return {
+      ...server,
+      kind: classifyResponding(observed, clusterState),
+      silentSince: null,
+      aliveUntil: now,
+      goneAt: null,
+    };
+  }
+
+  // The ledger may be old, or the meta leader new, so the latest contact counts.
+  const leaderContactAt = lastLeaderContact(clusterState.later, standing);
+  const silentSince = latest(server.lastSeen, leaderContactAt);
+  const deadBy = leaderContactAt ?? entry?.removedAt ?? entry?.missedAt ?? now;
+  const { kind, meetsGoneRule } = classifySilent(facts, { ...server, silentSince }, standing?.activeMs ?? null);
+  const graceMs = Math.max(thresholds.goneAfterMs, server.offline ? 0 : rules.offlineAfterMs);
+  return {
+    ...server,
+    kind,
+    silentSince,
+    aliveUntil: latest(server.lastSeen, deadBy) ?? now,
+    goneAt: meetsGoneRule || silentSince === null ? null : new Date(Date.parse(silentSince) + graceMs).toISOString(),
+    // A removal is recorded before it is sent. If the server is still a member, it had no effect.
+    removedAt: server.member ? null : server.removedAt,
+  };
+}
+
+/** A meta leader that heard from a server more recently than this is still in contact with it. */
+const leaderContactMs = 10_000;
+
+/** `activeMs`: the time since the meta leader last heard from the server. */
+function classifySilent(
+  { clusterState, thresholds, now }: SilenceFacts,
+  { name, offline, byWord, silentSince }: Pick<ServerHealth, "name" | "offline" | "byWord" | "silentSince">,
+  activeMs: number | null,
+): { readonly kind: ServerHealth["kind"]; readonly meetsGoneRule: boolean } {
+  if (answered(clusterState.earlier, name)) return { kind: "silent", meetsGoneRule: false };
+  const hasTimedOut = silentSince !== null && Date.parse(now) - Date.parse(silentSince) >= thresholds.goneAfterMs;
+  const meetsGoneRule = byWord || (offline && hasTimedOut);
+  // Evidence of a partition overrides even --gone.
+  const isHeardByLeader = !offline && activeMs !== null && activeMs < leaderContactMs;
+  if (isHeardByLeader) return { kind: "contradicted", meetsGoneRule };
+  return { kind: meetsGoneRule ? "gone" : "silent", meetsGoneRule };
+}
+
+function classifyResponding(
+  server: ObservedServer,
+  { earlier, later }: ClusterState,
+): "alive" | "starting" | "disabled" {
+  const jetstream = knownOr(server.jetstream, null);
+  const errors = isKnown(server.health) ? server.health.errors.join("\n") : "";
   // Without a meta leader no server has contact with one, so that does not mean that it is still starting.
-  const led = !isKnown(later.meta) || later.meta.leader !== null;
-  const waits = led
+  const mayHaveMetaLeader = !isKnown(later.meta) || later.meta.leader !== null;
+  const startupErrors = mayHaveMetaLeader
     ? /not current with the meta leader|not established contact|failed to be ready/i
     : /failed to be ready/i;
-  const starting = waits.test(errors);
-  if (starting || !answered(earlier, seen.name)) return "starting";
+  const starting = startupErrors.test(errors);
+  if (starting || !answered(earlier, server.name)) return "starting";
   if (jetstream === null) return "starting";
   return jetstream.enabled ? "alive" : "disabled";
 }
 
 function answered(probe: Probe | null, name: string): boolean {
-  const server = probe?.servers.find((one) => one.name === name);
+  const server = probe?.servers.find((candidate) => candidate.name === name);
   return server !== undefined && knownOr(server.answers, false);
 }
 
-function sinceActive(probe: Probe, health: { readonly activeMs: number | null } | null): string | null {
+function lastLeaderContact(probe: Probe, health: { readonly activeMs: number | null } | null): string | null {
   if (health?.activeMs == null) return null;
   return new Date(Date.parse(probe.takenAt) - health.activeMs).toISOString();
 }

@@ -52,7 +52,7 @@ export function streamCondition({ size, alive, voters, led, behind, wanted }: Gr
  * one has messages. On older versions it votes, and then there is a leader.
  */
 export function votersOf(alive: readonly string[], replicas: readonly ObservedReplica[]): number {
-  const told = replicas.filter(({ server }) => alive.includes(server));
-  const empty = told.filter(({ state }) => state.lastSeq === 0);
-  return empty.length < told.length ? alive.length - empty.length : alive.length;
+  const onlineReplicas = replicas.filter(({ server }) => alive.includes(server));
+  const empty = onlineReplicas.filter(({ state }) => state.lastSeq === 0);
+  return empty.length < onlineReplicas.length ? alive.length - empty.length : alive.length;
 }

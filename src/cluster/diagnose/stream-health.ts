@@ -57,12 +57,12 @@ interface KnownStream {
   readonly remembered: LedgerStream | null;
 }
 
-interface Surroundings {
+interface ClusterContext {
   readonly servers: ReadonlyMap<string, ServerHealth>;
   /** Servers that listed their streams in every probe. */
-  readonly listing: ReadonlySet<string>;
+  readonly listingServers: ReadonlySet<string>;
   /** A stream without a leader since this time will not elect one. null: empty replicas vote, too, so it may. */
-  readonly overdue: string | null;
+  readonly electionCutoff: string | null;
 }
 
 export function healthOfStreams(
@@ -71,61 +71,57 @@ export function healthOfStreams(
   { emptyReplicasOutvote }: Pick<ClusterRules, "emptyReplicasOutvote">,
   electionMs: number,
 ): readonly StreamHealth[] {
-  const overdue = emptyReplicasOutvote
+  const electionCutoff = emptyReplicasOutvote
     ? null
     : new Date(Date.parse(clusterState.later.takenAt) - electionMs).toISOString();
-  const memory = new Map(ledger.streams.map((stream) => [streamKey(stream.account, stream.name), stream]));
-  const now = byKey(clusterState.later);
-  const then = clusterState.earlier === null ? new Map<string, ObservedStream>() : byKey(clusterState.earlier);
-  const surroundings = { servers, listing: serversThatList(clusterState, servers), overdue };
-  const complete = new Set(
+  const ledgerEntries = new Map(ledger.streams.map((stream) => [streamKey(stream.account, stream.name), stream]));
+  const laterStreams = byKey(clusterState.later);
+  const earlierStreams =
+    clusterState.earlier === null ? new Map<string, ObservedStream>() : byKey(clusterState.earlier);
+  const context = { servers, listingServers: serversThatList(clusterState, servers), electionCutoff };
+  const listedAccounts = new Set(
     clusterState.later.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name),
   );
-  const keys = new Map<string, { readonly account: string; readonly name: string }>([...memory, ...now]);
+  const keys = new Map<string, { readonly account: string; readonly name: string }>([
+    ...ledgerEntries,
+    ...laterStreams,
+  ]);
   return [...keys.entries()]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .flatMap(([key, { account, name }]) => {
-      const later = now.get(key) ?? null;
+      const later = laterStreams.get(key) ?? null;
       // If a complete list lacks the stream, it does not exist any more, and `regressions` reports it. If nobody lists
       // the account, all its streams may have been on dead servers.
-      if ((later === null || later.answer.kind === "not-found") && complete.has(account)) return [];
-      const earlier = then.get(key) ?? null;
-      return [judge({ key, account, name, earlier, later, remembered: memory.get(key) ?? null }, surroundings)];
+      if ((later === null || later.answer.kind === "not-found") && listedAccounts.has(account)) return [];
+      const earlier = earlierStreams.get(key) ?? null;
+      return [
+        assessStream({ key, account, name, earlier, later, remembered: ledgerEntries.get(key) ?? null }, context),
+      ];
     });
 }
 
-function judge(stream: KnownStream, { servers, listing, overdue }: Surroundings): StreamHealth {
+function assessStream(stream: KnownStream, { servers, listingServers, electionCutoff }: ClusterContext): StreamHealth {
   const { key, account, name, earlier, later, remembered } = stream;
-  const settings = later !== null && isKnown(later.config) ? later.config : null;
+  const settings = later && knownOr(later.config, null);
   const peers = later === null ? [] : knownOr(later.peers, []);
-  const leads = later === null ? null : knownOr(later.leader, null);
-  const led = earlier === null ? null : knownOr(earlier.leader, null);
-  // A stream that is new since the first probe cannot have had another leader.
-  const leader = leads !== null && (leads === led || earlier === null) ? leads : null;
-  const replicas = [...(later === null ? [] : knownOr(later.replicas, []))].sort(
-    (a, b) => b.state.lastSeq - a.state.lastSeq || b.state.messages - a.state.messages,
-  );
+  const replicas = replicasFurthestFirst(later);
   const wanted = settings?.replicas ?? remembered?.replicas ?? null;
-  const movedFrom = peers.length > 0 || leads !== null ? [] : serversLeft(remembered, [earlier, later], listing);
+  const currentLeader = later && knownOr(later.leader, null);
+  // A stream that is new since the first probe cannot have had another leader.
+  const isLeaderStable = earlier === null || earlier.leader === currentLeader;
+  const leader = isLeaderStable ? currentLeader : null;
+
+  const isGroupReported = peers.length > 0 || currentLeader !== null;
+  const movedFrom = isGroupReported ? [] : formerHosts(remembered, [earlier, later], listingServers);
   const group =
-    movedFrom.length > 0 ? null : findGroup({ peers, leader: leads, replicas, remembered, wanted }, servers);
-  // A server whose JetStream is off serves no replica, even if it answers.
-  const isOff = (server: string): boolean => !["alive", "starting"].includes(servers.get(server)?.kind ?? "silent");
-  // A removed server that is back, but no member, gives no stream a leader.
-  const isOut = (server: string): boolean => servers.get(server)?.removedAt != null && !servers.get(server)?.member;
-  const hasMembers = [...servers.values()].some(({ member }) => member);
-  const isDead = (server: string): boolean => isOff(server) || (leads === null && hasMembers && isOut(server));
-  const alive = (group ?? []).filter((server) => !isDead(server));
-  const dead = (group ?? []).filter(isDead);
-  const quorum = quorumOf(group?.length ?? 0);
-  const moving =
-    later !== null && (later.desired !== null || (wanted !== null && peers.length > wanted && settings !== null));
-  // If the stream has no messages, nobody can tell which replica was emptied.
-  const isOverdue = overdue !== null && remembered?.leaderlessSince != null && remembered.leaderlessSince <= overdue;
+    movedFrom.length > 0 ? null : findGroup({ peers, leader: currentLeader, replicas, remembered, wanted }, servers);
+  const { alive = [], dead = [] } = Object.groupBy(group ?? [], (server) =>
+    canServeReplica(servers, server, currentLeader !== null) ? "alive" : "dead",
+  );
   const kind = streamCondition({
     size: group?.length ?? null,
     alive: alive.length,
-    voters: leads !== null || overdue === null ? alive.length : isOverdue ? 0 : votersOf(alive, replicas),
+    voters: currentLeader === null ? countVoters({ alive, replicas, remembered }, electionCutoff) : alive.length,
     led: leader !== null,
     behind: peers.some(isBehind),
     wanted,
@@ -140,11 +136,11 @@ function judge(stream: KnownStream, { servers, listing, overdue }: Surroundings)
     movedFrom,
     alive,
     dead,
-    quorum,
+    quorum: quorumOf(group?.length ?? 0),
     leader,
     kind,
-    moving,
-    divergence: differences.map((one) => `${one.replica.server} ${differenceText(one)}`),
+    moving: later !== null && isMoving(later),
+    divergence: differences.map((difference) => `${difference.replica.server} ${differenceText(difference)}`),
     replicas,
     state: later === null ? null : knownOr(later.state, null),
     settings,
@@ -153,6 +149,37 @@ function judge(stream: KnownStream, { servers, listing, overdue }: Surroundings)
     remembered,
   };
 }
+
+function replicasFurthestFirst(stream: ObservedStream | null): readonly ObservedReplica[] {
+  const replicas = stream === null ? [] : knownOr(stream.replicas, []);
+  return replicas.toSorted((a, b) => b.state.lastSeq - a.state.lastSeq || b.state.messages - a.state.messages);
+}
+
+function canServeReplica(servers: ReadonlyMap<string, ServerHealth>, name: string, hasLeader: boolean): boolean {
+  const server = servers.get(name);
+  // A server with JetStream disabled responds, but serves no replica.
+  if (server?.kind !== "alive" && server?.kind !== "starting") return false;
+  if (hasLeader) return true;
+  // A removed server that runs outside the meta group cannot help to elect a leader.
+  const isMembershipKnown = [...servers.values()].some(({ member }) => member);
+  const isOutsider = isMembershipKnown && server.removedAt !== null && !server.member;
+  return !isOutsider;
+}
+
+/** How many replicas of a leaderless stream can take part in an election. */
+function countVoters(
+  { alive, replicas, remembered }: Pick<StreamHealth, "alive" | "replicas" | "remembered">,
+  electionCutoff: string | null,
+): number {
+  if (electionCutoff === null) return alive.length;
+  // In a stream without messages an emptied replica looks like any other, so only the failed election reveals it.
+  const hasElectionFailed = remembered?.leaderlessSince != null && remembered.leaderlessSince <= electionCutoff;
+  return hasElectionFailed ? 0 : votersOf(alive, replicas);
+}
+
+/** Servers before 2.15 do not report a move, but show more peers than replicas. */
+const isMoving = ({ desired, config, peers }: ObservedStream): boolean =>
+  desired !== null || (isKnown(config) && knownOr(peers, []).length > config.replicas);
 
 /**
  * The members that servers report. For an R1 stream that is its leader; for a dead stream only the ledger knows them.
@@ -167,8 +194,8 @@ function findGroup(
   }: Pick<StreamHealth, "peers" | "leader" | "replicas" | "remembered" | "wanted">,
   servers: ReadonlyMap<string, ServerHealth>,
 ): readonly string[] | null {
-  const named = new Map([...servers.values()].map(({ name, peer }) => [peer, name]));
-  if (peers.length > 0) return [...new Set(peers.map(({ name, peer }) => name ?? named.get(peer) ?? peer))];
+  const namesByPeerId = new Map([...servers.values()].map(({ name, peer }) => [peer, name]));
+  if (peers.length > 0) return [...new Set(peers.map(({ name, peer }) => name ?? namesByPeerId.get(peer) ?? peer))];
   if (leader !== null) return [leader];
   if (remembered !== null && remembered.servers.length > 0) {
     // Replicas on living servers count even if the ledger does not know them.
@@ -186,7 +213,7 @@ function serversThatList(
 ): ReadonlySet<string> {
   const probes = earlier === null ? [later] : [earlier, later];
   const lists = (probe: Probe, name: string): boolean => {
-    const jetstream = probe.servers.find((one) => one.name === name)?.jetstream;
+    const jetstream = probe.servers.find((server) => server.name === name)?.jetstream;
     return jetstream !== undefined && isKnown(jetstream) && jetstream.enabled && isKnown(jetstream.streams);
   };
   const alive = [...servers.values()].filter(({ kind }) => kind === "alive").map(({ name }) => name);
@@ -197,15 +224,17 @@ function serversThatList(
  * Servers that had the stream when it was last seen, but not any more. It has moved, maybe to a dead server that nobody
  * remembers. Streams that Relight has deleted or is restoring do not count.
  */
-function serversLeft(
+function formerHosts(
   remembered: LedgerStream | null,
-  seen: readonly (ObservedStream | null)[],
-  listing: ReadonlySet<string>,
+  observations: readonly (ObservedStream | null)[],
+  listingServers: ReadonlySet<string>,
 ): readonly string[] {
   if (remembered === null || remembered.deletedAt !== null || remembered.restoringAt !== null) return [];
   const holds = (server: string): boolean =>
-    seen.some((stream) => stream !== null && knownOr(stream.replicas, []).some((replica) => replica.server === server));
-  return remembered.servers.filter((server) => listing.has(server) && !holds(server));
+    observations.some(
+      (stream) => stream !== null && knownOr(stream.replicas, []).some((replica) => replica.server === server),
+    );
+  return remembered.servers.filter((server) => listingServers.has(server) && !holds(server));
 }
 
 function byKey(probe: Probe): ReadonlyMap<string, ObservedStream> {

@@ -61,9 +61,9 @@ export async function askStreams(
   listed: Omit<AccountView, "streams">,
   { streamMs, silentMs, silent, also, signal }: AskStreamsOptions,
 ): Promise<AccountView> {
-  const known = new Set([...knownOr(listed.names, []), ...also]);
+  const names = new Set([...knownOr(listed.names, []), ...also]);
   const streams = new Map<string, StreamView>();
-  await inParallel([...known], concurrency, async (name) => {
+  await inParallel([...names], concurrency, async (name) => {
     signal?.throwIfAborted();
     const view = await askStream(api, name, silent.has(name) ? silentMs : streamMs);
     streams.set(name, view);
@@ -74,15 +74,15 @@ export async function askStreams(
 /** The account of a connection, as the user may ask for it, else as the system account knows it. */
 async function accountName(api: JetStreamApi, system: NatsConnection | undefined): Promise<Known<string>> {
   // While its server dies, a connection gets no answer. Its streams would be remembered as those of a second account.
-  const known = api.account ?? landingOf(api.connection)?.told?.account;
-  if (known) return known;
+  const loginAccount = api.account ?? landingOf(api.connection)?.told?.account;
+  if (loginAccount) return loginAccount;
   try {
     const reply = await api.connection.request("$SYS.REQ.USER.INFO", "", { timeout: api.timeoutMs });
     const account = reply.json<{ data?: { account?: string } }>().data?.account;
     return account ?? { unseen: "not-told" };
   } catch (error) {
-    const told = system && (await accountOfConnection(api.connection, system, api.timeoutMs));
-    return told ?? whyUnknown(error);
+    const reportedAccount = system && (await accountOfConnection(api.connection, system, api.timeoutMs));
+    return reportedAccount ?? whyUnknown(error);
   }
 }
 
@@ -91,8 +91,9 @@ async function listNames(api: JetStreamApi): Promise<Pick<AccountView, "names" |
     return { names: (await api.streamNames()).sort() };
   } catch (error) {
     const names = apiUnknown(error);
-    const none = isRelightError(error) && error.context.errCode === ApiErrorCode.jetStreamNotEnabledForAccount;
-    return none ? { names, withoutJetStream: true } : { names };
+    const lacksJetStream =
+      isRelightError(error) && error.context.errCode === ApiErrorCode.jetStreamNotEnabledForAccount;
+    return lacksJetStream ? { names, withoutJetStream: true } : { names };
   }
 }
 

@@ -22,28 +22,34 @@ export async function checkStreams(
   ledger: Ledger,
   asked: ReadonlyMap<Known<string>, AskedAccount>,
 ): Promise<Probe> {
-  const memory = new Map(ledger.streams.map((known) => [streamKey(known.account, known.name), known]));
+  const ledgerEntries = new Map(ledger.streams.map((entry) => [streamKey(entry.account, entry.name), entry]));
   const checks = new Map<ObservedStream, Known<StreamCheck>>();
-  await inParallel(allStreams(probe), concurrency, async (seen) => {
-    const known = memory.get(streamKey(seen.account, seen.name));
-    const account = asked.get(seen.account);
-    const mark = known && markToCheck(ledger, known, seen, probe);
+  await inParallel(allStreams(probe), concurrency, async (stream) => {
+    const entry = ledgerEntries.get(streamKey(stream.account, stream.name));
+    const account = asked.get(stream.account);
+    const mark = entry && markToCheck(ledger, entry, stream, probe);
     if (!mark || !account) return;
-    const info = account.view.streams.get(seen.name)?.info;
+    const info = account.view.streams.get(stream.name)?.info;
     const check = info?.cluster?.leader ? await checkStream(account.api, info, mark) : noAnswer;
-    if (check) checks.set(seen, check);
+    if (check) checks.set(stream, check);
   });
   if (checks.size === 0) return probe;
-  const checked = (seen: ObservedStream): ObservedStream => {
-    const check = checks.get(seen);
-    return check ? { ...seen, check } : seen;
+  const withCheck = (stream: ObservedStream): ObservedStream => {
+    const check = checks.get(stream);
+    return check ? { ...stream, check } : stream;
   };
-  return { ...probe, accounts: probe.accounts.map((one) => ({ ...one, streams: one.streams.map(checked) })) };
+  return {
+    ...probe,
+    accounts: probe.accounts.map((account) => ({ ...account, streams: account.streams.map(withCheck) })),
+  };
 }
 
 const noAnswer = { unseen: "no-answer" } as const;
 
-/** Undefined: this user cannot read the messages, so another attempt would not help. */
+/**
+ * Finds the last message that survives from before `mark`, the stream's recorded end, and checks whether the next one
+ * reuses a recorded sequence. Undefined: this user cannot read messages, so a retry would not help.
+ */
 async function checkStream(api: JetStreamApi, info: StreamInfo, mark: Mark): Promise<Known<StreamCheck> | undefined> {
   try {
     const keptSeq = await lastStoredBy(api, info, Date.parse(mark.time ?? ""), mark.seq);

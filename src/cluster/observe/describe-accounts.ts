@@ -1,3 +1,7 @@
+/**
+ * Joins the two sources of a probe. An account's API lists all its streams, including offline ones, but needs that
+ * account's credentials. The system account sees every account, but only the replicas on running servers.
+ */
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { unfinishedRestore } from "../../jetstream/unfinished-restore.ts";
@@ -31,52 +35,56 @@ const concurrency = 16;
 /** All known accounts: those of the credentials, those that could not be opened, and those with a stream on any server. */
 export async function describeAccounts(evidence: AccountsEvidence): Promise<readonly ObservedAccount[]> {
   const { system, asked, unopened = [] } = evidence;
-  const held = heldByAccount(system);
-  const own = new Map<string, AskedAccount>();
-  for (const one of asked) {
-    const name = knownOr(ownAccount(system, one.view), nameless);
+  const replicaIndex = indexReplicas(system);
+  const askedByName = new Map<string, AskedAccount>();
+  for (const askedAccount of asked) {
+    const name = knownOr(ownAccount(system, askedAccount.view), nameless);
     // Two credentials of one account get the same answers.
-    if (!own.has(name)) own.set(name, one);
+    if (!askedByName.has(name)) askedByName.set(name, askedAccount);
   }
   // In operator mode servers call an account by its nametag and by its id, and the account calls itself by its id.
-  const names = new Set([...held.keys(), ...own.keys(), ...unopened.map(({ account }) => account)]);
+  const names = new Set([...replicaIndex.keys(), ...askedByName.keys(), ...unopened.map(({ account }) => account)]);
   const observed: ObservedAccount[] = [];
   for (const name of [...names].sort()) {
     // An account without JetStream has no streams to show.
-    if (own.get(name)?.view.withoutJetStream && !held.has(name)) continue;
-    observed.push(await describeAccount(name, held.get(name) ?? new Map(), own.get(name), evidence));
+    if (askedByName.get(name)?.view.withoutJetStream && !replicaIndex.has(name)) continue;
+    observed.push(await describeAccount(name, replicaIndex.get(name) ?? new Map(), askedByName.get(name), evidence));
   }
   return observed;
 }
 
 async function describeAccount(
   account: string,
-  held: ReadonlyMap<string, readonly StreamReplica[]>,
+  replicasByStream: ReadonlyMap<string, readonly StreamReplica[]>,
   asked: AskedAccount | undefined,
   { system, timeoutMs }: AccountsEvidence,
 ): Promise<ObservedAccount> {
   const { api, view } = asked ?? {};
-  const alone = isKnown(system) ? system.alone : [];
-  const names = view ? listedBy(alone, view.names) : ({ unseen: "no-account-credential" } as const);
-  const known = [...(view?.streams ?? [])].filter(([name, { info }]) => held.has(name) || !isFrom(alone, info));
+  const standaloneServers = isKnown(system) ? system.alone : [];
+  const names = view ? trustedNames(standaloneServers, view.names) : ({ unseen: "no-account-credential" } as const);
+  const clusterResponses = [...(view?.streams ?? [])].filter(
+    ([name, { info }]) => replicasByStream.has(name) || !isFromStandalone(standaloneServers, info),
+  );
   // A stream of the earlier probe that no server holds any more was deleted.
-  const told = known.filter(([, { answer }]) => answer.kind !== "not-found");
-  const all = [...new Set([...told.map(([name]) => name), ...held.keys()])].sort();
-  const streams: ObservedStream[] = new Array(all.length);
-  await inParallel([...all.entries()], concurrency, async ([index, name]) => {
-    const replicas: Known<readonly StreamReplica[]> = isUnknown(system) ? system : (held.get(name) ?? []);
-    const own: StreamView = view?.streams.get(name) ?? { answer: { kind: "not-asked" } };
-    const { answer, info }: StreamView = isFrom(alone, own.info) ? { answer: elsewhere } : own;
+  const existingStreams = clusterResponses.filter(([, { answer }]) => answer.kind !== "not-found");
+  const streamNames = [...new Set([...existingStreams.map(([name]) => name), ...replicasByStream.keys()])].sort();
+  const streams: ObservedStream[] = new Array(streamNames.length);
+  await inParallel([...streamNames.entries()], concurrency, async ([index, name]) => {
+    const replicas: Known<readonly StreamReplica[]> = isUnknown(system) ? system : (replicasByStream.get(name) ?? []);
+    const response: StreamView = view?.streams.get(name) ?? { answer: { kind: "not-asked" } };
+    const { answer, info }: StreamView = isFromStandalone(standaloneServers, response.info)
+      ? { answer: foreignAnswer }
+      : response;
     const config = info?.config ?? knownOr(replicas, []).find(({ detail }) => detail.config)?.detail.config;
     // If no living server holds the stream, nobody can answer for its consumers either.
-    const dead = info === undefined && view !== undefined && isKnown(replicas) && replicas.length === 0;
-    const consumers = dead
+    const hasNoReplica = info === undefined && view !== undefined && isKnown(replicas) && replicas.length === 0;
+    const consumers = hasNoReplica
       ? ({ unseen: "no-answer" } as const)
       : await describeConsumers({
           stream: name,
           settings: config ? toStreamSettings(config) : { unseen: "no-answer" },
           replicas,
-          home: info?.cluster?.leader,
+          streamLeader: info?.cluster?.leader,
           api,
           mayHaveSome: !view || info === undefined || info.state.consumer_count > 0,
           timeoutMs,
@@ -89,16 +97,16 @@ async function describeAccount(
 }
 
 /** Whether an answer came from one of the servers that run JetStream by themselves. */
-function isFrom(alone: readonly string[], info: StreamInfo | undefined): boolean {
-  return alone.includes(info?.cluster?.leader ?? "");
+function isFromStandalone(standaloneServers: readonly string[], info: StreamInfo | undefined): boolean {
+  return standaloneServers.includes(info?.cluster?.leader ?? "");
 }
 
-const elsewhere = { kind: "refused", detail: "a server outside this cluster responded" } as const;
+const foreignAnswer = { kind: "refused", detail: "a server outside this cluster responded" } as const;
 
 /** The stream list, or unknown if a server outside this cluster may have answered instead. */
-function listedBy(alone: readonly string[], names: Known<readonly string[]>): Known<readonly string[]> {
-  if (alone.length === 0 || isUnknown(names)) return names;
-  const detail = `the response may have come from ${nameList(alone)} (standalone JetStream in the same domain as this cluster)`;
+function trustedNames(standaloneServers: readonly string[], names: Known<readonly string[]>): Known<readonly string[]> {
+  if (standaloneServers.length === 0 || isUnknown(names)) return names;
+  const detail = `the response may have come from ${nameList(standaloneServers)} (standalone JetStream in the same domain as this cluster)`;
   return { unseen: "not-told", detail };
 }
 
@@ -108,23 +116,25 @@ function listedBy(alone: readonly string[], names: Known<readonly string[]>): Kn
  */
 export function ownAccount(system: Known<SystemView>, { account, streams }: AccountView): Known<string> {
   if (isKnown(account)) return account;
-  const told = [...streams].flatMap(([name, { info }]) => (info ? [{ name, created: info.created }] : []));
-  const fitting = [...heldByAccount(system)].filter(([, own]) =>
-    told.every(({ name, created }) => own.get(name)?.some(({ detail }) => detail.created === created)),
+  const answeredStreams = [...streams].flatMap(([name, { info }]) => (info ? [{ name, created: info.created }] : []));
+  const matchingAccounts = [...indexReplicas(system)].filter(([, accountReplicas]) =>
+    answeredStreams.every(({ name, created }) =>
+      accountReplicas.get(name)?.some(({ detail }) => detail.created === created),
+    ),
   );
-  const [only] = fitting;
-  return told.length > 0 && fitting.length === 1 && only ? only[0] : account;
+  const [only] = matchingAccounts;
+  return answeredStreams.length > 0 && matchingAccounts.length === 1 && only ? only[0] : account;
 }
 
-type Held = Map<string, Map<string, StreamReplica[]>>;
+type ReplicaIndex = Map<string, Map<string, StreamReplica[]>>;
 
 /** The replicas that servers reported, by account and stream. */
-function heldByAccount(system: Known<SystemView>): Held {
-  const held: Held = new Map();
+function indexReplicas(system: Known<SystemView>): ReplicaIndex {
+  const replicaIndex: ReplicaIndex = new Map();
   for (const { ping, jsz } of isKnown(system) ? system.servers : []) {
     for (const account of isKnown(jsz) ? (jsz.account_details ?? []) : []) {
-      const streams = held.get(accountKey(account)) ?? new Map<string, StreamReplica[]>();
-      held.set(accountKey(account), streams);
+      const streams = replicaIndex.get(accountKey(account)) ?? new Map<string, StreamReplica[]>();
+      replicaIndex.set(accountKey(account), streams);
       for (const detail of account.stream_detail ?? []) {
         const replicas = streams.get(detail.name) ?? [];
         replicas.push({ server: ping.server.name, detail });
@@ -132,12 +142,12 @@ function heldByAccount(system: Known<SystemView>): Held {
       }
     }
   }
-  return held;
+  return replicaIndex;
 }
 
 /** Names of the streams of one account that any server holds. */
 export function heldStreams(system: Known<SystemView>, account: string): readonly string[] {
-  return [...(heldByAccount(system).get(account)?.keys() ?? [])];
+  return [...(indexReplicas(system).get(account)?.keys() ?? [])];
 }
 
 function accountKey({ id, name }: AccountDetail): string {

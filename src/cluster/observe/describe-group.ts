@@ -5,7 +5,7 @@ import { hasQuorumBehindIt } from "../state/quorum.ts";
 import type { GroupAnswer, PeerAnswer } from "./server-answers.ts";
 
 /** What one member reports of its Raft group. */
-export interface Testimony {
+export interface MemberReport {
   readonly server: string;
   readonly group: Pick<GroupAnswer, "leader" | "replicas">;
   /** The quorum, if it is not the majority of the listed members. */
@@ -25,17 +25,19 @@ const ghostName = /^Server name unknown/;
  * Puts a Raft group together from the reports of its members. Only a leader knows the condition of the others, so what
  * followers report of them is left out. A server that claims to lead without a quorum does not count as leader.
  */
-export function describeGroup(testimonies: readonly Testimony[]): ObservedGroup {
-  const claims = testimonies.filter(({ server, group }) => group.leader === server);
+export function describeGroup(reports: readonly MemberReport[]): ObservedGroup {
+  const claims = reports.filter(({ server, group }) => group.leader === server);
   const claimants = [...new Set(claims.map(({ server }) => server))].sort();
-  const led = claims.map(({ server, group, quorum }) => {
+  const claimedGroups = claims.map(({ server, group, quorum }) => {
     return { server, quorum, peers: peersOfLeader(server, group.replicas ?? []) };
   });
-  const effective = led.filter(({ server, peers, quorum }) => hasQuorumBehindIt(server, peers, quorum));
-  const [chosen] = effective.length > 0 ? effective : led;
-  const leader = effective.length === 1 ? (chosen?.server ?? null) : null;
+  const groupsWithQuorum = claimedGroups.filter(({ server, peers, quorum }) =>
+    hasQuorumBehindIt(server, peers, quorum),
+  );
+  const [chosen] = groupsWithQuorum.length > 0 ? groupsWithQuorum : claimedGroups;
+  const leader = groupsWithQuorum.length === 1 ? (chosen?.server ?? null) : null;
   if (chosen) return { leader, claimants, peers: chosen.peers };
-  return { leader, claimants, peers: peersOfFollowers(testimonies) };
+  return { leader, claimants, peers: peersOfFollowers(reports) };
 }
 
 function peersOfLeader(leader: string, replicas: readonly PeerAnswer[]): readonly ObservedPeer[] {
@@ -57,12 +59,12 @@ function peersOfLeader(leader: string, replicas: readonly PeerAnswer[]): readonl
 }
 
 /** Only names: every member that is listed, and those that reported, because a member may not list itself. */
-function peersOfFollowers(testimonies: readonly Testimony[]): Known<readonly ObservedPeer[]> {
+function peersOfFollowers(reports: readonly MemberReport[]): Known<readonly ObservedPeer[]> {
   const peers = new Map<string, ObservedPeer>();
-  const add = (who: Pick<ObservedPeer, "name" | "peer">): void => {
-    peers.set(who.peer, { ...who, standing: { unseen: "not-told", detail: "the Raft group has no leader" } });
+  const add = (member: Pick<ObservedPeer, "name" | "peer">): void => {
+    peers.set(member.peer, { ...member, standing: { unseen: "not-told", detail: "the Raft group has no leader" } });
   };
-  for (const { server, group } of testimonies) {
+  for (const { server, group } of reports) {
     add({ name: server, peer: peerIdOf(server) });
     for (const replica of group.replicas ?? []) add(identity(replica));
   }

@@ -2,7 +2,7 @@ import { isKnown, type Known } from "../state/known.ts";
 import type { MetaClaim, ObservedMeta, ObservedPeer } from "../state/observed-server.ts";
 import { peerIdOf } from "../state/peer-id.ts";
 import { quorumOf } from "../state/quorum.ts";
-import { describeGroup, identity, type Testimony } from "./describe-group.ts";
+import { describeGroup, identity, type MemberReport } from "./describe-group.ts";
 import type { MetaAnswer } from "./server-answers.ts";
 import type { ServerView } from "./system-view.ts";
 
@@ -10,35 +10,37 @@ import type { ServerView } from "./system-view.ts";
 export function describeMeta(servers: readonly ServerView[]): Known<ObservedMeta> {
   const answers = servers.flatMap(({ ping, jsz }) => {
     const meta = (isKnown(jsz) ? jsz.meta_cluster : undefined) ?? ping.statsz?.jetstream?.meta;
-    return meta ? [{ server: ping.server.name, meta, holds: isKnown(jsz) && (jsz.streams ?? 0) > 0 }] : [];
+    return meta ? [{ server: ping.server.name, meta, hasStreams: isKnown(jsz) && (jsz.streams ?? 0) > 0 }] : [];
   });
   if (answers.length === 0) return { unseen: "not-told", detail: "no reachable server is in a meta group" };
-  const testimonies = answers.map(({ server, meta }): Testimony => {
+  const reports = answers.map(({ server, meta }): MemberReport => {
     const { leader, replicas = null } = meta;
     return { server, group: { replicas, leader: leader || undefined }, quorum: requiredQuorum(meta) };
   });
-  const { leader, claimants, peers } = describeGroup(testimonies);
+  const { leader, claimants, peers } = describeGroup(reports);
   const claims = answers.map(({ server, meta }): MetaClaim => {
-    const named = meta.leader ? identity({ name: meta.leader }) : null;
-    const known = answers.find((other) => peerIdOf(other.server) === named?.peer)?.server;
-    return { server, leader: named?.name ?? known ?? null, size: meta.cluster_size ?? 0 };
+    const reportedLeader = meta.leader ? identity({ name: meta.leader }) : null;
+    const nameFromPeerId = answers.find((other) => peerIdOf(other.server) === reportedLeader?.peer)?.server;
+    return { server, leader: reportedLeader?.name ?? nameFromPeerId ?? null, size: meta.cluster_size ?? 0 };
   });
-  const leaders = answers.find(({ server }) => server === leader)?.meta;
+  const leaderReport = answers.find(({ server }) => server === leader)?.meta;
   // A server that came back with an emptied disk reports only its configured size.
-  const holders = answers.filter(({ holds }) => holds);
-  const sizes = (holders.length > 0 ? holders : answers).map(({ meta }) => meta.cluster_size ?? 0);
-  const size = leaders?.cluster_size ?? Math.max(...sizes);
-  const complete = isKnown(peers) && peers.length >= size;
+  const serversWithStreams = answers.filter(({ hasStreams }) => hasStreams);
+  const sizes = (serversWithStreams.length > 0 ? serversWithStreams : answers).map(
+    ({ meta }) => meta.cluster_size ?? 0,
+  );
+  const size = leaderReport?.cluster_size ?? Math.max(...sizes);
+  const areAllMembersListed = isKnown(peers) && peers.length >= size;
   return {
     leader,
     whyNoLeader: leader === null ? whyNoLeader(claims, claimants, peers, size) : null,
     claims,
     size,
-    quorumNeeded: leaders?.quorum_needed ?? quorumOf(size),
+    quorumNeeded: leaderReport?.quorum_needed ?? quorumOf(size),
     // Without a leader old servers report only the size, and those that answer may not be all members.
-    peers: complete ? peers : { unseen: "not-told", detail: "only the meta leader can list all members" },
+    peers: areAllMembersListed ? peers : { unseen: "not-told", detail: "only the meta leader can list all members" },
     rescue: answers.some(({ meta }) => meta.rescue === true),
-    pending: pendingOf(leaders),
+    pending: pendingOf(leaderReport),
   };
 }
 
@@ -67,9 +69,10 @@ function whyNoLeader(
     const members = isKnown(peers) ? Math.max(peers.length, size) : size;
     return `${claimant} claims leadership but has not reached a quorum of ${members} members in the last 10 s`;
   }
-  const named = [...new Set(claims.flatMap(({ leader }) => (leader === null ? [] : [leader])))];
-  const silent = named.filter((name) => !claims.some(({ server }) => server === name));
+  const reportedLeaders = [...new Set(claims.flatMap(({ leader }) => (leader === null ? [] : [leader])))];
+  const silent = reportedLeaders.filter((name) => !claims.some(({ server }) => server === name));
   if (silent.length > 0) return `the reported leader (${silent.join(" or ")}) is unreachable`;
-  if (named.length > 0) return `the reported leader (${named.join(" or ")}) does not claim leadership`;
+  if (reportedLeaders.length > 0)
+    return `the reported leader (${reportedLeaders.join(" or ")}) does not claim leadership`;
   return "no reachable server reports a leader";
 }

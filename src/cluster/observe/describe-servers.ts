@@ -64,8 +64,8 @@ function amount(value = 0): number {
 
 function describeHealthz({ status, error, errors }: HealthzAnswer): ObservedHealthz {
   // Sorted, because servers report them in any order, and a watch would take that for a change.
-  const told = errors?.map((one) => one.error).sort() ?? (error ? [error] : []);
-  return { ok: status === "ok", errors: told.length === 0 && status !== "ok" ? [status] : told };
+  const messages = errors?.map((failure) => failure.error).sort() ?? (error ? [error] : []);
+  return { ok: status === "ok", errors: messages.length === 0 && status !== "ok" ? [status] : messages };
 }
 
 /** A server that did not answer and is only known from others. */
@@ -105,13 +105,13 @@ export async function monitoringPorts(
   { servers }: Probe,
   timeoutMs = 2_000,
 ): Promise<readonly MonitoringPort[]> {
-  const asked = servers.map(async ({ name, id }): Promise<readonly MonitoringPort[]> => {
+  const requests = servers.map(async ({ name, id }): Promise<readonly MonitoringPort[]> => {
     const varz = isKnown(id) ? await askServer<VarzAnswer>(system, id, "VARZ", { body: {}, timeoutMs }) : id;
     if (!isKnown(varz)) return [];
     const { http_host: host = "", http_port: http = 0, https_port: https = 0 } = varz;
     return [http, https].filter((port) => port > 0).map((port) => ({ server: name, host: host || "0.0.0.0", port }));
   });
-  return (await Promise.all(asked)).flat();
+  return (await Promise.all(requests)).flat();
 }
 
 export interface MonitoringPort {

@@ -11,7 +11,7 @@ import type {
   StreamOrigin,
   StreamSettings,
 } from "../state/observed-stream.ts";
-import { describeGroup, identity, type Testimony } from "./describe-group.ts";
+import { describeGroup, identity, type MemberReport } from "./describe-group.ts";
 import type { GroupAnswer, ReplicaState, StreamDetail } from "./server-answers.ts";
 
 /** Everything that was reported of one stream. */
@@ -35,31 +35,34 @@ export interface StreamReplica {
 export function describeStream(evidence: StreamEvidence): ObservedStream {
   const { account, name, answer, info } = evidence;
   const details = isUnknown(evidence.replicas) ? [] : evidence.replicas;
-  const group = describeGroup(testimoniesOf(info, details));
-  const spoken = info !== undefined || details.length > 0;
-  const led = details.find(({ server }) => server === group.leader);
+  const group = describeGroup(memberReports(info, details));
+  const isReported = info !== undefined || details.length > 0;
+  const leaderReplica = details.find(({ server }) => server === group.leader);
   const groups = [
     info?.cluster as GroupAnswer | undefined,
     ...details.map(({ detail }) => detail.cluster ?? undefined),
   ];
-  const why: Unknown = answer.kind === "not-asked" ? { unseen: "no-account-credential" } : { unseen: "no-answer" };
+  const unreported: Unknown =
+    answer.kind === "not-asked" ? { unseen: "no-account-credential" } : { unseen: "no-answer" };
   const config = info?.config ?? details.find(({ detail }) => detail.config)?.detail.config;
-  const state = info?.cluster?.leader === group.leader ? info?.state : (led?.detail.state ?? info?.state);
-  const raftGroup = groups.find((one) => one?.raft_group)?.raft_group ?? led?.detail.stream_raft_group;
+  // Only the leader's counters are reliable. STREAM.INFO is newer, so it wins if the leader sent it.
+  const state = info?.cluster?.leader === group.leader ? info?.state : (leaderReplica?.detail.state ?? info?.state);
+  const raftGroup = groups.find((report) => report?.raft_group)?.raft_group ?? leaderReplica?.detail.stream_raft_group;
+  const unknownState: Unknown = isReported ? { unseen: "not-told", detail: noLeader } : unreported;
   return {
     account,
     name,
     answer,
-    config: config ? toStreamSettings(config) : why,
-    created: createdOf(info, group.leader, led, details) ?? why,
-    raftGroup: spoken ? (raftGroup ?? null) : why,
-    leader: spoken ? group.leader : why,
+    config: config ? toStreamSettings(config) : unreported,
+    created: createdOf(info, group.leader, leaderReplica, details) ?? unreported,
+    raftGroup: isReported ? (raftGroup ?? null) : unreported,
+    leader: isReported ? group.leader : unreported,
     claimants: group.claimants,
-    peers: spoken ? group.peers : why,
-    state: group.leader !== null && state ? countersOf(state) : spoken ? { unseen: "not-told", detail: noLeader } : why,
+    peers: isReported ? group.peers : unreported,
+    state: group.leader !== null && state ? countersOf(state) : unknownState,
     replicas: isUnknown(evidence.replicas)
       ? evidence.replicas
-      : evidence.replicas.map((one) => replicaOf(one, config?.max_age)),
+      : evidence.replicas.map((replica) => replicaOf(replica, config?.max_age)),
     desired: desiredOf(groups),
     consumers: evidence.consumers,
   };
@@ -72,13 +75,14 @@ export function describeStream(evidence: StreamEvidence): ObservedStream {
 function createdOf(
   info: StreamInfo | undefined,
   leader: string | null,
-  led: StreamReplica | undefined,
+  leaderReplica: StreamReplica | undefined,
   details: readonly StreamReplica[],
 ): string | undefined {
-  if (info !== undefined && (led?.detail.created === undefined || info.cluster?.leader === leader)) return info.created;
-  if (led?.detail.created !== undefined) return led.detail.created;
-  const told = new Set(details.map(({ detail }) => detail.created));
-  return told.size === 1 ? [...told][0] : undefined;
+  if (info !== undefined && (leaderReplica?.detail.created === undefined || info.cluster?.leader === leader))
+    return info.created;
+  if (leaderReplica?.detail.created !== undefined) return leaderReplica.detail.created;
+  const reportedTimes = new Set(details.map(({ detail }) => detail.created));
+  return reportedTimes.size === 1 ? [...reportedTimes][0] : undefined;
 }
 
 const noLeader = "the stream has no leader";
@@ -87,16 +91,21 @@ const noLeader = "the stream has no leader";
  * The reports on the group: from the servers with a replica, and from the server that answered INFO. That is the
  * leader, or, without one, a member that does not give its name but lists itself among the others.
  */
-function testimoniesOf(info: StreamInfo | undefined, details: readonly StreamReplica[]): readonly Testimony[] {
-  const own = details.map(({ server, detail }): Testimony => ({ server, group: detail.cluster ?? { leader: server } }));
+function memberReports(info: StreamInfo | undefined, details: readonly StreamReplica[]): readonly MemberReport[] {
+  const serverReports = details.map(
+    ({ server, detail }): MemberReport => ({ server, group: detail.cluster ?? { leader: server } }),
+  );
   const cluster = info?.cluster as GroupAnswer | undefined;
-  if (!cluster) return own;
+  if (!cluster) return serverReports;
   if (cluster.leader) {
     // INFO came later than the servers' answers. If another server claimed to lead then, both claims count.
-    return [{ server: cluster.leader, group: cluster }, ...own.filter(({ server }) => server !== cluster.leader)];
+    return [
+      { server: cluster.leader, group: cluster },
+      ...serverReports.filter(({ server }) => server !== cluster.leader),
+    ];
   }
   const [member] = cluster.replicas ?? [];
-  return own.length > 0 || !member ? own : [{ server: member.name, group: cluster }];
+  return serverReports.length > 0 || !member ? serverReports : [{ server: member.name, group: cluster }];
 }
 
 export function toStreamSettings(config: StreamConfig): StreamSettings {

@@ -26,22 +26,29 @@ export async function serversHere(
   connected: ConnectedServer,
   askDomain: () => Promise<string | undefined>,
 ): Promise<ServersHere> {
-  const own = answers.find(({ server }) => server.id === connected.server_id);
-  if (own && isAlone(own)) return { here: [own], alone: [] };
+  const connectedAnswer = answers.find(({ server }) => server.id === connected.server_id);
+  if (connectedAnswer && isAlone(connectedAnswer)) return { here: [connectedAnswer], alone: [] };
+
+  // The connected server's cluster, and those behind its gateways.
   const clusters = new Set(connected.cluster === undefined ? [] : [connected.cluster]);
   for (const { server, statsz } of answers) {
     if (server.cluster !== connected.cluster) continue;
     for (const { name } of statsz?.gateways ?? []) clusters.add(name);
   }
-  const near = answers.find((one) => hasJetStream(one) && !isAlone(one) && clusters.has(one.server.cluster ?? ""));
-  const domain = connected.jetstream ? connected.domain : near ? near.server.domain : await askDomain();
-  const fitting = answers.filter((one) => hasJetStream(one) && (one.server.domain ?? "") === (domain ?? ""));
-  const members = fitting.filter((one) => !isAlone(one));
+  const nearbyMember = answers.find(
+    (answer) => hasJetStream(answer) && !isAlone(answer) && clusters.has(answer.server.cluster ?? ""),
+  );
+  const jetStreamServer = connected.jetstream ? connected : nearbyMember?.server;
+  const domain = jetStreamServer ? jetStreamServer.domain : await askDomain();
+
+  // Keep the domain's clustered servers, and servers without JetStream that share a cluster with them.
+  const inDomain = answers.filter((answer) => hasJetStream(answer) && (answer.server.domain ?? "") === (domain ?? ""));
+  const members = inDomain.filter((answer) => !isAlone(answer));
   for (const { server } of members) clusters.add(server.cluster ?? "");
-  const here = answers.filter((one) => {
-    return members.includes(one) || (!hasJetStream(one) && clusters.has(one.server.cluster ?? ""));
+  const here = answers.filter((answer) => {
+    return members.includes(answer) || (!hasJetStream(answer) && clusters.has(answer.server.cluster ?? ""));
   });
-  return { here, alone: fitting.filter(isAlone).map(({ server }) => server.name) };
+  return { here, alone: inDomain.filter(isAlone).map(({ server }) => server.name) };
 }
 
 const hasJetStream = ({ server }: StatszAnswer): boolean => server.jetstream !== false;

@@ -57,10 +57,10 @@ export function withForeignOrigins(
   const resolved = (copy: ObservedStream): ObservedStream => {
     if (!isKnown(copy.config)) return copy;
     const resolve = (origin: StreamOrigin): StreamOrigin => {
-      const found =
+      const originIdentity =
         origin.external && finder.follow(accountIdentity(copy.account, domain), origin.external, origin.name);
-      return found && splitIdentity(found).domain === domain
-        ? { ...origin, account: splitIdentity(found).account }
+      return originIdentity && splitIdentity(originIdentity).domain === domain
+        ? { ...origin, account: splitIdentity(originIdentity).account }
         : origin;
     };
     const { mirror, sources } = copy.config;

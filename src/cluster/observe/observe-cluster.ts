@@ -1,3 +1,7 @@
+/**
+ * Probes a cluster: queries the servers through the system account and the streams through each account's API, then
+ * joins the responses. Whatever does not respond is recorded as unknown, never as absent.
+ */
 import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -68,33 +72,46 @@ export async function observeCluster(options: ObserveOptions): Promise<Probe> {
     ? probeAsSystem(system, { pingMs, expected, askDomain: () => domainOf(account ?? others[0]), signal, clock })
     : Promise.resolve(noSystem);
   const apis = account ? [account, ...others] : others;
-  const [view, ...lists] = await Promise.all([probing, ...apis.map((api) => listAccount(api, system))]);
+  const [systemView, ...lists] = await Promise.all([probing, ...apis.map((api) => listAccount(api, system))]);
   const asked = await Promise.all(
-    lists.map((listed, index) => observeAccount(apis[index] as JetStreamApi, listed, view, options)),
+    lists.map((listed, index) => observeAccount(apis[index] as JetStreamApi, listed, systemView, options)),
   );
-  const described = await describeAccounts({ system: view, asked, unopened, timeoutMs: streamMs });
-  const domain = knownOr(view, undefined)?.servers.find(({ ping }) => ping.server.domain)?.ping.server.domain;
+  const described = await describeAccounts({ system: systemView, asked, unopened, timeoutMs: streamMs });
+
+  // Account imports show which mirrors and sources copy from other accounts.
+  const domain = knownOr(systemView, undefined)?.servers.find(({ ping }) => ping.server.domain)?.ping.server.domain;
   const { jwts = [] } = options;
   const link = system && { system, timeoutMs: streamMs, signal, clock };
-  const importers = link && isKnown(view) ? await withServerImports(link, view, described, jwts) : jwts;
+  const importers = link && isKnown(systemView) ? await withServerImports(link, systemView, described, jwts) : jwts;
   const accounts = withForeignOrigins(described, importers, domain ?? null);
-  const meta = isUnknown(view) ? view : describeMeta(view.servers);
-  const servers = gatherServers({ view, meta, accounts, earlier });
-  const names = asked.map((one) => ownAccount(view, one.view));
+
+  const meta = isUnknown(systemView) ? systemView : describeMeta(systemView.servers);
+  const servers = gatherServers({ view: systemView, meta, accounts, earlier });
+  const sight = describeSight(options, systemView, asked, { servers, meta });
+  const takenAt = new Date(start).toISOString();
+  const probe = { takenAt, tookMs: clock.now() - start, sight, servers, meta, accounts };
+  if (!options.ledger || sight.standalone) return probe;
+  const askedByName = new Map(asked.map((askedAccount) => [ownAccount(systemView, askedAccount.view), askedAccount]));
+  return await checkStreams(probe, options.ledger, askedByName);
+}
+
+/** Records how much of the cluster the credentials could see. */
+function describeSight(
+  { account, unopened }: ObserveOptions,
+  view: Known<SystemView>,
+  asked: readonly AskedAccount[],
+  { servers, meta }: Pick<Probe, "servers" | "meta">,
+): Sight {
+  const names = asked.map((askedAccount) => ownAccount(view, askedAccount.view));
   const noAccount: Unknown = { unseen: "no-account-credential" };
-  const answers = isUnknown(view) ? view : ("answers" as const);
-  const sight: Sight = {
-    system: answers,
+  return {
+    system: isUnknown(view) ? view : "answers",
     allServersAnswered: isUnknown(view) ? view : everyoneAnswered(view, servers, meta),
     ...(isStandalone(view, asked) ? { standalone: true } : {}),
     account: account ? (names[0] ?? noAccount) : noAccount,
     others: account ? names.slice(1) : names,
-    ...(unopened ? { unopened: unopened.filter((one) => !names.includes(one.account)) } : {}),
+    ...(unopened ? { unopened: unopened.filter((failure) => !names.includes(failure.account)) } : {}),
   };
-  const takenAt = new Date(start).toISOString();
-  const probe = { takenAt, tookMs: clock.now() - start, sight, servers, meta, accounts };
-  if (!options.ledger || sight.standalone) return probe;
-  return await checkStreams(probe, options.ledger, new Map(asked.map((one) => [ownAccount(view, one.view), one])));
 }
 
 /**
@@ -109,12 +126,12 @@ async function observeAccount(
 ): Promise<AskedAccount> {
   const name = knownOr(listed.account, undefined);
   // Without a meta leader nobody lists the streams. Those on dead servers are known only from the probe before.
-  const known = earlier?.accounts.find((one) => one.name === name)?.streams ?? [];
-  const before = known.map((stream) => stream.name);
+  const earlierStreams = earlier?.accounts.find((account) => account.name === name)?.streams ?? [];
+  const earlierNames = earlierStreams.map((stream) => stream.name);
   const silent = new Set(
-    known.flatMap((stream) => (brief && /timeout|offline/.test(stream.answer.kind) ? [stream.name] : [])),
+    earlierStreams.flatMap((stream) => (brief && /timeout|offline/.test(stream.answer.kind) ? [stream.name] : [])),
   );
-  const also = name === undefined ? [] : [...heldStreams(view, name), ...before];
+  const also = name === undefined ? [] : [...heldStreams(view, name), ...earlierNames];
   const silentMs = Math.min(streamMs, briefSilentMs);
   return { api, view: await askStreams(api, listed, { streamMs, silentMs, silent, also, signal }) };
 }
@@ -130,10 +147,10 @@ function isStandalone(view: Known<SystemView>, asked: readonly AskedAccount[]): 
 
 function isOfOneServer({ api, view: { streams } }: AskedAccount): boolean {
   const { cluster, domain, jetstream, server_name: server } = (api.connection.info ?? {}) as ConnectedServer;
-  const ownAnswers = jetstream === true && ["$JS.API", `$JS.${domain}.API`].includes(api.prefix);
+  const servesApiItself = jetstream === true && ["$JS.API", `$JS.${domain}.API`].includes(api.prefix);
   // A leaf node outside a cluster reports its own name as its cluster.
   return (
-    ownAnswers &&
+    servesApiItself &&
     (!cluster || cluster === server) &&
     [...streams.values()].every(({ info }) => !info?.cluster?.leader || info.cluster.leader === server)
   );

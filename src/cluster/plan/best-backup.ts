@@ -1,3 +1,10 @@
+/**
+ * Chooses the backup that a lost stream is restored from. A name does not identify a stream: other accounts may use
+ * it, and the stream may have been recreated. Creation times and traces (the sequence and time of the first and last
+ * message) tell such streams apart.
+ *
+ * Every list of backups here is sorted by last sequence, highest first, so the first match is the most complete.
+ */
 import { isSameHistory, reusesSequences } from "../../backup/loss/history-trace.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import type { StreamCounters } from "../state/cluster-state.ts";
@@ -15,33 +22,38 @@ export interface KnownStream {
   readonly loss?: StreamLoss | undefined;
 }
 
-/**
- * The proven backup that reaches furthest. Backups of the stream itself (`own`) come before those of other streams that
- * had its name. A backup that does not name its account may be of another account, unless the creation times are equal.
- */
+/** `isOwn` is false if there is no backup, or only one of another stream that had this name. */
 export function bestBackup(
   view: View,
   account: string,
   name: string,
-  { times, baseline, pending, loss }: KnownStream,
-): { readonly backup: UsableBackup | null; readonly own: boolean } {
-  const alone = (view.owners.get(name)?.size ?? 0) <= 1;
-  const same = (backup: UsableBackup): boolean => isBackupOf(backup, times, baseline);
-  const mayBe = (backup: UsableBackup): boolean =>
-    backup.account === account || (backup.account === null && (alone || same(backup)));
-  const fitting = view.backups.get(name)?.filter(mayBe) ?? [];
-  if (pending !== null) {
-    const backup = forPendingRestore(fitting, pending) ?? null;
-    return { backup, own: backup !== null };
+  stream: KnownStream,
+): { readonly backup: UsableBackup | null; readonly isOwn: boolean } {
+  const isNameUnique = (view.owners.get(name)?.size ?? 0) <= 1;
+  const accountBackups = (view.backups.get(name) ?? []).filter((backup) => {
+    if (backup.account !== null) return backup.account === account;
+    return isNameUnique || isBackupOf(backup, stream.times, stream.baseline);
+  });
+  if (stream.pending !== null) {
+    const backup = forPendingRestore(accountBackups, stream.pending) ?? null;
+    return { backup, isOwn: backup !== null };
   }
-  const ofStream =
-    times.length === 0 ? ofLastStream(fitting) : fitting.filter((one) => same(one) || one.created === null);
-  // Later backups reach further, but have other messages under the lost sequences.
-  const earlier = ofStream.filter((one) => loss === undefined || isBeforeLoss(one, loss));
-  const candidates = earlier.length > 0 ? earlier : ofStream;
-  // The empty stream that a server puts in the place of a lost one has the same creation time. The messages tell.
-  const own = candidates.find(({ trace }) => !isOtherHistory(trace, baseline ?? undefined)) ?? candidates[0];
-  return own ? { backup: own, own: true } : { backup: fitting[0] ?? null, own: false };
+  const backup = bestOfSameStream(accountBackups, stream);
+  return backup ? { backup, isOwn: true } : { backup: accountBackups[0] ?? null, isOwn: false };
+}
+
+function bestOfSameStream(
+  backups: readonly UsableBackup[],
+  { times, baseline, loss }: KnownStream,
+): UsableBackup | undefined {
+  const mayBeSameStream = (backup: UsableBackup): boolean =>
+    backup.created === null || isBackupOf(backup, times, baseline);
+  const streamBackups = times.length === 0 ? ofLastStream(backups) : backups.filter(mayBeSameStream);
+  // Backups from after a rollback reach further, but have different messages under the lost sequences.
+  const beforeLoss = streamBackups.filter((backup) => loss === undefined || isBeforeLoss(backup, loss));
+  const candidates = beforeLoss.length > 0 ? beforeLoss : streamBackups;
+  // An empty replacement keeps the lost stream's creation time, so only the trace reveals a backup of it.
+  return candidates.find(({ trace }) => !isOtherHistory(trace, baseline ?? undefined)) ?? candidates[0];
 }
 
 const isBeforeLoss = ({ trace, takenAt }: UsableBackup, { until }: StreamLoss): boolean =>
@@ -52,11 +64,11 @@ export const hasLostMessages = (backup: UsableBackup, loss: StreamLoss): boolean
   backup.isOfOpenLoss === true || (isBeforeLoss(backup, loss) && backup.lastSeq >= (loss.firstSeq ?? 1));
 
 /**
- * The backup that was written down, or a better one of the same stream. Backups from after the loss are of the empty
+ * The backup recorded in the ledger, or a better one of the same stream. Backups from after the loss are of the empty
  * stream that took its place, even if a scheduled job wrote them to the same path.
  */
 export function forPendingRestore(backups: readonly UsableBackup[], pending: PendingRestore): UsableBackup | undefined {
-  const isNoted = ({ path, takenAt, lastSeq, messages }: UsableBackup): boolean =>
+  const isRecorded = ({ path, takenAt, lastSeq, messages }: UsableBackup): boolean =>
     (path === pending.backup || takenAt === pending.takenAt) &&
     lastSeq === pending.lastSeq &&
     messages === pending.messages;
@@ -66,26 +78,26 @@ export function forPendingRestore(backups: readonly UsableBackup[], pending: Pen
     isAmong(created, [pending.created ?? ""]) &&
     takenAt <= pending.takenAt &&
     lastSeq === pending.lastSeq;
-  const noted = backups.find(isNoted) ?? backups.find(isRedated);
-  return backups.find(
-    (one) => one === noted || (one.takenAt <= pending.since && areOfOneStream(one, noted ?? pending)),
-  );
+  const recorded = backups.find(isRecorded) ?? backups.find(isRedated);
+  const isOfLostStream = (backup: UsableBackup): boolean =>
+    backup.takenAt <= pending.since && mayBeOfSameStream(backup, recorded ?? pending);
+  return backups.find((backup) => backup === recorded || isOfLostStream(backup));
 }
 
 /** If several streams had the name, the last one is lost. An earlier one may have been longer. */
 function ofLastStream(backups: readonly UsableBackup[]): readonly UsableBackup[] {
   const [newest] = backups.filter(({ lastSeq }) => lastSeq > 0).sort((a, b) => (a.takenAt < b.takenAt ? 1 : -1));
-  return backups.filter((one) => newest === undefined || areOfOneStream(one, newest));
+  return backups.filter((backup) => newest === undefined || mayBeOfSameStream(backup, newest));
 }
 
 type Identity = Pick<UsableBackup, "created" | "trace">;
 
 /** True unless something shows that they are of two streams. */
-function areOfOneStream(one: Identity, other: Identity): boolean {
-  if (isOtherHistory(one.trace, other.trace)) return false;
-  if (one.created === null || other.created === null || isAmong(one.created, [other.created])) return true;
-  return isSameHistory(one.trace ?? null, other.trace ?? null) === true;
+function mayBeOfSameStream(left: Identity, right: Identity): boolean {
+  if (isOtherHistory(left.trace, right.trace)) return false;
+  if (left.created === null || right.created === null || isAmong(left.created, [right.created])) return true;
+  return isSameHistory(left.trace ?? null, right.trace ?? null) === true;
 }
 
-const isOtherHistory = (one: Identity["trace"], other: Identity["trace"]): boolean =>
-  reusesSequences(one ?? null, other) || reusesSequences(other ?? null, one);
+const isOtherHistory = (left: Identity["trace"], right: Identity["trace"]): boolean =>
+  reusesSequences(left ?? null, right) || reusesSequences(right ?? null, left);

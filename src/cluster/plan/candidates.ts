@@ -26,50 +26,56 @@ export interface Candidates {
  * Applies the rules by which the meta leader replaces a peer: the same cluster, the tags of the placement, room for
  * max_bytes, and another value of the unique tag than the `retained` replicas have. Servers that are being drained or
  * are not members yet do not count. Nor do servers that the stream would fill up, because their other streams could
- * then not be written to. `promised`: bytes on each server that other streams will need.
+ * then not be written to. `reserved`: bytes on each server that other streams will need.
  */
 export function candidates(
   view: View,
   stream: StreamHealth,
   retained: readonly string[],
-  promised: ReadonlyMap<string, number> = new Map(),
+  reserved: ReadonlyMap<string, number> = new Map(),
 ): Candidates {
   const placement = stream.settings?.placement ?? null;
   const cluster = placement?.cluster || clusterOf(view, stream.group ?? []);
   const tags = placement?.tags ?? [];
-  const room = stream.settings?.storage === "file" ? Math.max(0, stream.settings.maxBytes) : 0;
-  const held = heldBytes(stream);
+  const maxBytes = stream.settings?.storage === "file" ? Math.max(0, stream.settings.maxBytes) : 0;
+  const storedBytes = heldBytes(stream);
   const names: string[] = [];
   const cramped: string[] = [];
   const refusals: string[] = [];
-  let unique: string | null = null;
+  let uniqueTag: string | null = null;
   for (const server of serversOfKind(view, "alive")) {
     const jetstream = server.seen !== null && isKnown(server.seen.jetstream) ? server.seen.jetstream : null;
-    unique ??= jetstream?.uniqueTag ?? null;
+    uniqueTag ??= jetstream?.uniqueTag ?? null;
     if (retained.includes(server.name)) continue;
-    const reason = refusal(view, server, { cluster, tags, room, unique: jetstream?.uniqueTag ?? null, retained });
+    const reason = rejectionReason(view, server, {
+      cluster,
+      tags,
+      maxBytes,
+      uniqueTag: jetstream?.uniqueTag ?? null,
+      retained,
+    });
     if (reason !== null) refusals.push(`${server.name}: ${reason}`);
-    else if (hasRoom(server, Math.max(room, held), promised)) names.push(server.name);
+    else if (hasRoom(server, Math.max(maxBytes, storedBytes), reserved)) names.push(server.name);
     else {
       cramped.push(server.name);
       const free = groupDigits(jetstream?.freeStorage ?? 0);
-      const others = (promised.get(server.name) ?? 0) > 0 ? " in addition to other planned replicas" : "";
-      refusals.push(`${server.name}: ${free} bytes free, but the stream requires ${groupDigits(held)}${others}`);
+      const others = (reserved.get(server.name) ?? 0) > 0 ? " in addition to other planned replicas" : "";
+      refusals.push(`${server.name}: ${free} bytes free, but the stream requires ${groupDigits(storedBytes)}${others}`);
     }
   }
-  const required = { cluster, tags, room, unique, retained };
+  const required = { cluster, tags, maxBytes, uniqueTag, retained };
   return { names, cramped, refusals, need: describeNeed(required), needId: formatNeedId(required) };
 }
 
 export const anyServer = "any server of the cluster";
 
 /** "in cluster C with tag ssd and 1000 bytes free" */
-function describeNeed({ cluster, tags, room, unique, retained }: Requirements): string {
+function describeNeed({ cluster, tags, maxBytes, uniqueTag, retained }: Requirements): string {
   const otherValue = retained.length > 0 ? ` not used by ${retained.join(" or ")}` : "";
   const features = [
     ...(tags.length > 0 ? [`${tags.length === 1 ? "tag" : "tags"} ${tags.join(", ")}`] : []),
-    ...(unique === null ? [] : [`a unique "${unique}" tag${otherValue}`]),
-    ...(room > 0 ? [`${groupDigits(room)} bytes free`] : []),
+    ...(uniqueTag === null ? [] : [`a unique "${uniqueTag}" tag${otherValue}`]),
+    ...(maxBytes > 0 ? [`${groupDigits(maxBytes)} bytes free`] : []),
   ];
   const parts = [
     ...(cluster ? [`in cluster ${cluster}`] : []),
@@ -78,19 +84,19 @@ function describeNeed({ cluster, tags, room, unique, retained }: Requirements): 
   return parts.join(" ") || anyServer;
 }
 
-function formatNeedId({ cluster, tags, room, unique, retained }: Requirements): string {
+function formatNeedId({ cluster, tags, maxBytes, uniqueTag, retained }: Requirements): string {
   const parts = [
     ...(cluster ? [`in cluster ${cluster}`] : []),
     ...(tags.length > 0 ? [`with the tags ${tags.join(", ")}`] : []),
-    ...(unique === null ? [] : [formatUniqueTagId(unique, retained)]),
-    ...(room > 0 ? [`with ${room} bytes free`] : []),
+    ...(uniqueTag === null ? [] : [formatUniqueTagId(uniqueTag, retained)]),
+    ...(maxBytes > 0 ? [`with ${maxBytes} bytes free`] : []),
   ];
   return parts.join(", ") || anyServer;
 }
 
-function formatUniqueTagId(unique: string, retained: readonly string[]): string {
-  if (retained.length === 0) return `with a tag ${unique}`;
-  return `with a value of ${unique} that ${nameList(retained)} ${retained.length === 1 ? "has" : "have"} not`;
+function formatUniqueTagId(uniqueTag: string, retained: readonly string[]): string {
+  if (retained.length === 0) return `with a tag ${uniqueTag}`;
+  return `with a value of ${uniqueTag} that ${nameList(retained)} ${retained.length === 1 ? "has" : "have"} not`;
 }
 
 /** The bytes that one replica has on disk; 0: not known. */
@@ -99,20 +105,20 @@ export function heldBytes({ settings, state, replicas, remembered }: StreamHealt
   return (state ?? replicas[0]?.state ?? remembered?.counters)?.bytes ?? 0;
 }
 
-function hasRoom({ name, seen }: ServerHealth, bytes: number, promised: ReadonlyMap<string, number>): boolean {
+function hasRoom({ name, seen }: ServerHealth, bytes: number, reserved: ReadonlyMap<string, number>): boolean {
   const jetstream = seen !== null && isKnown(seen.jetstream) ? seen.jetstream : null;
-  return jetstream !== null && bytes + (promised.get(name) ?? 0) <= jetstream.freeStorage;
+  return jetstream !== null && bytes + (reserved.get(name) ?? 0) <= jetstream.freeStorage;
 }
 
 interface Requirements {
   readonly cluster: string | null;
   readonly tags: readonly string[];
-  readonly room: number;
-  readonly unique: string | null;
+  readonly maxBytes: number;
+  readonly uniqueTag: string | null;
   readonly retained: readonly string[];
 }
 
-function refusal(view: View, server: ServerHealth, required: Requirements): string | null {
+function rejectionReason(view: View, server: ServerHealth, required: Requirements): string | null {
   if (!server.member) return "not a member of the meta group";
   if (view.request.words.drain.includes(server.name)) return "being drained";
   const { seen } = server;
@@ -122,18 +128,18 @@ function refusal(view: View, server: ServerHealth, required: Requirements): stri
     return `in a different cluster (${cluster})`;
   const tags = knownOr(seen.tags, []).map((tag) => tag.toLowerCase());
   if (tags.includes("!jetstream")) return "excluded by tag !jetstream";
-  for (const tag of required.tags.map((one) => one.toLowerCase())) {
-    if (tag.startsWith("!") ? tags.includes(tag.slice(1)) : !tags.includes(tag)) {
-      return tag.startsWith("!") ? `excluded by tag ${tag.slice(1)}` : `missing tag ${tag}`;
-    }
+  for (const tag of required.tags.map((placementTag) => placementTag.toLowerCase())) {
+    const isExclusion = tag.startsWith("!");
+    if (isExclusion && tags.includes(tag.slice(1))) return `excluded by tag ${tag.slice(1)}`;
+    if (!isExclusion && !tags.includes(tag)) return `missing tag ${tag}`;
   }
-  if (required.room > seen.jetstream.freeStorage) return `only ${seen.jetstream.freeStorage} bytes free`;
-  const { unique } = required;
-  if (unique !== null) {
-    const own = tags.find((tag) => tag.startsWith(unique.toLowerCase()));
-    if (own === undefined) return `missing unique tag "${unique}"`;
-    const used = required.retained.find((name) => tagsOf(view, name).includes(own));
-    if (used !== undefined) return `shares unique tag ${own} with ${used}`;
+  if (required.maxBytes > seen.jetstream.freeStorage) return `only ${seen.jetstream.freeStorage} bytes free`;
+  const { uniqueTag } = required;
+  if (uniqueTag !== null) {
+    const uniqueValue = tags.find((tag) => tag.startsWith(uniqueTag.toLowerCase()));
+    if (uniqueValue === undefined) return `missing unique tag "${uniqueTag}"`;
+    const conflictingServer = required.retained.find((name) => tagsOf(view, name).includes(uniqueValue));
+    if (conflictingServer !== undefined) return `shares unique tag ${uniqueValue} with ${conflictingServer}`;
   }
   return null;
 }

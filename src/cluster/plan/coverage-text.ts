@@ -32,23 +32,25 @@ export function coverageText(view: View, facts: CoverageFacts): string {
   const key = streamKey(account, name);
   const moved = movedText(view.streamsByKey.get(key)?.movedFrom ?? []);
   const caveat = moved ?? unwatchedText(unwatched);
-  const held =
+  const baselineText =
     baseline === null
       ? "last sequence of the stream: unknown"
       : `last known sequence of the stream: ${baseline.lastSeq}`;
-  if (backup === null) return ambiguousText(view, account, name) ?? `${key} has no verified backup (${held})${caveat}`;
-  if (unsure && moved === null) return `${key} ${asOfText(backup)} (${held})`;
-  const has = `the backup of ${key} from ${backup.takenAt} ends at sequence ${backup.lastSeq}`;
+  if (backup === null)
+    return ambiguousText(view, account, name) ?? `${key} has no verified backup (${baselineText})${caveat}`;
+  if (unsure && moved === null) return `${key} ${asOfText(backup)} (${baselineText})`;
+  const backupText = `the backup of ${key} from ${backup.takenAt} ends at sequence ${backup.lastSeq}`;
   if (!isOwn && created !== null) {
     return (
-      `${has} (${held}). The backup belongs to a different stream with the same name ` +
+      `${backupText} (${baselineText}). The backup belongs to a different stream with the same name ` +
       `(created ${backup.created}, expected ${created})`
     );
   }
-  if (baseline === null) return `${has} (${held})`;
-  const lacks = baseline.lastSeq - backup.lastSeq;
-  const comparison = lacks > 0 ? `and is missing the last ${countText(lacks, "sequence number")}` : `(${held})`;
-  return `${has} ${comparison}${caveat}`;
+  if (baseline === null) return `${backupText} (${baselineText})`;
+  const missingCount = baseline.lastSeq - backup.lastSeq;
+  const comparison =
+    missingCount > 0 ? `and is missing the last ${countText(missingCount, "sequence number")}` : `(${baselineText})`;
+  return `${backupText} ${comparison}${caveat}`;
 }
 
 /** "will be restored to 2026-12-18 03:10:00 UTC (3,000 messages), and any later messages will be lost" */
@@ -77,10 +79,10 @@ function unwatchedText(period: Period | null): string {
 /** Why a backup does not count if several accounts have a stream of this name; null: there is no such backup. */
 function ambiguousText(view: View, account: string, name: string): string | null {
   const others = [...(view.owners.get(name) ?? [])].filter((owner) => owner !== account);
-  const unsigned = view.backups.get(name)?.find((one) => one.account === null);
-  if (unsigned === undefined || others.length === 0) return null;
+  const withoutAccount = view.backups.get(name)?.find((backup) => backup.account === null);
+  if (withoutAccount === undefined || others.length === 0) return null;
   return (
-    `${account}/${name}: backup ${unsigned.path} does not record its account and may belong to ` +
+    `${account}/${name}: backup ${withoutAccount.path} does not record its account and may belong to ` +
     `${others.map((owner) => `${owner}/${name}`).join(", ")}`
   );
 }

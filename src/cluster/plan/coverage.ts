@@ -1,3 +1,7 @@
+/**
+ * Decides whether a backup covers a stream, which is the condition for giving up its last replica. The backup is
+ * compared with the baseline: the stream's counters in the ledger, from when it was last seen intact.
+ */
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { StreamCounters } from "../state/cluster-state.ts";
@@ -57,12 +61,12 @@ export function coverageOf(view: View, account: string, name: string, which: "la
   const key = streamKey(account, name);
   const stream = incarnationOf(view.memory.get(key), which);
   const health = view.streamsByKey.get(key);
-  const { backup, own: isOwn } = bestBackup(view, account, name, stream);
+  const { backup, isOwn } = bestBackup(view, account, name, stream);
   const isComplete = isOwn && backup !== null && reachesKnownEnd(backup, stream) && !isBaselineOutdated(stream, health);
   const covered = isComplete && isEndKnown(stream, health);
   const unsure = isComplete && !covered;
   const unwatched = unwatchedPeriod(view, key, stream);
-  const consumersBehind = behind(stream.consumers, backup);
+  const consumersBehind = findConsumersBehind(stream.consumers, backup);
   const hasEveryConsumer = consumersBehind.every(({ inBackup }) => inBackup !== null);
   const wasWatched = stream.countersAt !== null && unwatched === null && !isUnplaced(health);
   const { baseline, created } = stream;
@@ -122,7 +126,7 @@ const isUnplaced = (health: StreamHealth | undefined): boolean => health?.kind =
  * has to be asked. null: that was a short time, no server of the stream is silent, or there is no baseline.
  */
 function unwatchedPeriod(view: View, key: string, { countersAt: from }: Incarnation): Period | null {
-  const silent = homesOf(view, key).filter(({ silentSince }) => silentSince !== null);
+  const silent = possibleHosts(view, key).filter(({ silentSince }) => silentSince !== null);
   const until = silent
     .map(({ aliveUntil }) => aliveUntil)
     .sort()
@@ -132,7 +136,7 @@ function unwatchedPeriod(view: View, key: string, { countersAt: from }: Incarnat
 }
 
 /** The servers that had the stream. If nobody knows where it was, it may have been on any server that is gone. */
-function homesOf(view: View, key: string): readonly ServerHealth[] {
+function possibleHosts(view: View, key: string): readonly ServerHealth[] {
   if (isUnplaced(view.streamsByKey.get(key))) return serversOfKind(view, "gone");
   return view.memory.get(key)?.servers.flatMap((name) => view.servers.get(name) ?? []) ?? [];
 }
@@ -154,13 +158,16 @@ export function givenUp(account: string, stream: string, { backup, covered, text
   };
 }
 
-function behind(remembered: readonly LedgerConsumer[], backup: UsableBackup | null): readonly ConsumerBehind[] {
+function findConsumersBehind(
+  remembered: readonly LedgerConsumer[],
+  backup: UsableBackup | null,
+): readonly ConsumerBehind[] {
   if (backup === null || backup.consumers === null) return [];
-  const saved = new Map(backup.consumers.map(({ name, ackFloor }) => [name, ackFloor]));
+  const savedAckFloors = new Map(backup.consumers.map(({ name, ackFloor }) => [name, ackFloor]));
   return remembered.flatMap(({ name, durable, ackFloor }) => {
-    const inBackup = saved.get(name) ?? null;
-    const whole = inBackup !== null && inBackup >= (ackFloor ?? 0);
-    return durable && !whole ? [{ name, ackFloor, inBackup }] : [];
+    const inBackup = savedAckFloors.get(name) ?? null;
+    const isUpToDate = inBackup !== null && inBackup >= (ackFloor ?? 0);
+    return durable && !isUpToDate ? [{ name, ackFloor, inBackup }] : [];
   });
 }
 
@@ -189,7 +196,11 @@ export function coverageOfLoss(view: View, { account, name, key, anew, shownBy, 
 
 /** Why the stream may not be restored yet. */
 export const blockersOf = (view: View, loss: LostStream, coverage: Coverage): readonly Blocker[] =>
-  mqttBlockers(loss) ?? [...loss.blockers, ...lackBlockers(view, coverage, loss), ...damageBlockers(loss, coverage)];
+  mqttBlockers(loss) ?? [
+    ...loss.blockers,
+    ...incompleteBackupBlockers(view, coverage, loss),
+    ...damageBlockers(loss, coverage),
+  ];
 
 function damageBlockers({ health }: LostStream, { released }: Coverage): readonly Blocker[] {
   return health !== null && isDamagedMirror(health) && !released ? [damagedMirrorBlocker(health)] : [];
@@ -204,8 +215,8 @@ export function placedStream({ request }: View, { health }: LostStream, { backup
   const settings = health.settings ?? backup?.settings ?? null;
   if (settings === null) return health;
   const { cluster, dropPlacement } = request.words;
-  const kept = dropPlacement ? null : settings.placement;
-  const placement = cluster === undefined ? kept : { ...kept, cluster };
+  const basePlacement = dropPlacement ? null : settings.placement;
+  const placement = cluster === undefined ? basePlacement : { ...basePlacement, cluster };
   return { ...health, settings: { ...settings, placement } };
 }
 
@@ -214,18 +225,19 @@ export function placedStream({ request }: View, { health }: LostStream, { backup
  * restore destroys nothing, and waiting protects nothing.
  */
 function isLostInPlace(view: View, { key, health }: LostStream): boolean {
-  const homes = view.memory.get(key)?.servers ?? [];
+  const lastHosts = view.memory.get(key)?.servers ?? [];
   const isAnswering = health === null || health.leader !== null;
-  return isAnswering && homes.length > 0 && homes.every((name) => view.servers.get(name)?.kind === "alive");
+  return isAnswering && lastHosts.length > 0 && lastHosts.every((name) => view.servers.get(name)?.kind === "alive");
 }
 
-function lackBlockers(view: View, coverage: Coverage, loss: LostStream): readonly Blocker[] {
+function incompleteBackupBlockers(view: View, coverage: Coverage, loss: LostStream): readonly Blocker[] {
   const { key, health, cutOff } = loss;
-  // If neither the cluster nor the ledger knows the stream, the backup is all there is, even after a restore that was
-  // cut off.
-  const known = view.memory.get(key);
-  const unknown = known === undefined ? health === null : known.counters === null && cutOff !== undefined;
-  if (coverage.covered || coverage.unsure || coverage.released || unknown) return [];
+  if (coverage.covered || coverage.unsure || coverage.released) return [];
+  // With no record of the stream's content, the backup is all there is. An interrupted restore creates a ledger entry
+  // without a baseline, which is no such record.
+  const entry = view.memory.get(key);
+  const isKnownOnlyFromBackup = entry === undefined ? health === null : entry.counters === null && cutOff !== undefined;
+  if (isKnownOnlyFromBackup) return [];
   if (coverage.isOwn && isLostInPlace(view, loss)) return [];
   return [{ code: "r1-uncovered", text: coverage.text, hint: shortBackupHint(key) }];
 }

@@ -1,12 +1,20 @@
+/**
+ * Lists the streams that a recovery has to restore. `plan-losses.ts` turns them into steps.
+ *
+ * A stub is whatever still holds a lost stream's name: its dead assignment, or the empty stream that the cluster
+ * created in its place. `owed` in a ledger entry is a pending restore, recorded before Relight gave up the last
+ * replica.
+ */
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { timings } from "../../jetstream/timings.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
 import { type LedgerStream, type StreamLoss, streamKey } from "../state/ledger.ts";
+import type { Regression } from "../state/regressions.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { isDamagedMirror, mirrorDamageText } from "./damaged-mirrors.ts";
-import { lessThanBackups } from "./less-than-backup.ts";
+import { type LessThanBackup, lessThanBackups } from "./less-than-backup.ts";
 import { verifications, waitStep } from "./make-step.ts";
 import { isNamedByOperator, type UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
@@ -33,99 +41,128 @@ export interface LostStream {
   readonly cutOff?: { readonly wait: PlanStep | null };
 }
 
-/**
- * Streams that no replica holds any more, that were created again without their messages, or whose restore was cut off.
- */
+/** All lost streams, sorted by key. If several kinds of evidence apply to a stream, the first in this list wins. */
 export function findLostStreams(view: View): readonly LostStream[] {
+  const candidates = [
+    ...[...view.memory.values()].map((entry) => fromInterruptedRestore(view, entry)),
+    ...view.streams.map((stream) => fromDeadReplicas(view, stream) ?? fromAbandonedReplicas(view, stream)),
+    ...view.regressions.map((regression) => fromRegression(view, regression)),
+    ...onlyInBackups(view),
+    ...lessThanBackups(view).map((shortfall) => fromLongerBackup(view, shortfall)),
+    // Once a damaged mirror has copied past its old end, the ledger no longer shows a loss.
+    ...view.streams.filter(isDamagedMirror).map((mirror) => lossWithStub(mirror, mirrorDamageText(mirror))),
+  ];
   const losses = new Map<string, LostStream>();
-  const everyServer = [...view.servers.keys()];
-  for (const known of view.memory.values()) {
-    const loss = cutOffLoss(view, known, view.streamsByKey.get(streamKey(known.account, known.name)) ?? null);
-    if (loss !== null) losses.set(loss.key, loss);
-  }
-  for (const stream of view.streams) {
-    const { account, name, key, group } = stream;
-    if (losses.has(key)) continue;
-    if (isGivenUp(view, stream)) {
-      const { owed, servers = [] } = view.memory.get(key) ?? {};
-      const because = owed
-        ? `${key} lost its last replica when ${owed.because}`
-        : `all replicas of ${key} were on removed ${servers.length === 1 ? "server" : "servers"} ` +
-          `${servers.join(", ")}`;
-      const why = `${because}, and only an empty placeholder stream remains`;
-      losses.set(key, { account, name, key, health: stream, why, blockers: [], stub: true });
-    }
-    if (stream.kind !== "lost" && stream.kind !== "unplaced") continue;
-    const home = group ?? everyServer;
-    if (home.some((server) => mayReturn(view, server))) continue;
-    // If nobody knows where the stream was, it is lost only if a server is gone that may have had it.
-    if (group === null && !everyServer.some((server) => view.servers.get(server)?.kind === "gone")) continue;
-    const where = group === null ? "a lost server" : group.join(", ");
-    const why = `all replicas of ${key} were on ${where}`;
-    losses.set(key, { account, name, key, health: stream, why, blockers: [], stub: true });
-  }
-  for (const { kind, account, stream: name, text, certain, loss } of view.regressions) {
-    const key = streamKey(account, name);
-    if (kind === "consumer-reset" || !certain || losses.has(key)) continue;
-    const health = view.streamsByKey.get(key) ?? null;
-    const home = view.memory.get(key)?.servers ?? [];
-    const silent = home.filter((server) => mayReturn(view, server));
-    const blockers: Blocker[] = [];
-    const block = (code: string, reason: string, hint: string): void => {
-      blockers.push({ code, text: reason, hint });
-    };
-    if (silent.length > 0) {
-      block(
-        "may-come-back",
-        `${silent.join(", ")} may still have a copy of ${key}`,
-        `Restart the server with its disk first, or pass ${Flag.gone} if the server is permanently lost.`,
-      );
-    }
-    const messages = health?.state?.messages ?? 0;
-    const isAwaited = view.memory.get(key)?.owed != null;
-    // A deletion by Relight counts like --restore, but not if new messages arrived under the name since.
-    const named = mayRestoreUnattended(view, key) && (messages === 0 || isNamedByOperator(view.request.words, key));
-    if (kind !== "emptied" && !named && !isAwaited) {
-      block(
-        "on-purpose",
-        `${text}. Relight cannot tell whether this was intentional`,
-        `To restore the stream, pass ${shellCommand`--restore ${key}`}. ` +
-          "If the change was intentional or you restored the stream manually, pass " +
-          `${shellCommand`--accept ${key}`}.`,
-      );
-    }
-    // If a restore is pending, messages that arrived in the meantime are kept and added after it.
-    if (kind !== "vanished" && messages > 0 && !named && !isAwaited) {
-      blockers.push(writtenSince(key));
-    }
-    losses.set(key, {
-      account,
-      name,
-      key,
-      health,
-      why: text,
-      blockers,
-      stub: kind !== "vanished",
-      anew: kind === "created-anew" && (health?.state?.lastSeq ?? 0) > 0,
-      another: kind === "created-anew",
-      wentBack: isAwaited ? undefined : loss,
-    });
-  }
-  for (const loss of onlyInBackups(view)) if (!losses.has(loss.key)) losses.set(loss.key, loss);
-  for (const { account, name, key, health, same, text, backup } of lessThanBackups(view)) {
-    const named = isNamedByOperator(view.request.words, key);
-    if (losses.has(key) || !(same || named)) continue;
-    const blockers = (health?.state?.messages ?? 0) > 0 && !named ? [writtenSince(key)] : [];
-    const stub = health !== null;
-    losses.set(key, { account, name, key, health, why: text, blockers, stub, another: !same, shownBy: backup });
-  }
-  // Once a damaged mirror has copied past its old end, the ledger shows no loss any more.
-  for (const health of view.streams.filter(isDamagedMirror)) {
-    const { account, name, key } = health;
-    if (losses.has(key)) continue;
-    losses.set(key, { account, name, key, health, why: mirrorDamageText(health), blockers: [], stub: true });
+  for (const loss of candidates) {
+    if (loss !== null && !losses.has(loss.key)) losses.set(loss.key, loss);
   }
   return [...losses.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+}
+
+function lossWithStub(health: StreamHealth, why: string): LostStream {
+  const { account, name, key } = health;
+  return { account, name, key, health, why, blockers: [], stub: true };
+}
+
+/** No running server has the stream, and no server that may have it can return. */
+function fromDeadReplicas(view: View, stream: StreamHealth): LostStream | null {
+  const { key, kind, group } = stream;
+  if (kind !== "lost" && kind !== "unplaced") return null;
+  const possibleHosts = group ?? [...view.servers.keys()];
+  if (possibleHosts.some((server) => mayReturn(view, server))) return null;
+  if (group !== null) return lossWithStub(stream, `all replicas of ${key} were on ${group.join(", ")}`);
+  // The stream's location is unknown, so it only counts as lost if some server is.
+  const hasLostServer = possibleHosts.some((server) => view.servers.get(server)?.kind === "gone");
+  return hasLostServer ? lossWithStub(stream, `all replicas of ${key} were on a lost server`) : null;
+}
+
+/** Relight removed the stream's servers, and its stub has no leader yet. */
+function fromAbandonedReplicas(view: View, stream: StreamHealth): LostStream | null {
+  if (!isGivenUp(view, stream)) return null;
+  const { key } = stream;
+  const { owed: pendingRestore, servers = [] } = view.memory.get(key) ?? {};
+  const removedServers = `${servers.length === 1 ? "server" : "servers"} ${servers.join(", ")}`;
+  const cause = pendingRestore
+    ? `${key} lost its last replica when ${pendingRestore.because}`
+    : `all replicas of ${key} were on removed ${removedServers}`;
+  return lossWithStub(stream, `${cause}, and only an empty placeholder stream remains`);
+}
+
+/** The stream is confirmed to contain less than the ledger recorded. */
+function fromRegression(view: View, regression: Regression): LostStream | null {
+  const { kind, account, stream: name, text, certain, loss } = regression;
+  if (kind === "consumer-reset" || !certain) return null;
+  const key = streamKey(account, name);
+  const health = view.streamsByKey.get(key) ?? null;
+  const isRestorePending = view.memory.get(key)?.owed != null;
+  const isRecreated = kind === "created-anew";
+  // A pending restore is already approved, and it keeps messages that arrived in the meantime.
+  const approvals = isRestorePending ? [] : approvalBlockers(view, key, regression);
+  return {
+    account,
+    name,
+    key,
+    health,
+    why: text,
+    blockers: [...returningServerBlockers(view, key), ...approvals],
+    stub: kind !== "vanished",
+    anew: isRecreated && (health?.state?.lastSeq ?? 0) > 0,
+    another: isRecreated,
+    wentBack: isRestorePending ? undefined : loss,
+  };
+}
+
+function returningServerBlockers(view: View, key: string): readonly Blocker[] {
+  const lastHosts = view.memory.get(key)?.servers ?? [];
+  const returning = lastHosts.filter((server) => mayReturn(view, server));
+  if (returning.length === 0) return [];
+  return [
+    {
+      code: "may-come-back",
+      text: `${returning.join(", ")} may still have a copy of ${key}`,
+      hint: `Restart the server with its disk first, or pass ${Flag.gone} if the server is permanently lost.`,
+    },
+  ];
+}
+
+/** The operator must approve a restore if the change may be intentional, or the stream has new messages. */
+function approvalBlockers(view: View, key: string, { kind, text }: Regression): readonly Blocker[] {
+  if (isNamedByOperator(view.request.words, key)) return [];
+  const hasMessages = (view.streamsByKey.get(key)?.state?.messages ?? 0) > 0;
+  if (isDeletedByRelight(view, key) && !hasMessages) return [];
+  const blockers: Blocker[] = [];
+  if (kind !== "emptied") {
+    blockers.push({
+      code: "on-purpose",
+      text: `${text}. Relight cannot tell whether this was intentional`,
+      hint:
+        `To restore the stream, pass ${shellCommand`--restore ${key}`}. ` +
+        "If the change was intentional or you restored the stream manually, pass " +
+        `${shellCommand`--accept ${key}`}.`,
+    });
+  }
+  if (kind !== "vanished" && hasMessages) blockers.push(writtenSince(key));
+  return blockers;
+}
+
+/** Only a backup shows the loss. A backup of an earlier stream with this name is restored only on request. */
+function fromLongerBackup(view: View, shortfall: LessThanBackup): LostStream | null {
+  const { account, name, key, health, same: isSameStream, text, backup } = shortfall;
+  const isRequested = isNamedByOperator(view.request.words, key);
+  if (!isSameStream && !isRequested) return null;
+  const hasMessages = (health?.state?.messages ?? 0) > 0;
+  const blockers = hasMessages && !isRequested ? [writtenSince(key)] : [];
+  return {
+    account,
+    name,
+    key,
+    health,
+    why: text,
+    blockers,
+    stub: health !== null,
+    another: !isSameStream,
+    shownBy: backup,
+  };
 }
 
 const writtenSince = (key: string): Blocker => ({
@@ -142,10 +179,10 @@ function onlyInBackups(view: View): readonly LostStream[] {
   const { words, clusterState } = view.request;
   return clusterState.later.accounts.flatMap(({ name: account, inventory, streams }) => {
     if (!isKnown(inventory)) return [];
-    const known = new Set(streams.map(({ name }) => streamKey(account, name)));
-    const named = words.restore.filter((key) => key.startsWith(`${account}/`));
-    const unknown = named.filter((key) => !known.has(key) && !view.memory.has(key));
-    return unknown.map((key): LostStream => {
+    const existingKeys = new Set(streams.map(({ name }) => streamKey(account, name)));
+    const requestedKeys = words.restore.filter((key) => key.startsWith(`${account}/`));
+    const unknownKeys = requestedKeys.filter((key) => !existingKeys.has(key) && !view.memory.has(key));
+    return unknownKeys.map((key): LostStream => {
       const name = key.slice(account.length + 1);
       const why = `${key} was specified with ${Flag.restore} and is not in the cluster or the cluster ledger`;
       return { account, name, key, health: null, why, blockers: [], stub: false };
@@ -158,29 +195,31 @@ function onlyInBackups(view: View): readonly LostStream[] {
  * empty stream in its place, which need not be waited for. Once that has a leader, it is reported as a regression.
  */
 export function isGivenUp(view: View, { key, leader, seen, group }: StreamHealth): boolean {
-  const known = view.memory.get(key);
-  const held = Math.max(known?.counters?.lastSeq ?? 0, known?.owed?.lastSeq ?? 0);
-  if (leader !== null || seen === null || !isKnown(seen.replicas) || held === 0) return false;
+  const entry = view.memory.get(key);
+  const expectedLastSeq = Math.max(entry?.counters?.lastSeq ?? 0, entry?.owed?.lastSeq ?? 0);
+  if (leader !== null || seen === null || !isKnown(seen.replicas) || expectedLastSeq === 0) return false;
   // What a removed server brings back with its disk does not count.
-  const replicas = seen.replicas.filter(({ server }) => !isKeptOut(view, server));
-  const home = known?.servers ?? [];
-  const removed = home.length > 0 && home.every((server) => view.servers.get(server)?.removedAt != null);
+  const replicas = seen.replicas.filter(({ server }) => !isRemovedServer(view, server));
+  const lastHosts = entry?.servers ?? [];
+  const areAllHostsRemoved =
+    lastHosts.length > 0 && lastHosts.every((server) => view.servers.get(server)?.removedAt != null);
   // The ledger may not know where the stream was, or know only where its stub is.
-  const isStub = known?.owed != null && replicas.length > 0 && !group?.some((server) => mayReturn(view, server));
-  return (removed || isStub) && replicas.every(({ state }) => state.lastSeq === 0);
+  const isStub = entry?.owed != null && replicas.length > 0 && !group?.some((server) => mayReturn(view, server));
+  return (areAllHostsRemoved || isStub) && replicas.every(({ state }) => state.lastSeq === 0);
 }
 
-function isKeptOut({ servers }: View, name: string): boolean {
+function isRemovedServer({ servers }: View, name: string): boolean {
   const server = servers.get(name);
   return server !== undefined && server.removedAt !== null && !server.member;
 }
 
-/** The loss of a stream whose restore by Relight was cut off, as the ledger says; null: no restore was. */
-function cutOffLoss(view: View, known: LedgerStream, health: StreamHealth | null): LostStream | null {
-  const { account, name, restoringAt } = known;
+/** The ledger shows that Relight started a restore and never finished it. */
+function fromInterruptedRestore(view: View, entry: LedgerStream): LostStream | null {
+  const { account, name, restoringAt } = entry;
   if (restoringAt == null) return null;
   const key = streamKey(account, name);
-  // Up to 2.14, a server that gives the restore up deletes whatever has the name, even a newer restore.
+  const health = view.streamsByKey.get(key) ?? null;
+  // Up to 2.14, a server that abandons the restore deletes whatever has the name, even a newer restore.
   const until = new Date(Date.parse(restoringAt) + timings.abandonedRestore.withinMs).toISOString();
   const why = `the restore of ${key} started at ${restoringAt} was interrupted`;
   const wait = waitStep({
@@ -201,22 +240,23 @@ export function mayRestoreUnattended(view: View, key: string): boolean {
 
 /** Relight deleted the stream, or removed the last server that had it. */
 export function isDeletedByRelight(view: View, key: string): boolean {
-  const known = view.memory.get(key);
-  return known?.owed != null || known?.deletedAt != null || wentWithItsHome(view, known);
+  const entry = view.memory.get(key);
+  return entry?.owed != null || entry?.deletedAt != null || vanishedWithLastServer(view, entry);
 }
 
 /** The longest time from the probe before a removal to the probe that verified it, in ms. */
 const removalMs = 60_000;
 
 /** The stream was last seen just before Relight removed the last server that had it. */
-function wentWithItsHome(view: View, known: LedgerStream | undefined): boolean {
-  if (known === undefined || known.servers.length === 0) return false;
-  const removals = known.servers.map((server) => view.servers.get(server)?.removedAt ?? null);
+function vanishedWithLastServer(view: View, entry: LedgerStream | undefined): boolean {
+  if (entry === undefined || entry.servers.length === 0) return false;
+  const removals = entry.servers.map((server) => view.servers.get(server)?.removedAt ?? null);
   if (removals.includes(null)) return false;
-  const last = removals.sort().at(-1) ?? known.seenAt;
-  return Math.abs(Date.parse(last) - Date.parse(known.seenAt)) <= removalMs;
+  const lastRemovalAt = removals.sort().at(-1) ?? entry.seenAt;
+  return Math.abs(Date.parse(lastRemovalAt) - Date.parse(entry.seenAt)) <= removalMs;
 }
 
+/** Whether an unavailable server may still come back with its data. */
 function mayReturn(view: View, server: string): boolean {
   const health = view.servers.get(server);
   if (health === undefined || health.removedAt !== null) return false;

@@ -1,3 +1,7 @@
+/**
+ * Detects losses without a ledger baseline, by comparing each stream with its backups. This is how a host that has
+ * never probed the cluster notices that a stream was emptied.
+ */
 import { reusesSequences } from "../../backup/loss/history-trace.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import { timeText } from "../../text/text.ts";
@@ -27,25 +31,31 @@ export interface LessThanBackup {
  */
 const sameRunMs = 3_600_000;
 
-/**
- * Compares the streams with their backups, without the ledger's memory of the cluster. If a person accepted a stream as
- * it is, older backups do not count. Pure.
- */
+/** The streams that contain less than a backup of theirs. Pure. */
 export function lessThanBackups(view: View): readonly LessThanBackup[] {
-  const ofAccounts = view.request.backups.filter(({ role }) => role === undefined);
-  const newest = Math.max(...ofAccounts.map(({ takenAt }) => Date.parse(takenAt)));
-  return [...view.backups.values()].flatMap((backups) =>
-    [...Map.groupBy(backups, (one) => accountOf(view, one))].flatMap(([account, own]) =>
-      account === null ? [] : judgeAll(view, account, own, newest),
-    ),
-  );
+  const accountWideBackups = view.request.backups.filter(({ role }) => role === undefined);
+  const latestRunMs = Math.max(...accountWideBackups.map(({ takenAt }) => Date.parse(takenAt)));
+  const shortfalls: LessThanBackup[] = [];
+  for (const [name, backupsWithName] of view.backups) {
+    for (const [account, backups] of Map.groupBy(backupsWithName, (backup) => accountOf(view, backup))) {
+      if (account === null) continue;
+      const key = streamKey(account, name);
+      const health = view.streamsByKey.get(key) ?? null;
+      const [shortfall] = backupsByIncarnation(view, key, backups).flatMap((group) => {
+        if (health !== null) return compareWithLiveStream(health, group) ?? [];
+        return checkMissingStream(view, account, group, latestRunMs) ?? [];
+      });
+      if (shortfall) shortfalls.push({ account, name, key, health, ...shortfall });
+    }
+  }
+  return shortfalls;
 }
 
-/** Whose backup it is. If several accounts have a stream of its name, the streams tell. null: they do not. */
+/** The backup's account. If it records none, that of the only matching stream; null: ambiguous. */
 function accountOf(view: View, backup: UsableBackup): string | null {
   if (backup.account !== null) return backup.account;
   const owners = [...(view.owners.get(backup.stream) ?? [])];
-  if (owners.length <= 1) return owners[0] ?? ownAccount(view);
+  if (owners.length <= 1) return owners[0] ?? connectedAccount(view);
   const streams = owners.flatMap((owner) => view.streamsByKey.get(streamKey(owner, backup.stream)) ?? []);
   const exact = streams.filter(({ seen }) => seen && creationTimes(seen).includes(backup.created ?? ""));
   const likely = streams.filter(({ seen, state }) => seen && isBackupOf(backup, creationTimes(seen), state));
@@ -60,62 +70,67 @@ export function beganAgain(stream: ObservedStream, { trace, settings, created }:
   return !mayBeRestored && reusesSequences(knownOr(stream.state, null), trace);
 }
 
-const ownAccount = ({ request }: View): string | null => knownOr(request.clusterState.later.sight.account, null);
+const connectedAccount = ({ request }: View): string | null => knownOr(request.clusterState.later.sight.account, null);
 
-/** The backups of the present stream come first, then those of earlier streams of its name, the newest first. */
-function judgeAll(
+/**
+ * Groups the backups to compare: first those of the current stream, then each backup of an earlier stream with its
+ * name, newest first. Backups from before the stream's state was accepted are left out.
+ */
+function backupsByIncarnation(
   view: View,
-  account: string,
+  key: string,
   backups: readonly UsableBackup[],
-  newest: number,
-): readonly LessThanBackup[] {
-  const key = streamKey(account, backups[0]?.stream ?? "");
+): readonly (readonly UsableBackup[])[] {
   const { accepted = {}, deletedOnRequest = {} } = view.request.ledger;
-  const since = accepted[key] ?? "";
-  // The repository keeps these until a person gives them up. That somebody deleted the stream does not say so.
-  const decided = since === deletedOnRequest[key] ? "" : since;
-  const from = isNamedByOperator(view.request.words, key) && view.streamsByKey.has(key) ? decided : since;
-  const present = backups.filter(({ takenAt, role }) => takenAt > from && role !== "superseded");
-  const earlier = backups
-    .filter(({ takenAt, role }) => takenAt > decided && role === "superseded" && view.streamsByKey.has(key))
+  const acceptedAt = accepted[key] ?? "";
+  // A client's deletion is accepted automatically. That does not mean that the operator has given up the backups.
+  const acceptedByOperatorAt = acceptedAt === deletedOnRequest[key] ? "" : acceptedAt;
+  const exists = view.streamsByKey.has(key);
+  const cutoff = exists && isNamedByOperator(view.request.words, key) ? acceptedByOperatorAt : acceptedAt;
+  const current = backups.filter(({ takenAt, role }) => takenAt > cutoff && role !== "superseded");
+  if (!exists) return [current];
+  const superseded = backups
+    .filter(({ takenAt, role }) => takenAt > acceptedByOperatorAt && role === "superseded")
     .sort((a, b) => (a.takenAt < b.takenAt ? 1 : -1));
-  return [present, ...earlier.map((one) => [one])].flatMap((some) => judge(view, account, some, newest)).slice(0, 1);
+  return [current, ...superseded.map((backup) => [backup])];
 }
 
-function judge(
+type Shortfall = Pick<LessThanBackup, "backup" | "same" | "text">;
+
+function checkMissingStream(
   view: View,
   account: string,
-  counted: readonly UsableBackup[],
-  newest: number,
-): readonly LessThanBackup[] {
-  const name = counted[0]?.stream ?? "";
-  const key = streamKey(account, name);
-  const health = view.streamsByKey.get(key) ?? null;
-  const known = view.memory.get(key);
-  const overwritten = counted.find((one) => health?.seen && beganAgain(health.seen, one));
-  const backup = overwritten ?? counted[0];
-  if (backup === undefined) return [];
-  const taken = `the backup from ${timeText(backup.takenAt)} ends at sequence ${backup.lastSeq}`;
-  const found = { account, name, key, health, backup };
-  if (health === null) {
-    const complete = view.request.clusterState.later.accounts.some(
-      (one) => one.name === account && isKnown(one.inventory),
-    );
-    // A stream that the ledger knows is reported as vanished.
-    const recent = backup.role === "single" || Date.parse(backup.takenAt) >= newest - sameRunMs;
-    if (!complete || !recent || known !== undefined) return [];
-    return [{ ...found, same: false, text: `${key} does not exist, but ${taken}` }];
-  }
-  const { leader, seen, state } = health;
-  if (leader === null || seen === null || state === null || backup.messages === 0) return [];
-  const isEarlier = backup.role === "superseded";
-  const same = !isEarlier && isBackupOf(backup, creationTimes(seen), state);
-  if (overwritten && state.lastSeq >= backup.lastSeq && reusesSequences(state, backup.trace)) {
-    return [{ ...found, same, text: `${key} reused sequence numbers for new messages (${taken})` }];
-  }
-  // A replica that is still being copied, or that leads for a moment, may hold less than another one.
-  const states = [state, ...knownOr(seen.replicas, []).map((replica) => replica.state)];
-  if (states.some(({ lastSeq }) => lastSeq >= backup.lastSeq)) return [];
-  const again = isEarlier ? " was recreated and" : "";
-  return [{ ...found, same, text: `${key}${again} ends at sequence ${state.lastSeq}, but ${taken}` }];
+  [backup]: readonly UsableBackup[],
+  latestRunMs: number,
+): Shortfall | null {
+  if (backup === undefined) return null;
+  const key = streamKey(account, backup.stream);
+  // `regressions` already reports a stream that is in the ledger.
+  if (view.memory.has(key)) return null;
+  const { accounts } = view.request.clusterState.later;
+  const isAccountListed = accounts.some(({ name, inventory }) => name === account && isKnown(inventory));
+  const isInLatestRun = backup.role === "single" || Date.parse(backup.takenAt) >= latestRunMs - sameRunMs;
+  if (!isAccountListed || !isInLatestRun) return null;
+  return { backup, same: false, text: `${key} does not exist, but ${backupEndText(backup)}` };
 }
+
+function compareWithLiveStream(stream: StreamHealth, backups: readonly UsableBackup[]): Shortfall | null {
+  const { key, leader, seen: observed, state } = stream;
+  if (leader === null || observed === null || state === null) return null;
+  const overwritten = backups.find((candidate) => beganAgain(observed, candidate));
+  const backup = overwritten ?? backups[0];
+  if (backup === undefined || backup.messages === 0) return null;
+  const isSuperseded = backup.role === "superseded";
+  const same = !isSuperseded && isBackupOf(backup, creationTimes(observed), state);
+  if (overwritten && state.lastSeq >= backup.lastSeq) {
+    return { backup, same, text: `${key} reused sequence numbers for new messages (${backupEndText(backup)})` };
+  }
+  // A replica that is still catching up may briefly lead, so nothing is lost while any replica has the messages.
+  const states = [state, ...knownOr(observed.replicas, []).map((replica) => replica.state)];
+  if (states.some(({ lastSeq }) => lastSeq >= backup.lastSeq)) return null;
+  const recreated = isSuperseded ? " was recreated and" : "";
+  return { backup, same, text: `${key}${recreated} ends at sequence ${state.lastSeq}, but ${backupEndText(backup)}` };
+}
+
+const backupEndText = ({ takenAt, lastSeq }: UsableBackup): string =>
+  `the backup from ${timeText(takenAt)} ends at sequence ${lastSeq}`;

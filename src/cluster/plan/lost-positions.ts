@@ -26,17 +26,17 @@ export function findLostPositions(view: View, stream: StreamHealth): readonly Lo
   const consumers = stream.seen === null ? [] : knownOr(stream.seen.consumers, []);
   const candidates = consumers.filter(({ progress }) => progress !== undefined);
   if (stream.leader === null || candidates.length === 0) return [];
-  const signs = view.regressions.filter(
+  const regressions = view.regressions.filter(
     ({ account, stream: name }) => account === stream.account && name === stream.name,
   );
   // The restore of a stream places its consumers too.
-  if (signs.some(({ kind }) => kind !== "consumer-reset")) return [];
+  if (regressions.some(({ kind }) => kind !== "consumer-reset")) return [];
   const backup = lastRepositoryBackup(view, stream);
   return candidates.flatMap((consumer): LostPosition | [] => {
     const { name } = consumer;
     const backedUp = backup?.consumers?.find((stored) => stored.name === name);
-    const sign = signs.find((found) => found.consumer === name && found.certain);
-    const inLedger = sign?.lostPosition;
+    const confirmedReset = regressions.find((regression) => regression.consumer === name && regression.certain);
+    const inLedger = confirmedReset?.lostPosition;
     const reference = inLedger?.checkpoint ?? backedUp?.reference;
     const kind = inLedger?.kind ?? lossSinceBackup(view, stream, consumer, backedUp);
     if (!kind || !reference || !consumer.progress) return [];

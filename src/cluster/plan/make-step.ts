@@ -35,15 +35,7 @@ export interface StepDraft {
 export function makeStep(draft: StepDraft): PlanStep {
   const blockers = draft.blockers ?? [];
   const after = [...new Set(draft.after ?? [])];
-  // A person should hear at once what they have to decide, even if other steps come first.
-  const state: StepState =
-    blockers.length > 0
-      ? "blocked"
-      : after.length > 0
-        ? "later"
-        : draft.until != null || draft.waiting
-          ? "waiting"
-          : "ready";
+
   return {
     id: `${draft.kind}:${draft.id}`,
     kind: draft.kind,
@@ -56,7 +48,7 @@ export function makeStep(draft: StepDraft): PlanStep {
     verify: draft.verify,
     undo: draft.undo ?? null,
     safe: (draft.safe ?? false) && blockers.length === 0,
-    state,
+    state: initialState(draft),
     until: draft.until ?? null,
     blockers,
     evidence: draft.evidence ?? [],
@@ -74,6 +66,20 @@ export function makeStep(draft: StepDraft): PlanStep {
     },
     givesUp: draft.givesUp ?? [],
   };
+}
+
+function initialState({ blockers = [], after = [], until, waiting }: StepDraft): StepState {
+  // Blockers take precedence, so that the operator can resolve them while earlier steps run.
+  if (blockers.length > 0) return "blocked";
+  if (after.length > 0) return "later";
+  return until != null || waiting ? "waiting" : "ready";
+}
+
+/** Removes duplicate steps, keeping the first with each id. */
+export function distinctSteps(steps: readonly PlanStep[]): readonly PlanStep[] {
+  const stepsById = new Map<string, PlanStep>();
+  for (const step of steps) if (!stepsById.has(step.id)) stepsById.set(step.id, step);
+  return [...stepsById.values()];
 }
 
 export const condition = (code: ConditionCode, text: string): Condition => ({ code, text });

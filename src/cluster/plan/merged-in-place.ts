@@ -15,20 +15,32 @@ import type { UsableBackup } from "./plan-request.ts";
  */
 export function isMergedInPlace({ health, cutOff, another }: LostStream, backup: UsableBackup): boolean {
   if (health?.leader == null || health.state === null) return false;
-  // A merge begins with a safety backup.
+  // A merge begins with a safety backup, which fails for a damaged mirror.
   if (isDamagedMirror(health)) return false;
   const { name, settings, state, remembered } = health;
-  // A controller would only create it once more.
-  if (!cutOff && remembered?.deletedAt != null && isStreamRecreated(health)) return true;
-  // Its origin has lived on, and may not keep what the mirror has copied since.
-  if (!cutOff && settings?.mirror && remembered?.owed && continuesBackup(remembered.owed, state)) return true;
-  // A copy would fill up from an origin that is back before it.
-  if (settings?.mirror || settings?.sources.length) return false;
-  const sent = (remembered?.owed?.meanwhile ?? []).reduce((sum, one) => sum + one.lastSeq, backup.lastSeq);
-  // A stream that went back can have newer messages and still end before its backup.
+  // A copy is normally deleted, or it would fill up from an origin that is restored before it.
+  const isCopy = Boolean(settings?.mirror || settings?.sources.length);
+  if (cutOff) return !isCopy && hasWritesAfterInterruptedRestore(health, state.lastSeq, backup);
+
+  // Relight already deleted it once. A controller, such as a Kubernetes operator, would only recreate it again.
+  const wasRecreatedAfterDeletion = remembered?.deletedAt != null && isStreamRecreated(health);
+  // The origin survived, and may no longer have what the mirror has copied since the loss.
+  const isResumedMirror = settings?.mirror && remembered?.owed && continuesBackup(remembered.owed, state);
+  if (wasRecreatedAfterDeletion || isResumedMirror) return true;
+  if (isCopy) return false;
+  const isRecreatedBucket = another === true && isBucketName(name);
+  return state.lastSeq > 0 || isRecreatedBucket || newConsumers(health, backup).length > 0;
+}
+
+/** Whether the stream has messages that the interrupted restore cannot have written. */
+function hasWritesAfterInterruptedRestore(stream: StreamHealth, lastSeq: number, backup: UsableBackup): boolean {
+  const { name, remembered } = stream;
+  const appendedBackups = remembered?.owed?.meanwhile ?? [];
+  const restoredLastSeq = appendedBackups.reduce((sum, appended) => sum + appended.lastSeq, backup.lastSeq);
+  if (lastSeq > restoredLastSeq) return true;
+  // A bucket or a rolled-back stream can have newer messages and still end before its backup.
   const mayBeShorter = isBucketName(name) || remembered?.loss !== undefined;
-  if (cutOff) return state.lastSeq > sent || (mayBeShorter && hasLaterMessages(health, backup));
-  return state.lastSeq > 0 || (another === true && isBucketName(name)) || newConsumers(health, backup).length > 0;
+  return mayBeShorter && hasLaterMessages(stream, backup);
 }
 
 /** Whether a stream has another creation time than the lost one. A stub that the cluster makes keeps it. Pure. */
@@ -43,9 +55,10 @@ const hasLaterMessages = ({ state }: StreamHealth, { trace, takenAt }: UsableBac
 /** Consumers that were made since the loss. The cluster gives a stub those of the lost stream, without their positions. */
 export function newConsumers({ seen, remembered }: StreamHealth, { created, consumers }: UsableBackup): string[] {
   const isStub = created === null || !seen || isAmong(created, creationTimes(seen));
-  const old = new Set([...(consumers ?? []), ...(isStub ? (remembered?.consumers ?? []) : [])].map(nameOf));
-  const durable = (seen ? knownOr(seen.consumers, []) : []).filter((one) => knownOr(one.durable, true));
-  return durable.map(nameOf).filter((name) => !old.has(name));
+  const inherited = isStub ? (remembered?.consumers ?? []) : [];
+  const formerNames = new Set([...(consumers ?? []), ...inherited].map(nameOf));
+  const durable = (seen ? knownOr(seen.consumers, []) : []).filter((consumer) => knownOr(consumer.durable, true));
+  return durable.map(nameOf).filter((name) => !formerNames.has(name));
 }
 
 const nameOf = ({ name }: { readonly name: string }): string => name;

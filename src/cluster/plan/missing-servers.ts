@@ -9,7 +9,7 @@ import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { makeStep, verifications } from "./make-step.ts";
 import type { View } from "./view.ts";
 
-interface Need {
+interface Shortage {
   /** The bytes that each stream holds, by its key. */
   readonly streams: Map<string, number>;
   /** Streams that cannot go on without the new server. */
@@ -34,33 +34,55 @@ function crampedBlocker(servers: readonly string[], streams: string): Blocker {
   };
 }
 
+/** What the operator can do instead of adding servers. `degradable`: streams that can run with fewer replicas. */
+function alternativesText(
+  { streams, waiting, lost }: Pick<Shortage, "streams" | "waiting" | "lost">,
+  degradable: readonly string[],
+): string {
+  if (degradable.length > 0) {
+    const scope = waiting.size > 0 ? ` for ${shortCommaList(degradable)}` : "";
+    return `, change the stream placement, or accept fewer replicas${scope}.`;
+  }
+  if (lost.size !== streams.size) return ", or change the stream placement.";
+  return (
+    `. To restore elsewhere instead, pass ${Flag.cluster} to choose another cluster or ` +
+    `${Flag.dropPlacement} to ignore placement tags.`
+  );
+}
+
 /** Collects the servers that a person has to add, each kind once, and the streams that need them. */
 export class MissingServers {
   readonly #view: View;
-  readonly #needs = new Map<string, Need>();
-  /** Bytes that planned replicas will take, by server. `#places` has the servers by stream. */
-  readonly #promised = new Map<string, number>();
-  readonly #places = new Map<string, readonly string[]>();
+  readonly #shortages = new Map<string, Shortage>();
+  /** Bytes that planned replicas will take, by server. `#plannedHosts` has the servers by stream. */
+  readonly #reservedBytes = new Map<string, number>();
+  readonly #plannedHosts = new Map<string, readonly string[]>();
 
   constructor(view: View) {
     this.#view = view;
   }
 
   /**
-   * Ids of the steps that have to come before the stream can have `count` replicas besides the retained ones; empty: it
-   * can have them now. If the stream goes on without them (`goesOn`), the operator may have accepted that, but never
-   * that a server is filled up.
+   * Reserves disk space for `count` replicas in addition to the retained ones. If too few servers qualify, records the
+   * shortage and returns the id of the `add-node` step to wait for.
+   *
+   * A stream that `canRunDegraded` need not wait if the operator accepts fewer replicas. It still waits if the meta
+   * leader could place the replica on a server without enough disk space.
    */
-  before(stream: StreamHealth, retained: readonly string[], count: number, goesOn: boolean): readonly string[] {
+  before(stream: StreamHealth, retained: readonly string[], count: number, canRunDegraded: boolean): readonly string[] {
     const { key } = stream;
-    this.#promise(key, heldBytes(stream), []);
-    const { names, cramped, need, needId, refusals } = candidates(this.#view, stream, retained, this.#promised);
+    this.#reserve(key, heldBytes(stream), []);
+    const { names, cramped, need, needId, refusals } = candidates(this.#view, stream, retained, this.#reservedBytes);
     if (names.length >= count) {
-      this.#promise(key, heldBytes(stream), names.toSorted((a, b) => this.#free(b) - this.#free(a)).slice(0, count));
+      this.#reserve(
+        key,
+        heldBytes(stream),
+        names.toSorted((a, b) => this.#freeBytes(b) - this.#freeBytes(a)).slice(0, count),
+      );
       return [];
     }
-    if (goesOn && this.#view.request.words.withoutSpare && cramped.length === 0) return [];
-    const known = this.#needs.get(needId) ?? {
+    if (canRunDegraded && this.#view.request.words.withoutSpare && cramped.length === 0) return [];
+    const shortage = this.#shortages.get(needId) ?? {
       streams: new Map(),
       waiting: new Set(),
       lost: new Set(),
@@ -69,28 +91,28 @@ export class MissingServers {
       description: need,
       servers: 0,
     };
-    known.servers = Math.max(known.servers, count - names.length);
-    known.streams.set(key, heldBytes(stream));
-    if (!goesOn) known.waiting.add(key);
-    if (stream.kind === "lost" || stream.kind === "unplaced") known.lost.add(key);
-    for (const server of goesOn ? cramped : []) known.cramped.add(server);
-    this.#needs.set(needId, known);
+    shortage.servers = Math.max(shortage.servers, count - names.length);
+    shortage.streams.set(key, heldBytes(stream));
+    if (!canRunDegraded) shortage.waiting.add(key);
+    if (stream.kind === "lost" || stream.kind === "unplaced") shortage.lost.add(key);
+    for (const server of canRunDegraded ? cramped : []) shortage.cramped.add(server);
+    this.#shortages.set(needId, shortage);
     return [`add-node:${needId}`];
   }
 
   /** Reserves room on these servers for the stream's replicas, and frees what was reserved for it before. */
-  #promise(key: string, bytes: number, places: readonly string[]): void {
+  #reserve(key: string, bytes: number, hosts: readonly string[]): void {
     const add = (server: string, more: number): void => {
-      this.#promised.set(server, (this.#promised.get(server) ?? 0) + more);
+      this.#reservedBytes.set(server, (this.#reservedBytes.get(server) ?? 0) + more);
     };
-    for (const server of this.#places.get(key) ?? []) add(server, -bytes);
-    for (const server of places) add(server, bytes);
-    this.#places.set(key, places);
+    for (const server of this.#plannedHosts.get(key) ?? []) add(server, -bytes);
+    for (const server of hosts) add(server, bytes);
+    this.#plannedHosts.set(key, hosts);
   }
 
-  #free(server: string): number {
+  #freeBytes(server: string): number {
     const jetstream = this.#view.servers.get(server)?.seen?.jetstream;
-    return (jetstream && isKnown(jetstream) ? jetstream.freeStorage : 0) - (this.#promised.get(server) ?? 0);
+    return (jetstream && isKnown(jetstream) ? jetstream.freeStorage : 0) - (this.#reservedBytes.get(server) ?? 0);
   }
 
   /** Whether too few living servers can take `count` replicas besides the retained ones. */
@@ -99,32 +121,25 @@ export class MissingServers {
   }
 
   steps(): readonly PlanStep[] {
-    return [...this.#needs.entries()].map(
+    return [...this.#shortages.entries()].map(
       ([needId, { streams, waiting, lost, cramped, refusals, description, servers }]) => {
-        const bytes = [...streams.values()].reduce((sum, one) => sum + one, 0);
-        const room = bytes > 0 ? ` Required disk space: ${formatBytes(bytes)}.` : "";
-        const named = shortCommaList([...streams.keys()]);
-        const goOn = cramped.size > 0 ? [] : [...streams.keys()].filter((key) => !waiting.has(key));
+        const bytes = [...streams.values()].reduce((sum, streamBytes) => sum + streamBytes, 0);
+        const spaceText = bytes > 0 ? ` Required disk space: ${formatBytes(bytes)}.` : "";
+        const streamList = shortCommaList([...streams.keys()]);
+        const degradable = cramped.size > 0 ? [] : [...streams.keys()].filter((key) => !waiting.has(key));
         const add = `Add ${countText(servers, "server")}${description === anyServer ? "" : ` ${description}`}`;
-        const accept =
-          goOn.length === 0
-            ? lost.size === streams.size
-              ? `${add}. To restore elsewhere instead, pass ${Flag.cluster} to choose another cluster or ` +
-                `${Flag.dropPlacement} to ignore placement tags.`
-              : `${add}, or change the stream placement.`
-            : `${add}, change the stream placement, or accept fewer ` +
-              `replicas${waiting.size > 0 ? ` for ${shortCommaList(goOn)}` : ""}.`;
+        const remedy = add + alternativesText({ streams, waiting, lost }, degradable);
         return makeStep({
           kind: "add-node",
           id: needId,
           by: "operator",
-          why: `too few servers can host the replicas of ${named}. ${accept}${room}`,
+          why: `too few servers can host the replicas of ${streamList}. ${remedy}${spaceText}`,
           risk: "adding a server may raise the meta group's quorum, so remove the lost server immediately afterwards",
-          blockers: cramped.size === 0 ? [] : [crampedBlocker([...cramped], named)],
+          blockers: cramped.size === 0 ? [] : [crampedBlocker([...cramped], streamList)],
           verify: verifications.memberCurrent,
           undo: "drain the new server, then remove it",
           evidence: refusals,
-          arguments: { fewerWillDo: goOn.length > 0 },
+          arguments: { fewerWillDo: degradable.length > 0 },
         });
       },
     );

@@ -26,10 +26,10 @@ export function findMissingStreams(view: View): readonly MissingStream[] {
     if (kind !== "consumer-reset" && !givenUp) missing.set(key, { key, text, hint: missingHint(key) });
   }
   // A stub that does not answer shows no regression.
-  for (const [key, known] of view.memory) {
-    if (known.owed == null || missing.has(key) || isRestored(known.owed, view.streamsByKey.get(key)?.seen ?? null))
+  for (const [key, entry] of view.memory) {
+    if (entry.owed == null || missing.has(key) || isRestored(entry.owed, view.streamsByKey.get(key)?.seen ?? null))
       continue;
-    missing.set(key, { key, text: pendingText(known, known.owed), hint: "Rerun the command." });
+    missing.set(key, { key, text: pendingText(entry, entry.owed), hint: "Rerun the command." });
   }
   for (const { key, text } of lessThanBackups(view)) {
     if (!missing.has(key)) missing.set(key, { key, text, hint: missingHint(key) });

@@ -24,12 +24,12 @@ export interface QuorumRescue {
  * outvote the one with the data (2.14), and a scale-down may keep it. On 2.15 it has no vote.
  */
 export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue {
-  const { rules, request } = view;
+  const { rules } = view;
   const { key } = stream;
-  const target = { account: stream.account, stream: stream.name };
-  const waiting = stream.dead.filter((name) => view.servers.get(name)?.kind !== "gone");
-  if (waiting.length > 0) {
-    const text = `${key} has lost quorum, and ${waiting.join(", ")} may still rejoin`;
+
+  const mayRejoin = stream.dead.filter((name) => view.servers.get(name)?.kind !== "gone");
+  if (mayRejoin.length > 0) {
+    const text = `${key} has lost quorum, and ${mayRejoin.join(", ")} may still rejoin`;
     return {
       steps: [],
       blockers: [
@@ -37,35 +37,50 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
       ],
     };
   }
-  const without = emptied(stream);
-  const blocker = survivorBlocker(view, stream, without);
+  const emptiedReplicas = emptied(stream);
+  const blocker = survivorBlocker(view, stream, emptiedReplicas);
   const blockers = blocker === null ? [] : [blocker];
-  const furthest = survivors(stream)[0]?.state.lastSeq ?? null;
+
   const steps: PlanStep[] = [];
   // An emptied replica answers direct gets, too. Once it has left the group, the next plan salvages if that is still
   // needed.
-  const canSalvage = stream.settings?.allowDirect && survivors(stream).length > 0 && without.length === 0;
+  const canSalvage = stream.settings?.allowDirect && survivors(stream).length > 0 && emptiedReplicas.length === 0;
   if (canSalvage && !isSaved(view, stream) && !isLeftToRepository(view, stream.account))
     steps.push(salvageStep(view, stream));
   if (!rules.scaleDownNeedsOfflineFlag) return { steps, blockers };
+  return { steps: appendScaleDown(view, stream, steps, blockers), blockers };
+}
 
-  for (const { server } of without) {
-    const has = survivors(stream)[0]?.server;
+/** Drops emptied replicas, waits for the offline flags, then scales down. Each change waits for all earlier steps. */
+function appendScaleDown(
+  view: View,
+  stream: StreamHealth,
+  earlierSteps: readonly PlanStep[],
+  blockers: readonly Blocker[],
+): readonly PlanStep[] {
+  const { rules, request } = view;
+  const { key } = stream;
+  const target = { account: stream.account, stream: stream.name };
+  const survivorLastSeq = survivors(stream)[0]?.state.lastSeq ?? null;
+  const steps = [...earlierSteps];
+
+  for (const { server } of emptied(stream)) {
+    const survivor = survivors(stream)[0]?.server;
     steps.push(
       makeStep({
         kind: "peer-remove",
         id: `${key}>${server}`,
         target: { ...target, server, peer: view.servers.get(server)?.peer ?? null },
-        why: `${server} rejoined with an empty replica of ${key}, which could overwrite the data on ${has}`,
-        risk: `${has} will have the only copy of ${key} until its replicas are recreated`,
+        why: `${server} rejoined with an empty replica of ${key}, which could overwrite the data on ${survivor}`,
+        risk: `${survivor} will have the only copy of ${key} until its replicas are recreated`,
         precondition: [
           oneMetaLeader,
-          condition("survivor-has-data", `${has} is at sequence ${furthest} and ${server} is empty`),
+          condition("survivor-has-data", `${survivor} is at sequence ${survivorLastSeq} and ${server} is empty`),
         ],
         after: steps.map(({ id }) => id),
         verify: verifications.peerDropped,
         blockers,
-        arguments: { lastSeq: furthest },
+        arguments: { lastSeq: survivorLastSeq },
       }),
     );
   }
@@ -73,7 +88,7 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
   const starting = stream.alive.filter((name) => view.servers.get(name)?.kind === "starting");
   const unflagged = stream.dead.filter((name) => !isOffline(view, stream, name));
   if (unflagged.length > 0) {
-    const since =
+    const lastContactAt =
       unflagged
         .map((name) => view.servers.get(name)?.silentSince ?? request.now)
         .sort()
@@ -84,7 +99,7 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
         target,
         why: `the cluster has not marked ${unflagged.join(", ")} as offline yet, so scaling down ${key} could keep a lost replica`,
         verify: verifications.offlineFlagged,
-        until: new Date(Date.parse(since) + rules.offlineAfterMs).toISOString(),
+        until: new Date(Date.parse(lastContactAt) + rules.offlineAfterMs).toISOString(),
       }),
     );
   }
@@ -100,14 +115,14 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
       precondition: [
         oneMetaLeader,
         condition("offline-flagged", `the cluster has marked ${stream.dead.join(", ")} as offline`),
-        condition("survivor-has-data", `the surviving replica is at sequence ${furthest ?? "?"}`),
+        condition("survivor-has-data", `the surviving replica is at sequence ${survivorLastSeq ?? "?"}`),
       ],
       after: [...starting.map((name) => `wait:starting:${name}`), ...steps.map(({ id }) => id)],
       verify: verifications.survivorLeads,
       undo: `scale the stream back up to ${stream.wanted} replicas`,
       blockers,
-      arguments: { replicas: 1, lastSeq: furthest },
+      arguments: { replicas: 1, lastSeq: survivorLastSeq },
     }),
   );
-  return { steps, blockers };
+  return steps;
 }

@@ -52,10 +52,12 @@ function stepsOf(view: View): readonly PlanStep[] {
   }
   if (view.hold.length > 0) {
     // Up to 2.9 a removed server that comes back with its disk serves its old R1 streams beside the new ones.
-    const back = serversOfKind(view, "alive", "starting", "disabled").filter(({ removedAt }) => removedAt !== null);
+    const returnedServers = serversOfKind(view, "alive", "starting", "disabled").filter(
+      ({ removedAt }) => removedAt !== null,
+    );
     const hint =
-      back.length > 0
-        ? `Stop ${back.map(({ name }) => name).join(", ")}. ` +
+      returnedServers.length > 0
+        ? `Stop ${returnedServers.map(({ name }) => name).join(", ")}. ` +
           "A removed server may only rejoin with an empty store directory."
         : "Fix the network, or wait up to 24 s for the isolated leader to step down. " +
           "Do not remove servers or lower the meta group's quorum.";
@@ -66,8 +68,8 @@ function stepsOf(view: View): readonly PlanStep[] {
       ),
     ];
   }
-  const alone = standaloneServer(view);
-  if (alone !== null) return planStandalone(view, alone);
+  const standalone = standaloneServer(view);
+  if (standalone !== null) return planStandalone(view, standalone);
   if (clusterState.earlier === null || view.meta.kind === "unknown" || view.meta.kind === "electing") {
     return [holdStep("look-again", [], view.meta.why)];
   }
@@ -114,12 +116,12 @@ function wholeSummary(view: View): string {
 }
 
 function summaryOf(outlook: Outlook, steps: readonly PlanStep[]): string {
-  const person = steps.filter(({ by, blockers }) => by === "operator" || blockers.length > 0).length;
-  const rest =
-    person > 0 && steps.length > 1
-      ? ` ${person} of ${steps.length} steps ${person === 1 ? "requires" : "require"} manual action.`
+  const manualCount = steps.filter(({ by, blockers }) => by === "operator" || blockers.length > 0).length;
+  const manualNote =
+    manualCount > 0 && steps.length > 1
+      ? ` ${manualCount} of ${steps.length} steps ${manualCount === 1 ? "requires" : "require"} manual action.`
       : "";
-  const first = steps.findIndex(({ state, by }) => state === "ready" && by === "relight") + 1;
+  const firstReadyStep = steps.findIndex(({ state, by }) => state === "ready" && by === "relight") + 1;
   switch (outlook) {
     case "whole":
       return "Nothing to do.";
@@ -128,11 +130,11 @@ function summaryOf(outlook: Outlook, steps: readonly PlanStep[]): string {
     case "act":
       return steps.length === 1
         ? "The plan has 1 step, which is ready to run."
-        : `The plan has ${steps.length} steps. Step ${first} is ready to run.${rest}`;
+        : `The plan has ${steps.length} steps. Step ${firstReadyStep} is ready to run.${manualNote}`;
     case "wait":
-      return `Waiting for the cluster. No step can run yet.${rest}`;
+      return `Waiting for the cluster. No step can run yet.${manualNote}`;
     case "blocked":
-      return `Recovery is blocked until you take action.${rest}`;
+      return `Recovery is blocked until you take action.${manualNote}`;
   }
 }
 
@@ -160,28 +162,29 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
       );
     }
   }
-  const alone = standaloneServer(view);
-  if (alone !== null) notes.push(`${alone} is a standalone server, so there is no meta group or replica to recover.`);
+  const standalone = standaloneServer(view);
+  if (standalone !== null)
+    notes.push(`${standalone} is a standalone server, so there is no meta group or replica to recover.`);
   const { drain } = view.request.words;
   if (drain.length > 0 && !steps.some(({ kind }) => kind === "evacuate" || kind === "move" || kind === "ask")) {
     notes.push(`${drain.join(", ")} will be drained after all other steps are complete.`);
   }
-  const unknown = onlyInBackups(view);
-  if (unknown.length > 0) {
+  const backupOnlyNames = onlyInBackups(view);
+  if (backupOnlyNames.length > 0) {
     const { sight } = view.request.clusterState.later;
-    const account = view.backups.get(unknown[0] ?? "")?.[0]?.account ?? knownOr(sight.account, "ACCOUNT");
+    const account = view.backups.get(backupOnlyNames[0] ?? "")?.[0]?.account ?? knownOr(sight.account, "ACCOUNT");
     notes.push(
-      `These streams exist only in backups: ${shortNameList(unknown)}. ` +
-        `To restore a stream, pass its name, for example ${shellCommand`--restore ${account}/${unknown[0]}`}.`,
+      `These streams exist only in backups: ${shortNameList(backupOnlyNames)}. ` +
+        `To restore a stream, pass its name, for example ${shellCommand`--restore ${account}/${backupOnlyNames[0]}`}.`,
     );
   }
   notes.push(...unneededRestores(view, steps), ...consumerRiskNotes(view));
-  const unread = view.request.clusterState.later.accounts
+  const accountsWithoutCredentials = view.request.clusterState.later.accounts
     .map(({ name }) => name)
     .filter((name) => isLeftToRepository(view, name));
-  if (unread.length > 0 && steps.length > 0) {
+  if (accountsWithoutCredentials.length > 0 && steps.length > 0) {
     notes.push(
-      `No credentials for ${unread.length === 1 ? "account" : "accounts"} ${shortNameList(unread)}. ` +
+      `No credentials for ${accountsWithoutCredentials.length === 1 ? "account" : "accounts"} ${shortNameList(accountsWithoutCredentials)}. ` +
         "The existing backups in the repository will be used, and no new backups will be taken.",
     );
   }
@@ -227,19 +230,19 @@ function unneededRestores({ request, streamsByKey, backups }: View, steps: reado
 /** Streams that only backups know. Servers may have deleted them when they joined this cluster. */
 function onlyInBackups({ backups, owners, inventoryComplete, request }: View): readonly string[] {
   const named = request.words.restore.map((key) => key.slice(key.indexOf("/") + 1));
-  const strange = (name: string): boolean => !owners.has(name) && !named.includes(name);
-  return inventoryComplete ? [...backups.keys()].filter(strange).sort() : [];
+  const isUnknownToCluster = (name: string): boolean => !owners.has(name) && !named.includes(name);
+  return inventoryComplete ? [...backups.keys()].filter(isUnknownToCluster).sort() : [];
 }
 
 /** The name of a standalone server, which has no meta group; null: this is a cluster, or too little is seen to say. */
 function standaloneServer({ request: { clusterState } }: View): string | null {
-  const of = (probe: Probe | null): string | null => {
+  const standaloneIn = (probe: Probe | null): string | null => {
     const [only] = probe?.servers ?? [];
-    const alone = probe?.servers.length === 1 && only?.answers === true && !isKnown(probe.meta);
-    return alone && isKnown(only.jetstream) && only.jetstream.enabled ? only.name : null;
+    const standalone = probe?.servers.length === 1 && only?.answers === true && !isKnown(probe.meta);
+    return standalone && isKnown(only.jetstream) && only.jetstream.enabled ? only.name : null;
   };
-  const name = of(clusterState.later);
-  return name === of(clusterState.earlier) ? name : null;
+  const name = standaloneIn(clusterState.later);
+  return name === standaloneIn(clusterState.earlier) ? name : null;
 }
 
 /** A standalone server has no replicas to recover from. A person has to restore what it lost. */

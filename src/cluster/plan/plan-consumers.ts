@@ -15,80 +15,84 @@ import type { View } from "./view.ts";
 /** Consumers that only this server has. Their position is lost with it, even if their stream lives on. */
 export function consumersOn(view: View, stream: StreamHealth, server: string): readonly LedgerConsumer[] {
   const remembered = stream.remembered?.consumers ?? [];
-  const seen = stream.seen === null ? [] : knownOr(stream.seen.consumers, []);
-  const known = new Map(remembered.map((consumer) => [consumer.name, consumer]));
-  for (const consumer of seen) {
-    const before = known.get(consumer.name);
+  const observed = stream.seen === null ? [] : knownOr(stream.seen.consumers, []);
+  const consumersByName = new Map(remembered.map((consumer) => [consumer.name, consumer]));
+  for (const consumer of observed) {
+    const before = consumersByName.get(consumer.name);
     const peers = knownOr(consumer.peers, []).map(({ name, peer }) => name ?? view.servers.get(peer)?.name ?? peer);
     const leader = knownOr(consumer.leader, null);
-    known.set(consumer.name, {
+    const singleHost = leader === null ? (before?.servers ?? []) : [leader];
+    consumersByName.set(consumer.name, {
       name: consumer.name,
       durable: knownOr(consumer.durable, before?.durable ?? false),
       replicas: knownOr(consumer.replicas, before?.replicas ?? 1),
-      servers: peers.length > 0 ? peers : leader !== null ? [leader] : (before?.servers ?? []),
+      servers: peers.length > 0 ? peers : singleHost,
       delivered: knownOr(consumer.delivered, null) ?? before?.delivered ?? null,
       ackFloor: knownOr(consumer.ackFloor, null) ?? before?.ackFloor ?? null,
     });
   }
-  return [...known.values()].filter(({ servers }) => servers.length === 1 && servers[0] === server);
+  return [...consumersByName.values()].filter(({ servers }) => servers.length === 1 && servers[0] === server);
 }
 
 /** Plans for consumers without a leader, or whose position went back, if their stream has a leader. */
 export function planConsumerSteps(view: View): readonly PlanStep[] {
-  const steps: PlanStep[] = [];
-  for (const stream of view.streams) {
-    if (stream.leader === null || stream.moving || stream.seen === null) continue;
-    for (const consumer of knownOr(stream.seen.consumers, [])) {
-      if (isKnown(consumer.leader) && consumer.leader !== null) steps.push(...planLaggards(view, stream, consumer));
-      if (!isKnown(consumer.leader) || consumer.leader !== null || !leaderlessBefore(view, stream, consumer.name))
-        continue;
-      const peers = knownOr(consumer.peers, []).map(({ name, peer }) => name ?? peer);
-      const alive = peers.filter((name) => view.servers.get(name)?.kind === "alive");
-      const target = { account: stream.account, stream: stream.name, consumer: consumer.name };
-      const id = `${stream.key} > ${consumer.name}`;
-      const known = stream.remembered?.consumers.find(({ name }) => name === consumer.name);
-      const floor = known?.ackFloor ?? null;
-      const leaving = peers.some((name) => view.servers.get(name)?.kind === "gone" && view.servers.get(name)?.member);
-      if (alive.length >= quorumOf(peers.length) && known?.stepDownAt != null && !leaving) {
-        steps.push(
-          askOperatorStep(
-            `consumer:${id}`,
-            `consumer ${id} still has no leader after a step-down, although its peers ` +
-              `(${alive.join(", ")}) are online`,
-            `Check the network between the consumer's peers first. ${consumerHint(view, floor)}`,
-            { target },
-          ),
-        );
-        continue;
-      }
-      if (alive.length >= quorumOf(peers.length) && known?.stepDownAt == null) {
-        steps.push(
-          makeStep({
-            kind: "step-down",
-            id,
-            target,
-            why: `consumer ${id} has no leader and is not delivering messages`,
-            risk: "in-flight messages will be redelivered",
-            precondition: [oneMetaLeader],
-            verify: verifications.leaderStable,
-            undo: "not required",
-          }),
-        );
-        continue;
-      }
-      // Its dead peers leave the group when their server is removed. Only then may a person have to decide.
-      if (leaving) continue;
-      if (peers.some((name) => view.servers.get(name)?.kind === "silent")) continue;
-      steps.push(
-        askOperatorStep(
-          `consumer:${id}`,
-          `the peers of consumer ${id} (${peers.join(", ")}) cannot elect a leader`,
-          consumerHint(view, floor),
-          { target },
-        ),
-      );
-    }
+  const stableStreams = view.streams.filter(({ leader, moving }) => leader !== null && !moving);
+  const groupSteps = stableStreams.flatMap((stream) => {
+    const consumers = stream.seen === null ? [] : knownOr(stream.seen.consumers, []);
+    return consumers.flatMap((consumer) => {
+      if (!isKnown(consumer.leader)) return [];
+      return consumer.leader === null
+        ? planLeaderlessConsumer(view, stream, consumer)
+        : planLaggards(view, stream, consumer);
+    });
+  });
+  return [...groupSteps, ...planResetConsumers(view)];
+}
+
+/** Tries one step-down if a quorum is online. If that fails or is impossible, the operator has to act. */
+function planLeaderlessConsumer(view: View, stream: StreamHealth, consumer: ObservedConsumer): readonly PlanStep[] {
+  if (!leaderlessBefore(view, stream, consumer.name)) return [];
+  const peers = knownOr(consumer.peers, []).map(({ name, peer }) => name ?? peer);
+  const servers = peers.flatMap((name) => view.servers.get(name) ?? []);
+  const online = servers.filter(({ kind }) => kind === "alive").map(({ name }) => name);
+  const hasQuorum = online.length >= quorumOf(peers.length);
+  const target = { account: stream.account, stream: stream.name, consumer: consumer.name };
+  const id = `${stream.key} > ${consumer.name}`;
+  const entry = stream.remembered?.consumers.find(({ name }) => name === consumer.name);
+  if (hasQuorum && entry?.stepDownAt == null) {
+    return [
+      makeStep({
+        kind: "step-down",
+        id,
+        target,
+        why: `consumer ${id} has no leader and is not delivering messages`,
+        risk: "in-flight messages will be redelivered",
+        precondition: [oneMetaLeader],
+        verify: verifications.leaderStable,
+        undo: "not required",
+      }),
+    ];
   }
+  // Dead peers leave the group when their server is removed, which may fix the election.
+  if (servers.some(({ kind, member }) => kind === "gone" && member)) return [];
+  const hint = consumerHint(view, entry?.ackFloor ?? null);
+  if (hasQuorum) {
+    const why =
+      `consumer ${id} still has no leader after a step-down, although its peers ` + `(${online.join(", ")}) are online`;
+    return [
+      askOperatorStep(`consumer:${id}`, why, `Check the network between the consumer's peers first. ${hint}`, {
+        target,
+      }),
+    ];
+  }
+  if (servers.some(({ kind }) => kind === "silent")) return [];
+  const why = `the peers of consumer ${id} (${peers.join(", ")}) cannot elect a leader`;
+  return [askOperatorStep(`consumer:${id}`, why, hint, { target })];
+}
+
+/** Consumers whose ack floor rolled back, except for those that `planLostPositions` handles. */
+function planResetConsumers(view: View): readonly PlanStep[] {
+  const steps: PlanStep[] = [];
   for (const { kind, account, stream, consumer, text, certain } of view.regressions) {
     if (kind !== "consumer-reset" || consumer === null || !certain) continue;
     const health = view.streamsByKey.get(streamKey(account, stream));
@@ -128,9 +132,9 @@ function consumerHint(view: View, floor: number | null): string {
  */
 function planLaggards(view: View, stream: StreamHealth, consumer: ObservedConsumer): readonly PlanStep[] {
   const before = consumerBefore(view, stream, consumer.name);
-  const lagged = new Set(before === undefined ? [] : laggards(before).map(({ peer }) => peer));
+  const laggedEarlier = new Set(before === undefined ? [] : laggards(before).map(({ peer }) => peer));
   const behind = laggards(consumer).flatMap(({ name, peer }) =>
-    name !== null && lagged.has(peer) && view.servers.get(name)?.kind === "alive" ? [name] : [],
+    name !== null && laggedEarlier.has(peer) && view.servers.get(name)?.kind === "alive" ? [name] : [],
   );
   if (behind.length === 0) return [];
   const { now, thresholds } = view.request;
@@ -157,7 +161,7 @@ function leaderlessBefore(view: View, stream: StreamHealth, name: string): boole
 
 function consumerBefore(view: View, stream: StreamHealth, name: string): ObservedConsumer | undefined {
   const before = streamIn(view.request.clusterState.earlier, stream.account, stream.name);
-  return before === undefined ? undefined : knownOr(before.consumers, []).find((one) => one.name === name);
+  return before === undefined ? undefined : knownOr(before.consumers, []).find((consumer) => consumer.name === name);
 }
 
 /** Consumers that a restored stream had, and still lacks. The stream is not whole without them. */
@@ -165,10 +169,10 @@ export function planPendingConsumers(view: View): readonly PlanStep[] {
   return [...view.memory.values()].flatMap(({ account, name: stream, owedConsumers = [] }) => {
     const key = streamKey(account, stream);
     const health = view.streamsByKey.get(key);
-    const there = health?.seen?.consumers;
-    if (health?.leader == null || there === undefined || !isKnown(there)) return [];
+    const existing = health?.seen?.consumers;
+    if (health?.leader == null || existing === undefined || !isKnown(existing)) return [];
     return owedConsumers
-      .filter(({ name }) => !there.some((one) => one.name === name))
+      .filter(({ name }) => !existing.some((consumer) => consumer.name === name))
       .map(({ name, ackFloor }) =>
         askOperatorStep(
           `consumer:${key} > ${name}`,

@@ -13,27 +13,29 @@ import type { View } from "./view.ts";
  */
 export function planDrains(view: View, missingServers: MissingServers): readonly PlanStep[] {
   const steps: PlanStep[] = [];
-  let previous: readonly string[] = [];
-  for (const word of view.request.words.drain) {
-    const server = [...view.servers.values()].find(({ name, peer }) => name === word || peer === word);
+  let previousStepIds: readonly string[] = [];
+  for (const nameOrPeerId of view.request.words.drain) {
+    const server = [...view.servers.values()].find(({ name, peer }) => name === nameOrPeerId || peer === nameOrPeerId);
     if (server?.kind !== "alive" || !server.member) {
-      const why = `${Flag.drain}: ${word} is not a running member of the cluster`;
+      const why = `${Flag.drain}: ${nameOrPeerId} is not a running member of the cluster`;
       steps.push(
-        askOperatorStep(`drain:${word}`, why, "Specify a running server. An offline server cannot be drained."),
+        askOperatorStep(`drain:${nameOrPeerId}`, why, "Specify a running server. An offline server cannot be drained."),
       );
       continue;
     }
     const { name, peer } = server;
     const target = { server: name, peer };
-    const on = view.streams.filter(({ group }) => group?.includes(name));
+    const hostedStreams = view.streams.filter(({ group }) => group?.includes(name));
     const precondition = [
       oneMetaLeader,
       condition("server-answers", `${name} is online`),
       condition("no-change-in-flight", "no stream move is in progress"),
       condition("candidates", `other running servers can host all replicas from ${name}`),
     ];
-    const needs = on.flatMap((stream) => missingServers.before(stream, stream.group ?? [], 1, false));
-    if (on.length > 0 && view.rules.evacuate) {
+    const newServerSteps = hostedStreams.flatMap((stream) =>
+      missingServers.before(stream, stream.group ?? [], 1, false),
+    );
+    if (hostedStreams.length > 0 && view.rules.evacuate) {
       steps.push(
         makeStep({
           kind: "evacuate",
@@ -44,14 +46,14 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
             "their messages",
           risk: "the move adds load, and streams led by this server will have no leader for a few seconds",
           precondition,
-          after: [...previous, ...needs],
+          after: [...previousStepIds, ...newServerSteps],
           verify: verifications.serverEmpty,
           undo: "cancel any moves still in progress",
         }),
       );
-      previous = [`evacuate:${name}`];
+      previousStepIds = [`evacuate:${name}`];
     }
-    for (const stream of view.rules.evacuate ? [] : on) {
+    for (const stream of view.rules.evacuate ? [] : hostedStreams) {
       const [preferred = null] = candidates(view, stream, stream.group ?? []).names;
       const step = makeStep({
         kind: "move",
@@ -64,25 +66,25 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
           "the move adds load (streams are moved one at a time)" +
           `${replicaRisk(stream.wanted)}${consumerRisk(view, stream.wanted)}`,
         precondition,
-        after: [...previous, ...missingServers.before(stream, stream.group ?? [], 1, false)],
+        after: [...previousStepIds, ...missingServers.before(stream, stream.group ?? [], 1, false)],
         verify: verifications.replicasCurrent,
         undo: "cancel the move before it completes",
         arguments: { preferred },
       });
       steps.push(step);
-      previous = [step.id];
+      previousStepIds = [step.id];
     }
     const wait = waitStep({
       id: `empty:${name}`,
       target,
       why: `${name} must be fully drained before it is stopped`,
-      after: [...previous],
+      after: [...previousStepIds],
       verify: verifications.serverEmpty,
     });
-    if (on.length > 0) steps.push(wait);
+    if (hostedStreams.length > 0) steps.push(wait);
     // This step is also shown while the steps before it are blocked, or not yet done.
     const when =
-      on.length > 0
+      hostedStreams.length > 0
         ? `${name} still has replicas and must keep running. When it is drained,`
         : `${name} is drained. Now`;
     const stop = makeStep({
@@ -94,11 +96,11 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
         `${when} stop the server permanently and pass ${shellCommand`--gone ${name}`} to remove it from the meta ` +
         "group",
       risk: "the server must not rejoin with its old name or its old store directory",
-      after: on.length > 0 ? [wait.id] : [...previous],
+      after: hostedStreams.length > 0 ? [wait.id] : [...previousStepIds],
       verify: verifications.person,
     });
     steps.push(stop);
-    previous = [stop.id];
+    previousStepIds = [stop.id];
   }
   return steps;
 }

@@ -19,12 +19,12 @@ import { serversOfKind, type View } from "./view.ts";
 export function planFaults(view: View): readonly PlanStep[] {
   const steps: PlanStep[] = [];
   for (const { name, peer, seen } of serversOfKind(view, "starting")) {
-    const well = seen !== null && isKnown(seen.health) && seen.health.ok;
+    const isHealthy = seen !== null && isKnown(seen.health) && seen.health.ok;
     steps.push(
       waitStep({
         id: `starting:${name}`,
         target: { server: name, peer },
-        why: well
+        why: isHealthy
           ? `${name} just came online and reports healthy, pending a second probe`
           : `${name} is online but not ready yet (loading a large store can take 30 minutes)`,
         verify: verifications.memberCurrent,
@@ -46,14 +46,14 @@ export function planFaults(view: View): readonly PlanStep[] {
     );
   }
   for (const server of serversOfKind(view, "alive")) {
-    if (!server.member && server.removedAt !== null) steps.push(returned(view, server, server.removedAt));
+    if (!server.member && server.removedAt !== null) steps.push(returnedServerStep(view, server, server.removedAt));
   }
-  const outside = runningRemoved(view);
+  const streamsOnRemovedServers = runningRemoved(view);
   const withoutStreams = serversWithoutTheirStreams(view);
-  steps.push(...planRunningRemoved(view, outside), ...planLostMemory(view, withoutStreams));
-  // What a person has to do for their servers comes first.
-  const held = new Set([...outside.values(), ...withoutStreams.values()].flat());
-  for (const stream of view.streams) if (!held.has(stream)) steps.push(...troublesOf(view, stream));
+  steps.push(...planRunningRemoved(view, streamsOnRemovedServers), ...planLostMemory(view, withoutStreams));
+  // These streams get no steps until the operator has repaired their servers.
+  const deferredStreams = new Set([...streamsOnRemovedServers.values(), ...withoutStreams.values()].flat());
+  for (const stream of view.streams) if (!deferredStreams.has(stream)) steps.push(...planStreamFault(view, stream));
   return steps;
 }
 
@@ -61,7 +61,7 @@ export function planFaults(view: View): readonly PlanStep[] {
  * A removed server that came back under its old name. It may say that it is healthy, and even serve streams, without
  * being a member.
  */
-function returned(view: View, { name, peer }: ServerHealth, removedAt: string): PlanStep {
+function returnedServerStep(view: View, { name, peer }: ServerHealth, removedAt: string): PlanStep {
   const until = new Date(Date.parse(removedAt) + view.rules.keepsRemovedOutMs).toISOString();
   const why = `${name} was removed at ${removedAt} and is running again under the same name, but is not a member`;
   if (until <= view.request.now) {
@@ -83,48 +83,65 @@ function returned(view: View, { name, peer }: ServerHealth, removedAt: string): 
  * A stream that does not answer and that no living server has. No step is needed if others wait for a server or remove
  * one.
  */
-function unplaced(view: View, { key, account, name, movedFrom }: StreamHealth): readonly PlanStep[] {
-  const away = serversOfKind(view, "silent", "contradicted", "starting", "disabled").filter(
+function planUnplaced(view: View, { key, account, name, movedFrom }: StreamHealth): readonly PlanStep[] {
+  const unavailable = serversOfKind(view, "silent", "contradicted", "starting", "disabled").filter(
     ({ kind, member, removedAt }) => removedAt === null && (member || kind !== "disabled"),
   );
-  if (away.some(({ member, kind }) => member || kind === "starting")) return [];
-  if (away.length === 0 && serversOfKind(view, "gone").length > 0) return [];
-  const silent = away.map((server) => server.name).join(", ");
-  const hint =
-    away.length > 0
-      ? `The stream may be on ${silent}. Restart the server with its disk, or pass ${Flag.gone} if the server is ` +
-        "permanently lost."
-      : movedFrom.length > 0
-        ? `Check the server log on ${movedFrom.join(", ")}, where the stream was last seen. ` +
-          "The data may still be on disk."
-        : `Pass credentials for account ${account} and check the stream's configuration. ` +
-          "Delete the stream if it is no longer needed.";
-  const text = `${key} did not respond and was not found on any ${away.length > 0 ? "reachable " : ""}server`;
+  if (unavailable.some(({ member, kind }) => member || kind === "starting")) return [];
+  if (unavailable.length === 0 && serversOfKind(view, "gone").length > 0) return [];
+  const hint = unplacedHint(
+    account,
+    unavailable.map((server) => server.name),
+    movedFrom,
+  );
+  const text = `${key} did not respond and was not found on any ${unavailable.length > 0 ? "reachable " : ""}server`;
   return [askOperatorStep(`unplaced:${key}`, text, hint, { target: { account, stream: name } })];
 }
+
+function unplacedHint(account: string, unavailable: readonly string[], lastHosts: readonly string[]): string {
+  if (unavailable.length > 0) {
+    return (
+      `The stream may be on ${unavailable.join(", ")}. Restart the server with its disk, or pass ${Flag.gone} if the ` +
+      "server is permanently lost."
+    );
+  }
+  if (lastHosts.length > 0) {
+    return (
+      `Check the server log on ${lastHosts.join(", ")}, where the stream was last seen. ` +
+      "The data may still be on disk."
+    );
+  }
+  return (
+    `Pass credentials for account ${account} and check the stream's configuration. ` +
+    "Delete the stream if it is no longer needed."
+  );
+}
+
+const elapsedMs = (since: string | null | undefined, now: string): number => Date.parse(now) - Date.parse(since ?? now);
+
+/** When a change that started at `since` will count as stuck. */
+const stuckAt = ({ request }: View, since: string | null | undefined): string =>
+  new Date(Date.parse(since ?? request.now) + request.thresholds.stuckMs).toISOString();
 
 function hasNoStorageLeft(view: View, server: string): boolean {
   const jetstream = view.servers.get(server)?.seen?.jetstream;
   return jetstream !== undefined && isKnown(jetstream) && jetstream.maxStorage > 0 && jetstream.freeStorage === 0;
 }
 
-function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
+function planStreamFault(view: View, stream: StreamHealth): readonly PlanStep[] {
   const { thresholds, now } = view.request;
   const { key, remembered } = stream;
   const target = { account: stream.account, stream: stream.name };
-  const elapsed = (since: string | null | undefined): number =>
-    since == null ? 0 : Date.parse(now) - Date.parse(since);
-  const later = (since: string | null | undefined, ms: number): string =>
-    new Date(Date.parse(since ?? now) + ms).toISOString();
 
   const waitForLeader = (where: string): PlanStep => {
     const why = `${key} ${where}, which is online but not serving the stream yet`;
     return waitStep({ id: `leader:${key}`, target, why, verify: verifications.leaderStable, waiting: true });
   };
   if (stream.kind === "unplaced") {
-    const unled = remembered?.leaderlessSince;
-    const isRecent = stream.movedFrom.length > 0 && unled != null && elapsed(unled) < thresholds.electionMs;
-    return isRecent ? [waitForLeader(`was last seen on ${nameList(stream.movedFrom)}`)] : unplaced(view, stream);
+    const leaderlessSince = remembered?.leaderlessSince;
+    const isRecent =
+      stream.movedFrom.length > 0 && leaderlessSince != null && elapsedMs(leaderlessSince, now) < thresholds.electionMs;
+    return isRecent ? [waitForLeader(`was last seen on ${nameList(stream.movedFrom)}`)] : planUnplaced(view, stream);
   }
   if (stream.divergence.length > 0) {
     return [
@@ -139,59 +156,72 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
   }
   // The stub of a lost stream is deleted, so it need not settle first.
   if (isEvicting(view, stream) || (stream.moving && isGivenUp(view, stream))) return [];
-  if (stream.moving) {
-    const stuckAt = later(remembered?.movingSince, thresholds.stuckMs);
-    if (elapsed(remembered?.movingSince) < thresholds.stuckMs) {
-      return [
-        waitStep({
-          id: `move:${key}`,
-          target,
-          why: `${key} is being moved, which must finish before any other peer change`,
-          verify: verifications.replicasCurrent,
-          until: stuckAt,
-          evidence: stream.seen?.desired ? [stream.seen.desired.description] : [],
-        }),
-      ];
-    }
+  if (stream.moving) return planMove(view, stream);
+  if (stream.kind !== "leaderless") return planLaggingReplicas(view, stream);
+  if (stream.wanted === 1) return [waitForLeader(`has one replica, on ${stream.alive.join()}`)];
+  return planLeaderless(view, stream);
+}
+
+/** Waits for a move, and cancels it once it is stuck. */
+function planMove(view: View, stream: StreamHealth): readonly PlanStep[] {
+  const { thresholds, now } = view.request;
+  const { key, remembered } = stream;
+  const target = { account: stream.account, stream: stream.name };
+  if (elapsedMs(remembered?.movingSince, now) < thresholds.stuckMs) {
     return [
-      makeStep({
-        kind: "cancel-move",
-        id: key,
+      waitStep({
+        id: `move:${key}`,
         target,
-        why: `the move of ${key} started at ${remembered?.movingSince} and has not finished`,
-        risk: "the new replicas will be discarded, and the original replicas will be kept",
-        precondition: [oneMetaLeader],
+        why: `${key} is being moved, which must finish before any other peer change`,
         verify: verifications.replicasCurrent,
-        undo: "start the move again",
+        until: stuckAt(view, remembered?.movingSince),
+        evidence: stream.seen?.desired ? [stream.seen.desired.description] : [],
       }),
     ];
   }
-  if (stream.kind === "leaderless" && stream.wanted !== 1) return planLeaderless(view, stream);
-  if (stream.kind === "leaderless") return [waitForLeader(`has one replica, on ${stream.alive.join()}`)];
+  return [
+    makeStep({
+      kind: "cancel-move",
+      id: key,
+      target,
+      why: `the move of ${key} started at ${remembered?.movingSince} and has not finished`,
+      risk: "the new replicas will be discarded, and the original replicas will be kept",
+      precondition: [oneMetaLeader],
+      verify: verifications.replicasCurrent,
+      undo: "start the move again",
+    }),
+  ];
+}
+
+/** Waits for lagging replicas, and asks the operator if they cannot catch up. */
+function planLaggingReplicas(view: View, stream: StreamHealth): readonly PlanStep[] {
+  const { thresholds, now } = view.request;
+  const { key, remembered } = stream;
+  const target = { account: stream.account, stream: stream.name };
   const behind = stream.peers.filter((peer) => stream.alive.includes(peer.name ?? "") && isBehind(peer));
   if (behind.length === 0) return [];
   const names = behind.map(({ name }) => name ?? "");
-  const full = behind.flatMap(({ name }) => (hasNoStorageLeft(view, name ?? "") ? [name] : [])).join(", ");
-  if (full !== "" && stream.settings?.storage !== "memory") {
+  const fullServers = behind.flatMap(({ name }) => (hasNoStorageLeft(view, name ?? "") ? [name] : [])).join(", ");
+  if (fullServers !== "" && stream.settings?.storage !== "memory") {
     return [
       askOperatorStep(
         `full:${key}`,
-        `the replica of ${key} on ${full} cannot catch up because the server's storage is full`,
-        `Increase the free storage on ${full}, then restart the server. ` +
+        `the replica of ${key} on ${fullServers} cannot catch up because the server's storage is full`,
+        `Increase the free storage on ${fullServers}, then restart the server. ` +
           "If another server has enough disk space, you can replace the replica instead: " +
-          `${shellCommand`relight stream cluster peer-remove ${stream.name} ${full}`}`,
+          `${shellCommand`relight stream cluster peer-remove ${stream.name} ${fullServers}`}`,
         { target },
       ),
     ];
   }
-  if (elapsed(remembered?.behindSince) < thresholds.stuckMs) {
+  if (elapsedMs(remembered?.behindSince, now) < thresholds.stuckMs) {
     return [
       waitStep({
         id: `catch-up:${key}`,
         target,
         why: `${key} is still catching up on ${nameList(names)}`,
         verify: verifications.replicasCurrent,
-        until: later(remembered?.behindSince, thresholds.stuckMs),
+        until: stuckAt(view, remembered?.behindSince),
         evidence: behind.flatMap(({ name, standing }) =>
           "unseen" in standing ? [] : [`${name} is ${standing.lag} Raft entries behind`],
         ),
@@ -204,7 +234,7 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
       `${key} has been lagging on ${nameList(names)} since ${remembered?.behindSince}`,
       "Back up the stream. If a spare server is available, remove the lagging peer from the stream. " +
         "Otherwise, stop the lagging server, delete the replica from its disk, and restart the server.",
-      { target, evidence: names.flatMap((name) => roomOf(view, name)) },
+      { target, evidence: names.flatMap((name) => freeStorageEvidence(view, name)) },
     ),
   ];
 }
@@ -212,7 +242,7 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
 /**
  * How much storage a server has left. A replica stays behind on a full server, and no message gives that as the reason.
  */
-function roomOf(view: View, name: string): readonly string[] {
+function freeStorageEvidence(view: View, name: string): readonly string[] {
   const seen = view.servers.get(name)?.seen;
   const jetstream = seen ? knownOr(seen.jetstream, null) : null;
   return jetstream === null ? [] : [`${name} has ${jetstream.freeStorage} bytes of free file storage`];
@@ -224,22 +254,25 @@ function roomOf(view: View, name: string): readonly string[] {
  */
 function runningRemoved(view: View): ReadonlyMap<string, readonly StreamHealth[]> {
   const running = serversOfKind(view, "alive", "disabled");
-  const found = new Map<string, readonly StreamHealth[]>();
+  const streamsByServer = new Map<string, readonly StreamHealth[]>();
   // If no server counts as a member, no leader has listed the members.
-  if (!running.some(({ member }) => member)) return found;
+  if (!running.some(({ member }) => member)) return streamsByServer;
   for (const { name, member, removedAt } of running) {
     if (member || removedAt !== null) continue;
     const streams = view.streams.filter(({ group, replicas }) => {
       return group?.includes(name) || replicas.some(({ server }) => server === name);
     });
-    if (streams.length > 0) found.set(name, streams);
+    if (streams.length > 0) streamsByServer.set(name, streams);
   }
-  return found;
+  return streamsByServer;
 }
 
-/** `outside`: see {@link runningRemoved}. */
-function planRunningRemoved(view: View, outside: ReadonlyMap<string, readonly StreamHealth[]>): readonly PlanStep[] {
-  return [...outside].map(([server, streams]) => {
+/** `streamsOnRemovedServers`: see {@link runningRemoved}. */
+function planRunningRemoved(
+  view: View,
+  streamsOnRemovedServers: ReadonlyMap<string, readonly StreamHealth[]>,
+): readonly PlanStep[] {
+  return [...streamsOnRemovedServers].map(([server, streams]) => {
     const keys = streams.map(({ key }) => key);
     const shown = shortNameList(keys);
     const why = `${server} was removed from the meta group but is still running with replicas of ${shown}`;

@@ -17,10 +17,10 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
   const { key, remembered } = stream;
   const target = { account: stream.account, stream: stream.name };
   const since = remembered?.leaderlessSince ?? now;
-  const step = remembered?.stepDownAt ?? null;
-  const deadline = Date.parse(step ?? since) + thresholds.electionMs;
-  const starting = stream.alive.some((name) => view.servers.get(name)?.kind === "starting");
-  if (starting || Date.parse(now) < deadline) {
+  const stepDownAt = remembered?.stepDownAt ?? null;
+  const deadline = Date.parse(stepDownAt ?? since) + thresholds.electionMs;
+  const isPeerStarting = stream.alive.some((name) => view.servers.get(name)?.kind === "starting");
+  if (isPeerStarting || Date.parse(now) < deadline) {
     return [
       waitStep({
         id: `leader:${key}`,
@@ -28,11 +28,11 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
         why: `${key} has had no leader since ${since}, although a quorum of peers is online`,
         verify: verifications.leaderStable,
         waiting: true,
-        until: starting ? null : new Date(deadline).toISOString(),
+        until: isPeerStarting ? null : new Date(deadline).toISOString(),
       }),
     ];
   }
-  if (step === null) {
+  if (stepDownAt === null) {
     return [
       makeStep({
         kind: "step-down",
@@ -58,22 +58,29 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
       ),
     ];
   }
+  return planNewRaftGroup(view, stream, since);
+}
+
+/** The last resort. Scaling down to 1 replica discards the others, so the messages must be saved first. */
+function planNewRaftGroup(view: View, stream: StreamHealth, since: string): readonly PlanStep[] {
+  const { key } = stream;
+  const target = { account: stream.account, stream: stream.name };
   const steps: PlanStep[] = [];
-  const furthest = stream.replicas[0]?.state.lastSeq ?? 0;
+  const highestSeq = stream.replicas[0]?.state.lastSeq ?? 0;
   const coverage = coverageOf(view, stream.account, stream.name);
-  const saved = coverage.backup !== null && stream.replicas.length > 0 && coverage.backup.lastSeq >= furthest;
-  if (!saved && stream.settings?.allowDirect) steps.push(salvageStep(view, stream));
+  const isBackedUp = coverage.backup !== null && stream.replicas.length > 0 && coverage.backup.lastSeq >= highestSeq;
+  if (!isBackedUp && stream.settings?.allowDirect) steps.push(salvageStep(view, stream));
   const blockers: Blocker[] = [];
-  if (!saved && !stream.settings?.allowDirect && !coverage.released) {
+  if (!isBackedUp && !stream.settings?.allowDirect && !coverage.released) {
     blockers.push({
       code: "no-copy",
-      text: `${key} cannot be read without a leader, and no backup reaches sequence ${furthest}`,
+      text: `${key} cannot be read without a leader, and no backup reaches sequence ${highestSeq}`,
       hint: `Specify a more recent backup, or pass ${Flag.allowLoss} ACCOUNT/STREAM to accept the data loss.`,
     });
   }
-  const lacking = survivorBlocker(view, stream);
-  if (lacking !== null) blockers.push(lacking);
-  const down = makeStep({
+  const survivorProblem = survivorBlocker(view, stream);
+  if (survivorProblem !== null) blockers.push(survivorProblem);
+  const scaleDown = makeStep({
     kind: "scale-down",
     id: key,
     target,
@@ -81,12 +88,12 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
       `${key} has had no leader since ${since}, even after a step-down. ` +
       "Scaling down to 1 replica will create a new Raft group",
     risk: "nats-server chooses which replica to keep, and messages that exist only on the other replicas will be lost",
-    precondition: [oneMetaLeader, condition("survivor-has-data", `all replicas are at sequence ${furthest}`)],
+    precondition: [oneMetaLeader, condition("survivor-has-data", `all replicas are at sequence ${highestSeq}`)],
     after: steps.map(({ id }) => id),
     verify: verifications.survivorLeads,
     undo: `scale the stream back up to ${stream.wanted} replicas`,
-    arguments: { replicas: 1, lastSeq: furthest },
+    arguments: { replicas: 1, lastSeq: highestSeq },
     blockers,
   });
-  return [...steps, down];
+  return [...steps, scaleDown];
 }

@@ -1,50 +1,26 @@
-import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { originsFirst } from "../../jetstream/origins-first.ts";
-import { countText } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { type PendingRestore, streamKey } from "../state/ledger.ts";
 import type { PlanStep } from "./cluster-plan.ts";
-import { blockersOf, type Coverage, coverageOfLoss, givenUp, placedStream } from "./coverage.ts";
+import { blockersOf, type Coverage, coverageOfLoss, placedStream } from "./coverage.ts";
 import { isDamagedMirror } from "./damaged-mirrors.ts";
 import { discardStep } from "./discard-stream.ts";
 import { findLostStreams, isDeletedByRelight, type LostStream, mayRestoreUnattended } from "./find-lost-streams.ts";
-import { condition, makeStep, oneMetaLeader, verifications } from "./make-step.ts";
-import { isMergedInPlace, mergeText } from "./merged-in-place.ts";
+import { distinctSteps } from "./make-step.ts";
+import { isMergedInPlace } from "./merged-in-place.ts";
 import type { MissingServers } from "./missing-servers.ts";
-import type { UsableBackup } from "./plan-request.ts";
 import { scaleUpStep } from "./plan-scale-ups.ts";
 import { RestoreOrder, restoresUnattended } from "./restore-order.ts";
+import { deleteStubStep, type RestorableLoss, replicasAfterRestore, restoreStreamStep } from "./restore-steps.ts";
 import { canCoordinate } from "./saved-account.ts";
 import { askOperatorStep, backUpStep } from "./simple-steps.ts";
 import { originKey, originStreamKeys, type View } from "./view.ts";
 
-/** Measured on 2.10: every server does so for at least two minutes after the removal, and until its restart. */
-const stillCharged =
-  ". The restore may exceed the account's storage limit. On this nats-server version, a removed server's data " +
-  "counts toward the limit until all servers are restarted";
-
-const bucketRisk =
-  "old values will be restored as new revisions. Writes between the backup and the data loss are unrecoverable";
-const mergeRisk =
-  "publishes will fail during the merge, and newer messages may be renumbered. Messages published between the " +
-  "backup and the data loss are unrecoverable";
-
-/**
- * Plans for lost streams: delete what is left under the name, unless it is in use, then restore the backup.
- * This comes after all removals,
- * because a removal may leave an empty stream there. The deletion cannot be undone: a server that comes back with the
- * old disk then deletes its copy.
- */
+/** The steps for all lost streams. `before`: ids of the steps that they must wait for. */
 export function planLosses(view: View, missingServers: MissingServers, before: readonly string[]): readonly PlanStep[] {
-  // Delete all leftovers before the first restore, and copies before their origins. Otherwise an empty copy would fill
-  // up from an origin that is back already.
-  const steps: PlanStep[] = [];
-  const stubs = new Map<string, PlanStep>();
-  const restores: PlanStep[] = [];
-  const census = censusStep(view);
-  if (census !== null) steps.push(census);
+  const massLoss = massLossStep(view);
   const losses = findLostStreams(view);
   const keyOf = ({ key }: LostStream): string => key;
   const accountsByKey = new Map(losses.map(({ key, account }) => [key, account]));
@@ -52,142 +28,103 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     originsOfLost(view, loss).filter((key) =>
       canCoordinate(view, loss.account, accountsByKey.get(key) ?? loss.account),
     );
-  const copiesFirst = originsFirst([...losses].reverse(), keyOf, origins).toReversed();
-  const lost = new Set(losses.map(keyOf));
-  const order = new RestoreOrder(
-    losses
-      .filter((loss) => restoresUnattended(view, missingServers, loss))
-      .map((loss) => ({ ...loss, stub: isDeletedFirst(view, loss) })),
-    origins,
-  );
-  for (const loss of originsFirst(losses, keyOf, origins)) {
-    const { account, name, key } = loss;
-    const coverage = coverageOfLoss(view, loss);
-    const target = { account, stream: name };
-    const copies = view.copies.get(key) ?? [];
-    const after = [...before, ...(census === null ? [] : [census.id])];
-    if (coverage.backup === null) {
-      const pending = view.memory.get(key)?.owed ?? null;
-      // A release gives up only what no backup has, never the backup itself.
-      if (!coverage.released || pending !== null) {
-        const hint = hintWithoutBackup(loss, pending);
-        steps.push(askOperatorStep(`lost:${key}`, loss.why, hint, { target, evidence: [coverage.text] }));
-        continue;
-      }
-      const discard = discardStep(view, loss, coverage, after);
-      if (discard !== null) stubs.set(key, discard);
-      continue;
-    }
-    for (const copy of copies) {
-      // If the copy is lost, too, a backup of its leftovers would later be taken for the whole stream.
-      if (lost.has(copy.key) || !canCoordinate(view, account, copy.account)) continue;
-      const step = backUpStep(view, copy, `replicates from ${key} and may mix old and new messages after the restore`);
-      if (step !== null && !steps.some(({ id }) => id === step.id)) steps.push(step);
-      if (step !== null) after.push(step.id);
-    }
-    const blockers = blockersOf(view, loss, coverage);
-    if (loss.cutOff?.wait) {
-      steps.push(loss.cutOff.wait);
-      after.push(loss.cutOff.wait.id);
-    }
-    const { fresh } = coverage;
-    const isMerged = isMergedInPlace(loss, coverage.backup);
-    const health = placedStream(view, loss, coverage);
-    // If no server can take the restored stream, its leftovers are not deleted either.
-    if (health !== null) after.push(...missingServers.before(health, [], 1, false));
-    if (loss.stub && !isMerged) {
-      const stub = makeStep({
-        kind: "delete-stub",
-        id: key,
-        target,
-        why: `${loss.why}. The leftover stream must be deleted before the restore`,
-        risk: isDamagedMirror(loss.health)
-          ? "irreversible: no safety backup can be taken, so messages that exist only in the corrupt mirror will " +
-            "be lost"
-          : "irreversible: a server that rejoins with the old disk will delete its copy of the stream",
-        precondition: [
-          oneMetaLeader,
-          loss.cutOff
-            ? condition("stub-empty", `all messages in ${key} are also in the backup`)
-            : condition("stub-empty", `${key} is offline or empty`),
-          condition("r1-covered", coverage.text),
-        ],
-        after,
-        verify: verifications.streamGone,
-        blockers,
-        safe: fresh && !isDamagedMirror(loss.health),
-        evidence: [coverage.text],
-        arguments: {
-          newer: loss.another && health?.settings?.mirror ? "keep" : "follow",
-          lastSeq: loss.cutOff ? coverage.backup.lastSeq : null,
-        },
-        givesUp: [givenUp(account, name, coverage)],
-      });
-      stubs.set(key, stub);
-      after.push(stub.id);
-    }
-    after.push(...order.before(loss));
-    const known = view.memory.get(key);
-    // What an unfinished restore has left has only one replica. A live bucket keeps its replicas.
-    const isBucket = isMerged && isBucketName(name);
-    const wanted = isBucket ? 1 : (known?.scaledFrom ?? health?.wanted ?? known?.replicas ?? 1);
-    const restore = makeStep({
-      kind: "restore",
-      id: key,
-      target,
-      why: restoreReason(view, loss, wanted),
-      risk: `${isBucket ? bucketRisk : isMerged ? mergeRisk : "messages published after the backup will not be restored"}${comesBack(coverage)}${view.rules.chargesForDeadPeers ? stillCharged : ""}`,
-      precondition: [oneMetaLeader, condition("candidates", "a running server can host the stream")],
-      after,
-      verify: verifications.contentEqual,
-      undo: isBucket
-        ? "delete the restored keys"
-        : isMerged
-          ? "restore the safety backup"
-          : "delete the restored stream",
-      blockers,
-      safe: fresh,
-      evidence: [
-        // Without a baseline, that text calls everything after the backup lost.
-        ...(isMerged && coverage.baseline === null ? [] : [coverage.text]),
-        ...(isMerged ? [mergeText(loss, coverage.backup)] : []),
-        // A restore takes no messages from another account.
-        ...fromMirrors(
-          copies.filter((copy) => copy.account === account),
-          coverage.backup,
-        ),
-        ...setBack(loss, coverage),
-      ],
-      arguments: {
-        backup: coverage.backup.path,
-        created: coverage.backup.created,
-        takenAt: coverage.backup.takenAt,
-        lastSeq: coverage.backup.lastSeq,
-        replicas: wanted > 1 ? 1 : null,
-        newer: isMerged ? "follow" : null,
-      },
-      givesUp: isMerged ? [givenUp(account, name, coverage)] : [],
-    });
-    restores.push(restore);
-    if (wanted > 1) {
-      const room = health === null ? [] : missingServers.before(health, [], wanted, false);
-      restores.push(scaleUpStep({ key, target, wanted, after: [restore.id, ...room], safe: fresh }));
-    }
-    restores.push(...consumerSteps(loss, coverage));
-    // A damaged mirror has steps of its own.
-    for (const copy of copies) if (!isDamagedMirror(copy)) restores.push(flowStep(view, copy, key));
-  }
-  return [...steps, ...copiesFirst.flatMap(({ key }) => stubs.get(key) ?? []), ...restores];
+  const unattended = losses
+    .filter((loss) => restoresUnattended(view, missingServers, loss))
+    .map((loss) => ({ ...loss, stub: isDeletedFirst(view, loss) }));
+  const context: LossContext = {
+    view,
+    missingServers,
+    order: new RestoreOrder(unattended, origins),
+    lostKeys: new Set(losses.map(keyOf)),
+    prerequisites: massLoss === null ? before : [...before, massLoss.id],
+  };
+  const plans = new Map(originsFirst(losses, keyOf, origins).map((loss) => [loss.key, planLoss(context, loss)]));
+  const preparations = [...plans.values()].flatMap((plan) => plan.preparations ?? []);
+  // Delete all stubs before the first restore, and copies before their origins. Otherwise an empty copy would fill up
+  // from an origin that is already restored.
+  const copiesFirst = originsFirst(losses.toReversed(), keyOf, origins).toReversed();
+  const deletions = copiesFirst.flatMap(({ key }) => plans.get(key)?.deletion ?? []);
+  const restores = [...plans.values()].flatMap((plan) => plan.restores ?? []);
+  return [...(massLoss === null ? [] : [massLoss]), ...distinctSteps(preparations), ...deletions, ...restores];
 }
 
-function restoreReason({ request }: View, { why }: LostStream, replicas: number): string {
-  const { cluster, dropPlacement } = request.words;
-  const clauses = [why];
-  if (dropPlacement) clauses.push("The stream's placement will be dropped");
-  if (cluster !== undefined) clauses.push(`The stream will be restored in cluster ${cluster}`);
-  if (replicas > 1)
-    clauses.push("The restore will start with 1 replica, because large multi-replica restores are known to fail");
-  return clauses.join(". ");
+interface LossContext {
+  readonly view: View;
+  readonly missingServers: MissingServers;
+  readonly order: RestoreOrder;
+  readonly lostKeys: ReadonlySet<string>;
+  /** Ids of the steps that every deletion and restore waits for. */
+  readonly prerequisites: readonly string[];
+}
+
+/** The steps for one lost stream, by phase. */
+interface LossPlan {
+  readonly preparations?: readonly PlanStep[];
+  readonly deletion?: PlanStep | null;
+  readonly restores?: readonly PlanStep[];
+}
+
+function planLoss(context: LossContext, loss: LostStream): LossPlan {
+  const { view, missingServers, order, prerequisites } = context;
+  const coverage = coverageOfLoss(view, loss);
+  const { backup } = coverage;
+  if (backup === null) return planWithoutBackup(context, loss, coverage);
+  const isMerged = isMergedInPlace(loss, backup);
+  const placed = placedStream(view, loss, coverage);
+  const restorable = { loss, coverage, backup, isMerged, placed, blockers: blockersOf(view, loss, coverage) };
+
+  const preparations = backUpCopies(context, loss);
+  if (loss.cutOff?.wait) preparations.push(loss.cutOff.wait);
+  const after = [...prerequisites, ...preparations.map(({ id }) => id)];
+  // If no server can host the restored stream, its stub is not deleted either.
+  if (placed !== null) after.push(...missingServers.before(placed, [], 1, false));
+  const deletion = loss.stub && !isMerged ? deleteStubStep(restorable, after) : null;
+  if (deletion !== null) after.push(deletion.id);
+  after.push(...order.before(loss));
+  return { preparations, deletion, restores: restoreAndFollowUps(context, restorable, after) };
+}
+
+function planWithoutBackup({ view, prerequisites }: LossContext, loss: LostStream, coverage: Coverage): LossPlan {
+  const { account, name, key, why } = loss;
+  const pendingRestore = view.memory.get(key)?.owed ?? null;
+  // --allow-loss discards only what no backup has. A pending restore proves that a backup exists somewhere.
+  if (coverage.released && pendingRestore === null)
+    return { deletion: discardStep(view, loss, coverage, prerequisites) };
+  const details = { target: { account, stream: name }, evidence: [coverage.text] };
+  return { preparations: [askOperatorStep(`lost:${key}`, why, hintWithoutBackup(loss, pendingRestore), details)] };
+}
+
+function backUpCopies({ view, lostKeys }: LossContext, { account, key }: LostStream): PlanStep[] {
+  const reason = `replicates from ${key} and may mix old and new messages after the restore`;
+  return (view.copies.get(key) ?? []).flatMap((copy) => {
+    // If the copy is lost too, a backup of its stub would later be mistaken for the whole stream.
+    if (lostKeys.has(copy.key) || !canCoordinate(view, account, copy.account)) return [];
+    return backUpStep(view, copy, reason) ?? [];
+  });
+}
+
+function restoreAndFollowUps(
+  { view, missingServers }: LossContext,
+  restorable: RestorableLoss,
+  after: readonly string[],
+): readonly PlanStep[] {
+  const { loss, coverage, placed } = restorable;
+  const { account, name, key } = loss;
+  const restore = restoreStreamStep(view, restorable, after);
+  const steps = [restore];
+  const wanted = replicasAfterRestore(view, restorable);
+  if (wanted > 1) {
+    const newServers = placed === null ? [] : missingServers.before(placed, [], wanted, false);
+    const target = { account, stream: name };
+    steps.push(scaleUpStep({ key, target, wanted, after: [restore.id, ...newServers], safe: coverage.fresh }));
+  }
+  // A damaged mirror has steps of its own.
+  const intactCopies = (view.copies.get(key) ?? []).filter((copy) => !isDamagedMirror(copy));
+  return [
+    ...steps,
+    ...missingConsumerSteps(loss, coverage),
+    ...intactCopies.map((copy) => checkCopyStep(view, copy, key)),
+  ];
 }
 
 function hintWithoutBackup({ key, health, wentBack }: LostStream, pending: PendingRestore | null): string {
@@ -218,27 +155,18 @@ function isDeletedFirst(view: View, loss: LostStream): boolean {
   return loss.stub && !(backup && isMergedInPlace(loss, backup));
 }
 
-function fromMirrors(copies: readonly StreamHealth[], { lastSeq }: UsableBackup): readonly string[] {
-  return copies
-    .filter(({ settings, state }) => settings?.mirror && state && state.messages > 0 && state.lastSeq > lastSeq)
-    .map(
-      ({ key, state }) =>
-        `messages missing from the backup will be copied from mirror ${key} (last sequence: ${state?.lastSeq})`,
-    );
-}
-
 /** Keys of the streams that a lost one copied from, if known. */
 export function originsOfLost(
   view: View,
   { account, key, health }: Pick<LostStream, "account" | "key" | "health">,
 ): readonly string[] {
-  const told = health === null ? [] : originStreamKeys(health);
-  if (told.length > 0) return told;
+  const reportedOrigins = health === null ? [] : originStreamKeys(health);
+  if (reportedOrigins.length > 0) return reportedOrigins;
   return (view.memory.get(key)?.origins ?? []).map((name) => originKey(account, name));
 }
 
 /** Consumers that a restore does not bring back. */
-function consumerSteps({ key, account, name }: LostStream, { consumersBehind }: Coverage): readonly PlanStep[] {
+function missingConsumerSteps({ key, account, name }: LostStream, { consumersBehind }: Coverage): readonly PlanStep[] {
   return consumersBehind.flatMap(({ name: consumer, ackFloor, inBackup }) => {
     if (inBackup !== null) return [];
     const id = `${key} > ${consumer}`;
@@ -252,23 +180,11 @@ function consumerSteps({ key, account, name }: LostStream, { consumersBehind }: 
   });
 }
 
-/** Consumers that the restore sets back because they went on after the backup. That is no loss, but worth knowing. */
-function setBack({ key, wentBack }: LostStream, { consumersBehind }: Coverage): readonly string[] {
-  return consumersBehind.flatMap(({ name, ackFloor, inBackup }) => {
-    // A merge leaves a consumer that was ahead where it is.
-    if (inBackup === null || wentBack?.consumers?.includes(name)) return [];
-    return [
-      `consumer ${key} > ${name} will redeliver messages, because its ack floor will roll back from ${ackFloor} ` +
-        `to ${inBackup}`,
-    ];
-  });
-}
-
 /**
- * After a restore a mirror goes on or stops. A stream with sources copies from the start: on 2.15, 400 messages became
- * 800.
+ * Asks the operator to check a copy after its origin is restored. A mirror may stall, and a sourcing stream may copy
+ * everything again: on 2.15, 400 messages became 800.
  */
-function flowStep(view: View, { key, account, name, settings }: StreamHealth, origin: string): PlanStep {
+function checkCopyStep(view: View, { key, account, name, settings }: StreamHealth, origin: string): PlanStep {
   const target = { account, stream: name };
   if (settings?.mirror == null) {
     return askOperatorStep(
@@ -293,33 +209,22 @@ function flowStep(view: View, { key, account, name, settings }: StreamHealth, or
   );
 }
 
-/** Acknowledgements in a work queue, purges and limits remove messages but do not change the last sequence. */
-function comesBack({ backup, baseline }: Coverage): string {
-  if (backup === null || baseline === null || backup.messages <= baseline.messages) return "";
-  // A followed state is mostly newer than the last look at the cluster.
-  if (backup.lastSeq > baseline.lastSeq) return "";
-  return (
-    ". Messages acknowledged, purged or deleted after the backup will reappear (backup: " +
-    `${countText(backup.messages, "message")}, stream: ${baseline.messages})`
-  );
-}
-
 /**
  * If half of all streams are gone or new at once, no person did that: an empty server started first, a store is on the
  * wrong volume, or servers deleted streams that they no longer knew. They may delete what is on the other disks next.
  */
-function censusStep(view: View): PlanStep | null {
+function massLossStep(view: View): PlanStep | null {
   const lost = view.regressions.filter(({ kind, certain, account, stream }) => {
     const gone = certain && (kind === "vanished" || kind === "created-anew");
     return gone && !isDeletedByRelight(view, streamKey(account, stream));
   });
   // An operator who names every one of them knows about it.
   if (lost.every(({ account, stream }) => mayRestoreUnattended(view, streamKey(account, stream)))) return null;
-  const known = view.request.ledger.streams.filter(({ goneOnRequestAt }) => goneOnRequestAt == null).length;
-  if (lost.length < 2 || lost.length * 2 < known) return null;
+  const streamCount = view.request.ledger.streams.filter(({ goneOnRequestAt }) => goneOnRequestAt == null).length;
+  if (lost.length < 2 || lost.length * 2 < streamCount) return null;
   return askOperatorStep(
     "census",
-    `${lost.length} of ${known} streams are missing or were recreated`,
+    `${lost.length} of ${streamCount} streams are missing or were recreated`,
     "Stop all servers to prevent more data loss, and save a copy of every store directory. " +
       "Check that each server has the correct volume, and start the servers with the original disks first. " +
       "Keep all backups, and restore only the streams that are still missing.",

@@ -13,22 +13,22 @@ import { serversOfKind, type View } from "./view.ts";
  * deletes the streams that it does not know (seen on 2.10). Neither time nor a restart helps.
  */
 export function serversWithoutTheirStreams(view: View): ReadonlyMap<string, readonly StreamHealth[]> {
-  const found = new Map<string, readonly StreamHealth[]>();
+  const streamsByServer = new Map<string, readonly StreamHealth[]>();
   // A server with an empty store gets its streams only from a meta leader.
-  if (wasLeaderless(view)) return found;
+  if (wasLeaderless(view)) return streamsByServer;
   for (const { name } of serversOfKind(view, "alive")) {
     // A server that does not list its streams may hold all of them.
-    if (!listsTwice(view, name)) continue;
-    const streams = view.streams.filter((stream) => !stream.moving && lacks(view, stream, name));
-    if (streams.length > 0) found.set(name, streams);
+    if (!listsStreamsInBothProbes(view, name)) continue;
+    const streams = view.streams.filter((stream) => !stream.moving && isReplicaMissing(view, stream, name));
+    if (streams.length > 0) streamsByServer.set(name, streams);
   }
-  return found;
+  return streamsByServer;
 }
 
 const wasLeaderless = ({ request: { clusterState } }: View): boolean =>
   [clusterState.earlier, clusterState.later].some((probe) => probe && knownOr(probe.meta, null)?.leader === null);
 
-function listsTwice({ request: { clusterState } }: View, server: string): boolean {
+function listsStreamsInBothProbes({ request: { clusterState } }: View, server: string): boolean {
   return [clusterState.earlier, clusterState.later].every((probe) => {
     const jetstream = probe?.servers.find(({ name }) => name === server)?.jetstream;
     return jetstream !== undefined && isKnown(jetstream) && isKnown(jetstream.streams);
@@ -39,24 +39,24 @@ function listsTwice({ request: { clusterState } }: View, server: string): boolea
  * True if both probes show it, for longer than two elections take: a replica that was just placed there appears within
  * seconds.
  */
-function lacks({ request }: View, stream: StreamHealth, server: string): boolean {
+function isReplicaMissing({ request }: View, stream: StreamHealth, server: string): boolean {
   const { group, movedFrom, seen, remembered, leader, account, name } = stream;
   const since = leader === null ? remembered?.leaderlessSince : remembered?.behindSince;
   if (!(group ?? movedFrom).includes(server) || since == null) return false;
   if (Date.parse(request.now) - Date.parse(since) < request.thresholds.electionMs) return false;
   const before = streamIn(request.clusterState.earlier, account, name);
-  return [seen, before].every((one) => {
-    const replicas = one == null ? null : knownOr(one.replicas, null);
+  return [seen, before].every((observed) => {
+    const replicas = observed == null ? null : knownOr(observed.replicas, null);
     return replicas?.every((replica) => replica.server !== server) ?? false;
   });
 }
 
-/** `forgetful`: see {@link serversWithoutTheirStreams}. */
+/** `streamsByServer`: see {@link serversWithoutTheirStreams}. */
 export function planLostMemory(
   view: View,
-  forgetful: ReadonlyMap<string, readonly StreamHealth[]>,
+  streamsByServer: ReadonlyMap<string, readonly StreamHealth[]>,
 ): readonly PlanStep[] {
-  return [...forgetful].map(([server, streams]) => {
+  return [...streamsByServer].map(([server, streams]) => {
     const keys = streams.map(({ key }) => key);
     const shown = shortNameList(keys);
     return askOperatorStep(

@@ -37,14 +37,17 @@ export function planLostPositions(view: View, earlierSteps: readonly PlanStep[])
 
 /** The step resets the stream's baseline, so both probes must agree on all its consumers first. */
 function isSettled({ request, regressions }: View, { account, name, seen }: StreamHealth): boolean {
-  const reporting = (stream: ObservedStream | null | undefined): string =>
+  const trackedConsumerNames = (stream: ObservedStream | null | undefined): string =>
     String(
       (stream ? knownOr(stream.consumers, []) : []).flatMap((consumer) => (consumer.progress ? consumer.name : [])),
     );
   const hasUncertainLoss = regressions.some(
-    (sign) => sign.account === account && sign.stream === name && !sign.certain,
+    (regression) => regression.account === account && regression.stream === name && !regression.certain,
   );
-  return !hasUncertainLoss && reporting(seen) === reporting(streamIn(request.clusterState.earlier, account, name));
+  return (
+    !hasUncertainLoss &&
+    trackedConsumerNames(seen) === trackedConsumerNames(streamIn(request.clusterState.earlier, account, name))
+  );
 }
 
 const settleStep = ({ key, account, name }: StreamHealth): PlanStep =>

@@ -18,18 +18,18 @@ export function planMetaDown(view: View): readonly PlanStep[] {
   const { meta, rules, servers } = view;
   const gone = serversOfKind(view, "gone").filter(({ byWord }) => byWord);
   // A removed server is not a member that could come back.
-  const others = [...servers.values()].filter(
+  const unconfirmed = [...servers.values()].filter(
     ({ kind, byWord, removedAt }) => removedAt === null && (kind === "silent" || (kind === "gone" && !byWord)),
   );
   const disabled = serversOfKind(view, "disabled");
-  const off = disabled.length > 0 ? `; JetStream is disabled on ${names(disabled)}` : "";
-  const missing = meta.size - meta.living.length;
-  const hasUnnamedMembers = missing > others.length + gone.length + disabled.length;
+  const disabledNote = disabled.length > 0 ? `; JetStream is disabled on ${names(disabled)}` : "";
+  const missingCount = meta.size - meta.living.length;
+  const hasUnnamedMembers = missingCount > unconfirmed.length + gone.length + disabled.length;
   const renameHint = hasUnnamedMembers ? " If servers were renamed, restore their previous server_name." : "";
   const emptyDiskNote = rules.newNodesGiveMetaQuorum
     ? ""
     : " If any disk is empty, all members must be online to elect a leader.";
-  const start = waitStep({
+  const waitForMembers = waitStep({
     id: "meta",
     why:
       `no meta leader (${meta.why}): ${meta.living.length} of ${meta.size} members are online, ` +
@@ -38,11 +38,11 @@ export function planMetaDown(view: View): readonly PlanStep[] {
     verify: verifications.oneMetaLeader,
     waiting: true,
     blockers:
-      missing > 0
+      missingCount > 0
         ? [
             {
               code: "meta-quorum",
-              text: `unreachable meta group members: ${names([...others, ...gone]) || `${missing} (names unknown)`}${off}`,
+              text: `unreachable meta group members: ${names([...unconfirmed, ...gone]) || `${missingCount} (names unknown)`}${disabledNote}`,
               hint:
                 `Restart the unreachable servers. If you have ruled out a network partition, pass ${Flag.gone} for ` +
                 `each permanently lost server.${renameHint}`,
@@ -50,8 +50,9 @@ export function planMetaDown(view: View): readonly PlanStep[] {
           ]
         : [],
   });
-  // This also holds if enough members answer: they are about to elect a leader.
-  if (gone.length === 0 || others.length > 0 || disabled.length > 0 || gone.length < missing) return [start];
+  // Fencing: every missing member must be confirmed as lost. If none is missing, an election is about to finish.
+  const areAllMissingFenced = unconfirmed.length === 0 && disabled.length === 0 && gone.length >= missingCount;
+  if (gone.length === 0 || !areAllMissingFenced) return [waitForMembers];
   const starting = serversOfKind(view, "starting");
   if (starting.length > 0) {
     // Every missing member is accounted for, so there is nothing to ask of the operator.
@@ -61,8 +62,14 @@ export function planMetaDown(view: View): readonly PlanStep[] {
     ];
   }
 
-  const first = backUpReadable(view);
-  const after = first.map(({ id }) => id);
+  return planRegainQuorum(view, gone);
+}
+
+/** Backs up what is readable, then regains the quorum in the way that the server version allows. */
+function planRegainQuorum(view: View, gone: readonly { readonly name: string }[]): readonly PlanStep[] {
+  const { meta, rules } = view;
+  const backups = backUpReadable(view);
+  const after = backups.map(({ id }) => id);
   const lostText = `${names(gone)} ${gone.length === 1 ? "is" : "are"} permanently lost`;
   const fenced = condition("fenced", `permanently stopped and unreachable: ${names(gone)}`);
   if (rules.metaRescue) {
@@ -97,13 +104,13 @@ export function planMetaDown(view: View): readonly PlanStep[] {
       blockers,
       arguments: { quorumNeeded },
     });
-    const led = waitStep({
+    const waitForLeader = waitStep({
       id: "meta",
       why: "a meta leader must be elected before the server removals can be planned",
       after: [rescue.id],
       verify: verifications.oneMetaLeader,
     });
-    return [...first, rescue, led];
+    return [...backups, rescue, waitForLeader];
   }
   if (rules.newNodesGiveMetaQuorum) {
     let added = 0;
@@ -121,10 +128,10 @@ export function planMetaDown(view: View): readonly PlanStep[] {
       after,
       verify: verifications.oneMetaLeader,
     });
-    return [...first, add];
+    return [...backups, add];
   }
   return [
-    ...first,
+    ...backups,
     askOperatorStep(
       "meta",
       `${lostText}, and nats-server ${rules.versions.join(", ")} cannot regain quorum without the original ` +

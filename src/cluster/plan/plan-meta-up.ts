@@ -4,7 +4,7 @@ import { isCurrent } from "../state/observed-stream.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lossBlocker } from "./coverage.ts";
 import { isGivenUp } from "./find-lost-streams.ts";
-import { verifications, waitStep } from "./make-step.ts";
+import { distinctSteps, verifications, waitStep } from "./make-step.ts";
 import { MissingServers } from "./missing-servers.ts";
 import { planBelowQuorum } from "./plan-below-quorum.ts";
 import { planConsumerSteps, planPendingConsumers } from "./plan-consumers.ts";
@@ -22,100 +22,107 @@ import { isEvicting, isMovingNothing } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
 
 /**
- * The plan for a meta group with a leader. What is in the way comes first, then the removals, and then what needs the
- * removals: scaling streams up and restoring lost ones.
+ * Plans the recovery of a cluster that has a meta leader, in three phases: resolve faults and protect streams, remove
+ * lost servers, then scale streams up and restore lost ones.
  */
 export function planWithMetaLeader(view: View): readonly PlanStep[] {
   const missingServers = new MissingServers(view);
-  const troubles = planFaults(view);
-  const preparation = new RemovalPreparation(view, missingServers, troubles);
-  const idle = new Set(view.streams.filter(isMovingNothing).map(({ key }) => `wait:move:${key}`));
-  const always = troubles
-    .map(({ id }) => id)
-    .filter((id) => /^wait:(?:starting|move):|^cancel-move:/.test(id) && !idle.has(id));
+  const faults = planFaults(view);
+  const preparation = new RemovalPreparation(view, missingServers, faults);
+  const always = clusterWidePrerequisites(view, faults);
   if (view.meta.changing) {
     preparation.steps.push(holdStep("meta-change", [], "a meta group change is in progress and must finish first"));
     always.push("wait:meta-change");
   }
   const removals = planRemovals(view, { ...preparation, steps: preparation.before, always });
-  const last = removals.findLast(({ kind }) => kind === "wait");
-  const stale = planStalePeers(view, missingServers, last === undefined ? [] : [last.id]);
-  const healed = [...removals, ...stale].filter(({ kind }) => kind === "wait").map(({ id }) => id);
-  for (const { kind, target } of troubles) {
+  const lastRemovalWait = removals.findLast(({ kind }) => kind === "wait");
+  const stalePeers = planStalePeers(view, missingServers, lastRemovalWait === undefined ? [] : [lastRemovalWait.id]);
+  const healingWaitIds = [...removals, ...stalePeers].filter(({ kind }) => kind === "wait").map(({ id }) => id);
+  for (const { kind, target } of faults) {
     if (kind === "scale-down") preparation.scaled.add(`${target.account}/${target.stream}`);
   }
-  const ups = planScaleUps(view, missingServers, preparation.scaled, healed);
-  const losses = planLosses(view, missingServers, healed);
-  const short = planMissingReplicas(view, missingServers);
-  const silent = planSilent(view);
-  const before = [...troubles, ...silent, ...preparation.steps];
-  const rest = [...removals, ...stale, ...ups, ...losses, ...short];
-  const drains =
-    before.length + rest.length === 0 && missingServers.steps().length === 0 ? planDrains(view, missingServers) : [];
+  const scaleUps = planScaleUps(view, missingServers, preparation.scaled, healingWaitIds);
+  const losses = planLosses(view, missingServers, healingWaitIds);
+  const missingReplicas = planMissingReplicas(view, missingServers);
+  const silentServers = planSilent(view);
+  const preliminaries = [...faults, ...silentServers, ...preparation.steps];
+  const repairs = [...removals, ...stalePeers, ...scaleUps, ...losses, ...missingReplicas];
+  const isHealthy = preliminaries.length + repairs.length === 0 && missingServers.steps().length === 0;
+  const drains = isHealthy ? planDrains(view, missingServers) : [];
   // New servers come before the removals that need them. Other steps do not wait for them.
-  const added = missingServers.steps();
-  const positions = planLostPositions(view, [...before, ...rest]);
-  const all = [
-    ...before,
-    ...added,
-    ...rest,
+  const newServers = missingServers.steps();
+  const positions = planLostPositions(view, [...preliminaries, ...repairs]);
+  const steps = [
+    ...preliminaries,
+    ...newServers,
+    ...repairs,
     ...positions,
     ...planConsumerSteps(view),
     ...planPendingConsumers(view),
     ...drains,
   ];
-  return distinct([...all, ...planUncertainLosses(view, all)]);
+  return distinctSteps([...steps, ...planUncertainLosses(view, steps)]);
+}
+
+/** Ids of the steps that every removal waits for: servers that are starting, and moves that carry data. */
+function clusterWidePrerequisites(view: View, faults: readonly PlanStep[]): string[] {
+  const emptyMoves = new Set(view.streams.filter(isMovingNothing).map(({ key }) => `wait:move:${key}`));
+  const prefixes = ["wait:starting:", "wait:move:", "cancel-move:"];
+  return faults
+    .map(({ id }) => id)
+    .filter((id) => prefixes.some((prefix) => id.startsWith(prefix)) && !emptyMoves.has(id));
 }
 
 /** Collects what has to be done for each stream before the servers that are gone can be removed. */
 class RemovalPreparation {
   readonly steps: PlanStep[] = [];
+  /** By stream key: ids of the steps that the removal of its dead peers waits for. */
   readonly before = new Map<string, string[]>();
   readonly blockers = new Map<string, readonly Blocker[]>();
+  /** Streams that will be left with fewer replicas than configured. */
   readonly short = new Set<string>();
   /** Streams that are scaled down before the removal. */
   readonly scaled = new Set<string>();
   readonly #view: View;
   readonly #missingServers: MissingServers;
 
-  constructor(view: View, missingServers: MissingServers, troubles: readonly PlanStep[]) {
+  constructor(view: View, missingServers: MissingServers, faults: readonly PlanStep[]) {
     this.#view = view;
     this.#missingServers = missingServers;
-    const gone = serversOfKind(view, "gone").filter(({ member }) => member);
-    const ofStream = Map.groupBy(troubles, ({ target }) => `${target.account}/${target.stream}`);
+    const serversToRemove = serversOfKind(view, "gone").filter(({ member }) => member);
+    const faultsByStream = Map.groupBy(faults, ({ target }) => `${target.account}/${target.stream}`);
     for (const stream of view.streams) {
-      const affected = stream.dead.filter((server) => gone.some(({ name }) => name === server));
+      const peersToRemove = stream.dead.filter((server) => serversToRemove.some(({ name }) => name === server));
       // The stub of a stream that is restored anyway has nothing to rescue.
-      if (affected.length === 0 || (stream.remembered?.owed != null && isGivenUp(view, stream))) continue;
-      for (const { id, kind } of ofStream.get(stream.key) ?? []) {
-        // A replica that is behind does not matter if enough others are current.
-        const minor =
-          stream.leader !== null && (kind === "wait" || kind === "ask") && currentPeers(stream) >= stream.quorum;
-        if (!minor || stream.moving || stream.divergence.length > 0) this.#add(stream, [id]);
-      }
+      if (peersToRemove.length === 0 || (stream.remembered?.owed != null && isGivenUp(view, stream))) continue;
+      const blockingFaults = (faultsByStream.get(stream.key) ?? []).filter((fault) => delaysRemoval(stream, fault));
+      this.#addPrerequisites(
+        stream,
+        blockingFaults.map(({ id }) => id),
+      );
       const moving = stream.moving && !isEvicting(view, stream);
-      if (!moving && stream.divergence.length === 0) this.#prepare(stream, affected.length);
+      if (!moving && stream.divergence.length === 0) this.#prepare(stream, peersToRemove.length);
     }
   }
 
-  #prepare(stream: StreamHealth, dead: number): void {
+  #prepare(stream: StreamHealth, deadCount: number): void {
     const { rules } = this.#view;
     if (stream.kind === "degraded" || stream.kind === "leaderless") {
-      const needs = this.#missingServers.before(stream, stream.alive, dead, true);
-      this.#add(stream, needs);
-      // If the operator accepts fewer replicas, `needs` is empty even without a spare server.
-      if (this.#missingServers.lacks(stream, stream.alive, dead)) this.short.add(stream.key);
+      const newServerSteps = this.#missingServers.before(stream, stream.alive, deadCount, true);
+      this.#addPrerequisites(stream, newServerSteps);
+      // If the operator accepts fewer replicas, `newServerSteps` is empty even without a spare server.
+      if (this.#missingServers.lacks(stream, stream.alive, deadCount)) this.short.add(stream.key);
     } else if (stream.kind === "below-quorum") {
       const rescue = planBelowQuorum(this.#view, stream);
       this.steps.push(...rescue.steps);
-      this.#add(
+      this.#addPrerequisites(
         stream,
         rescue.steps.map(({ id }) => id),
       );
       if (rescue.steps.some(({ kind }) => kind === "scale-down")) this.scaled.add(stream.key);
       if (rescue.blockers.length > 0) this.blockers.set(stream.key, rescue.blockers);
       // The survivors elect a leader without a spare server. The missing replicas can come later.
-      if (!rules.scaleDownNeedsOfflineFlag) this.#missingServers.before(stream, stream.alive, dead, true);
+      if (!rules.scaleDownNeedsOfflineFlag) this.#missingServers.before(stream, stream.alive, deadCount, true);
     } else if (stream.kind === "lost" && lossBlocker(this.#view, stream.account, stream.name) === null) {
       this.#backUpCopies(stream);
     }
@@ -132,17 +139,24 @@ class RemovalPreparation {
       );
       if (step === null) continue;
       this.steps.push(step);
-      this.#add(lost, [step.id]);
+      this.#addPrerequisites(lost, [step.id]);
     }
   }
 
-  #add(stream: StreamHealth, ids: readonly string[]): void {
+  #addPrerequisites(stream: StreamHealth, ids: readonly string[]): void {
     if (ids.length === 0) return;
     this.before.set(stream.key, [...(this.before.get(stream.key) ?? []), ...ids]);
   }
 }
 
-function currentPeers(stream: StreamHealth): number {
+/** A lagging replica does not delay a removal if a quorum of the others is current. Every other fault does. */
+function delaysRemoval(stream: StreamHealth, fault: PlanStep): boolean {
+  if (stream.leader === null || stream.moving || stream.divergence.length > 0) return true;
+  const changesStream = fault.kind !== "wait" && fault.kind !== "ask";
+  return changesStream || countCurrentPeers(stream) < stream.quorum;
+}
+
+function countCurrentPeers(stream: StreamHealth): number {
   return stream.peers.filter((peer) => stream.alive.includes(peer.name ?? "") && isCurrent(peer)).length;
 }
 
@@ -166,20 +180,14 @@ function planMissingReplicas(view: View, missingServers: MissingServers): readon
   return steps;
 }
 
-/** Keeps each step once, at its first place. */
-function distinct(steps: readonly PlanStep[]): readonly PlanStep[] {
-  const seen = new Set<string>();
-  return steps.filter(({ id }) => !seen.has(id) && seen.add(id));
-}
-
 /**
  * Waits for signs of a loss that only one probe shows so far. They must not be acted on yet, but the plan must not be
  * empty either: a consumer that the last step set back would be forgotten. `planned`: the other steps of the plan.
  */
 function planUncertainLosses(view: View, planned: readonly PlanStep[]): readonly PlanStep[] {
   return view.regressions.flatMap(({ certain, account, stream, consumer, text }) => {
-    const known = planned.some(({ target }) => target.account === account && target.stream === stream);
-    if (certain || known) return [];
+    const hasStep = planned.some(({ target }) => target.account === account && target.stream === stream);
+    if (certain || hasStep) return [];
     return [
       waitStep({
         id: `sign:${streamKey(account, stream)}${consumer === null ? "" : ` > ${consumer}`}`,

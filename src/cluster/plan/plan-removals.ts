@@ -33,13 +33,13 @@ export interface Before {
  * that they do not hold up the others.
  */
 export function planRemovals(view: View, before: Before): readonly PlanStep[] {
-  const drafts = serversOfKind(view, "gone")
+  const assessments = serversOfKind(view, "gone")
     .filter(({ member }) => member)
-    .map((server) => draft(view, server, before))
+    .map((server) => assessRemoval(view, server, before))
     .sort((a, b) => Number(a.blockers.length > 0) - Number(b.blockers.length > 0));
   const steps: PlanStep[] = [];
   let previous: string | null = null;
-  for (const { server, blockers, after, evidence, safe, streams, givesUp } of drafts) {
+  for (const { server, blockers, after, evidence, safe, streams, givesUp } of assessments) {
     const { name, peer } = server;
     const target = { server: name, peer };
     const copies = copiesAmong(givesUp, view);
@@ -67,7 +67,7 @@ export function planRemovals(view: View, before: Before): readonly PlanStep[] {
     const wait = waitStep({
       id: `healed:${name}`,
       target,
-      why: `${whatItHad(name, streams)} must be healthy before the next change`,
+      why: `${affectedStreamsText(name, streams)} must be healthy before the next change`,
       after: [removal.id],
       verify: verifications.healed,
     });
@@ -77,13 +77,13 @@ export function planRemovals(view: View, before: Before): readonly PlanStep[] {
   return steps;
 }
 
-function whatItHad(name: string, streams: number): string {
+function affectedStreamsText(name: string, streams: number): string {
   if (streams === 0) return "the cluster";
   if (streams === 2) return `both streams with a replica on ${name}`;
   return streams === 1 ? `the stream with a replica on ${name}` : `the ${streams} streams with a replica on ${name}`;
 }
 
-interface Draft {
+interface RemovalAssessment {
   readonly server: ServerHealth;
   readonly blockers: readonly Blocker[];
   readonly after: readonly string[];
@@ -93,8 +93,9 @@ interface Draft {
   readonly givesUp: readonly GivenUpStream[];
 }
 
-function draft(view: View, server: ServerHealth, before: Before): Draft {
-  const { meta, request } = view;
+/** Collects what the removal of a server means for every stream that it may host. */
+function assessRemoval(view: View, server: ServerHealth, before: Before): RemovalAssessment {
+  const { meta } = view;
   const blockers: Blocker[] = [];
   const after: string[] = [];
   const evidence: string[] = [];
@@ -111,36 +112,63 @@ function draft(view: View, server: ServerHealth, before: Before): Draft {
   for (const stream of affected) {
     after.push(...(before.steps.get(stream.key) ?? []));
     blockers.push(...(before.blockers.get(stream.key) ?? []));
-    const judged = judgeStream(view, stream);
-    if (judged.givenUp !== null) givesUp.push(judged.givenUp);
-    if (judged.blocker !== null) blockers.push(judged.blocker);
-    evidence.push(judged.evidence);
-    safe &&= judged.safe && !before.short.has(stream.key);
+    const impact = assessStream(view, stream);
+    if (impact.givenUp !== null) givesUp.push(impact.givenUp);
+    if (impact.blocker !== null) blockers.push(impact.blocker);
+    evidence.push(impact.evidence);
+    safe &&= impact.safe && !before.short.has(stream.key);
     for (const { name, ackFloor } of consumersOn(view, stream, server.name)) {
       evidence.push(
         `consumer ${stream.key} > ${name} is stored only on ${server.name} (ack floor: ${ackFloor ?? "unknown"})`,
       );
     }
   }
-  // A stream that was lost elsewhere may have its last copy on this disk.
+  const memory = memoryOfServer(view, server);
+  if (!memory.young) evidence.unshift(memory.text);
+  const unlisted = assessUnlistedAccounts(view, server);
+  return {
+    server,
+    blockers: distinctBlockers([...blockers, ...lastCopyBlockers(view, server, affected), ...unlisted.blockers]),
+    after,
+    evidence: [...evidence, ...unlisted.evidence],
+    safe,
+    streams: affected.length,
+    givesUp: [...givesUp, ...unlisted.givesUp],
+  };
+}
+
+/** A stream that lost data elsewhere may have its last copy on this server's disk. */
+function lastCopyBlockers(view: View, server: ServerHealth, affected: readonly StreamHealth[]): readonly Blocker[] {
+  const blockers: Blocker[] = [];
   for (const { account, stream, kind } of view.regressions) {
     if (kind === "consumer-reset") continue;
     const key = streamKey(account, stream);
-    const home = view.memory.get(key)?.servers ?? [];
-    const blocker = home.includes(server.name) ? lossBlocker(view, account, stream) : null;
-    if (blocker === null || affected.some((one) => one.key === key)) continue;
+    const lastHosts = view.memory.get(key)?.servers ?? [];
+    const blocker = lastHosts.includes(server.name) ? lossBlocker(view, account, stream) : null;
+    if (blocker === null || affected.some((hosted) => hosted.key === key)) continue;
     blockers.push({
       ...blocker,
       code: "last-copy",
       text: `${server.name} may have the last copy. If the server is removed, ${blocker.text}`,
     });
   }
+  return blockers;
+}
+
+/** An account whose streams cannot be listed may have R1 streams on the server that no probe shows. */
+function assessUnlistedAccounts(
+  view: View,
+  server: ServerHealth,
+): Pick<RemovalAssessment, "blockers" | "evidence" | "givesUp"> {
+  const { request } = view;
+  const blockers: Blocker[] = [];
+  const evidence: string[] = [];
+  const givesUp: GivenUpStream[] = [];
   const memory = memoryOfServer(view, server);
-  if (!memory.young) evidence.unshift(memory.text);
-  for (const { account, spoken, beside } of unlistedAccounts(view)) {
+  for (const { account, isReported, standaloneWarning } of unlistedAccounts(view)) {
     // If no living server knows the account, a recent ledger still has everything that was on the dead ones.
-    if ((!spoken && memory.young) || request.words.released.includes(`${account}/*`)) continue;
-    const saved = beside === null ? savedAccount(view, account) : null;
+    if ((!isReported && memory.young) || request.words.released.includes(`${account}/*`)) continue;
+    const saved = standaloneWarning === null ? savedAccount(view, account) : null;
     if (saved !== null) {
       evidence.push(...saved.evidence);
       givesUp.push(...saved.givesUp);
@@ -152,23 +180,23 @@ function draft(view: View, server: ServerHealth, before: Before): Draft {
         `the streams of account ${account} could not be listed, so removing ${server.name} could delete the last ` +
         `replica of an unknown stream. ${memory.text}`,
       hint:
-        beside === null
+        standaloneWarning === null
           ? `Pass credentials for account ${account}, or specify a repository with its backups (-r). ` +
             `To accept data loss in all its streams, pass ${shellCommand`--allow-loss ${`${account}/*`}`}.`
-          : `Move the standalone server to a separate JetStream domain: ${beside}. ` +
+          : `Move the standalone server to a separate JetStream domain: ${standaloneWarning}. ` +
             "To accept data loss in all streams of the account, pass " +
             `${shellCommand`--allow-loss ${`${account}/*`}`}.`,
     });
   }
-  return { server, blockers: unique(blockers), after, evidence, safe, streams: affected.length, givesUp };
+  return { blockers, evidence, givesUp };
 }
 
 interface UnlistedAccount {
   readonly account: string;
   /** True if a living server knows the account, false if only the ledger does. */
-  readonly spoken: boolean;
+  readonly isReported: boolean;
   /** Says which server outside the cluster may have answered with its own list; null: none. */
-  readonly beside: string | null;
+  readonly standaloneWarning: string | null;
 }
 
 /** Accounts that do not list their streams. */
@@ -176,15 +204,15 @@ function unlistedAccounts({ request, memory }: View): readonly UnlistedAccount[]
   const { accounts } = request.clusterState.later;
   const unlisted = accounts.flatMap(({ name, inventory }): readonly UnlistedAccount[] => {
     if (isKnown(inventory)) return [];
-    const beside = inventory.unseen === "not-told" ? (inventory.detail ?? null) : null;
-    return [{ account: name, spoken: true, beside }];
+    const standaloneWarning = inventory.unseen === "not-told" ? (inventory.detail ?? null) : null;
+    return [{ account: name, isReported: true, standaloneWarning }];
   });
   const remembered = new Set([...memory.values()].map(({ account }) => account));
   for (const { name } of accounts) remembered.delete(name);
-  return [...unlisted, ...[...remembered].map((account) => ({ account, spoken: false, beside: null }))];
+  return [...unlisted, ...[...remembered].map((account) => ({ account, isReported: false, standaloneWarning: null }))];
 }
 
-interface JudgedStream {
+interface StreamImpact {
   readonly blocker: Blocker | null;
   readonly evidence: string;
   readonly safe: boolean;
@@ -192,14 +220,14 @@ interface JudgedStream {
   readonly givenUp: GivenUpStream | null;
 }
 
-function judgeStream(view: View, stream: StreamHealth): JudgedStream {
+function assessStream(view: View, stream: StreamHealth): StreamImpact {
   const { key, alive, quorum, dead, account, name } = stream;
   if (stream.kind === "unplaced" || stream.kind === "lost") {
     const coverage = coverageOf(view, account, name);
     const blocker = lossBlocker(view, account, name);
     return { blocker, evidence: coverage.text, safe: coverage.fresh, givenUp: givenUp(account, name, coverage) };
   }
-  const givenUpNone = { givenUp: null };
+
   const evidence = `${key}: ${alive.length} of ${stream.group?.length} peers online (quorum: ${quorum})`;
   if (stream.divergence.length > 0) {
     const text = `the replicas of ${key} have diverged, and the correct replica may be on the lost server`;
@@ -207,7 +235,7 @@ function judgeStream(view: View, stream: StreamHealth): JudgedStream {
       blocker: { code: "diverged", text, hint: "Repair the stream first." },
       evidence,
       safe: false,
-      ...givenUpNone,
+      givenUp: null,
     };
   }
   if (stream.kind === "below-quorum" && stream.moving && !isEvicting(view, stream)) {
@@ -216,7 +244,7 @@ function judgeStream(view: View, stream: StreamHealth): JudgedStream {
       blocker: { code: "moving", text, hint: "Cancel the stream move, or restart an offline peer." },
       evidence,
       safe: false,
-      ...givenUpNone,
+      givenUp: null,
     };
   }
   // The others below their quorum have steps and blockers of their own.
@@ -227,12 +255,12 @@ function judgeStream(view: View, stream: StreamHealth): JudgedStream {
     return { blocker: null, evidence, safe: false, givenUp: pending };
   }
   const { cramped } = candidates(view, stream, alive);
-  const fill =
+  const diskWarning =
     cramped.length > 0
       ? `; the meta leader may place the replica on ${cramped.join(", ")}, which has insufficient disk space`
       : "";
   const safe = stream.kind === "degraded" && dead.length === 1 && cramped.length === 0;
-  return { blocker: null, evidence: `${evidence}${fill}`, safe, ...givenUpNone };
+  return { blocker: null, evidence: `${evidence}${diskWarning}`, safe, givenUp: null };
 }
 
 function conditions(view: View, server: ServerHealth): readonly Condition[] {
@@ -258,6 +286,6 @@ function conditions(view: View, server: ServerHealth): readonly Condition[] {
   ];
 }
 
-function unique(blockers: readonly Blocker[]): readonly Blocker[] {
+function distinctBlockers(blockers: readonly Blocker[]): readonly Blocker[] {
   return [...new Map(blockers.map((blocker) => [blocker.code + blocker.text, blocker])).values()];
 }

@@ -13,23 +13,26 @@ export function planScaleUps(
   const steps: PlanStep[] = [];
   for (const stream of view.streams) {
     const { key, remembered } = stream;
-    const was = scaled.has(key) ? stream.wanted : (remembered?.scaledFrom ?? null);
-    // A stream that is still to be restored gets its replicas after that.
-    if (was === null || was <= 1 || remembered?.restoringAt != null) continue;
-    if (!scaled.has(key) && (stream.leader === null || (stream.settings?.replicas ?? was) >= was)) continue;
+    const isScaledInThisPlan = scaled.has(key);
+    const wanted = isScaledInThisPlan ? stream.wanted : (remembered?.scaledFrom ?? null);
+    if (wanted === null || wanted <= 1) continue;
+    // A stream that is being restored is scaled up after its restore.
+    if (remembered?.restoringAt != null) continue;
+    const isRunningScaledDown = stream.leader !== null && (stream.settings?.replicas ?? wanted) < wanted;
+    if (!isScaledInThisPlan && !isRunningScaledDown) continue;
     // There must be servers for all of its replicas, not just for one more.
-    const retained = scaled.has(key) ? stream.alive.slice(0, 1) : (stream.group ?? []);
-    const needs = missingServers.before(stream, retained, was - retained.length, false);
-    const after = [...(scaled.has(key) ? [`scale-down:${key}`] : []), ...before, ...needs];
+    const retained = isScaledInThisPlan ? stream.alive.slice(0, 1) : (stream.group ?? []);
+    const newServerSteps = missingServers.before(stream, retained, wanted - retained.length, false);
+    const after = [...(isScaledInThisPlan ? [`scale-down:${key}`] : []), ...before, ...newServerSteps];
     steps.push(
-      scaleUpStep({ key, target: { account: stream.account, stream: stream.name }, wanted: was, after, safe: false }),
+      scaleUpStep({ key, target: { account: stream.account, stream: stream.name }, wanted, after, safe: false }),
     );
   }
   return steps;
 }
 
 /** Gives a stream its replicas back. */
-export function scaleUpStep(of: {
+export function scaleUpStep(options: {
   readonly key: string;
   readonly target: { readonly account: string; readonly stream: string };
   readonly wanted: number;
@@ -38,14 +41,14 @@ export function scaleUpStep(of: {
 }): PlanStep {
   return makeStep({
     kind: "scale-up",
-    id: of.key,
-    target: of.target,
-    why: `${of.key} will be scaled back up to ${of.wanted} replicas`,
-    precondition: [oneMetaLeader, condition("candidates", `running servers can host all ${of.wanted} replicas`)],
-    after: of.after,
+    id: options.key,
+    target: options.target,
+    why: `${options.key} will be scaled back up to ${options.wanted} replicas`,
+    precondition: [oneMetaLeader, condition("candidates", `running servers can host all ${options.wanted} replicas`)],
+    after: options.after,
     verify: verifications.replicasCurrent,
     undo: "scale the stream back down",
-    safe: of.safe,
-    arguments: { replicas: of.wanted },
+    safe: options.safe,
+    arguments: { replicas: options.wanted },
   });
 }

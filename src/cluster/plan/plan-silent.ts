@@ -17,9 +17,11 @@ export function planSilent(view: View): readonly PlanStep[] {
     const affected = view.streams.filter(({ dead }) => dead.includes(name));
     // A removed server does not come back, but its disk may still have streams that were never replaced.
     if (removedAt !== null || (!member && !affected.some(({ kind }) => kind === "lost"))) continue;
-    const down = affected.filter(({ kind }) => kind === "lost" || kind === "below-quorum").map(({ key }) => key);
+    const unavailableKeys = affected
+      .filter(({ kind }) => kind === "lost" || kind === "below-quorum")
+      .map(({ key }) => key);
     const since = silentSince === null ? "for an unknown time" : `since ${silentSince}`;
-    const last =
+    const deadlineText =
       goneAt === null
         ? `Pass ${Flag.gone} if it is permanently lost`
         : `After ${durationWords(thresholds.goneAfterMs)} (at ${goneAt}), ${name} will be treated as ` +
@@ -28,10 +30,10 @@ export function planSilent(view: View): readonly PlanStep[] {
       waitStep({
         id: `server:${name}`,
         target: { server: name, peer },
-        why: `${name} has been unreachable ${since} and may still rejoin. ${last}`,
+        why: `${name} has been unreachable ${since} and may still rejoin. ${deadlineText}`,
         risk:
-          down.length > 0
-            ? `these streams are unavailable while waiting: ${down.join(", ")}`
+          unavailableKeys.length > 0
+            ? `these streams are unavailable while waiting: ${unavailableKeys.join(", ")}`
             : "another failure while waiting may cause a loss of quorum",
         verify: verifications.memberCurrent,
         waiting: true,
@@ -40,13 +42,13 @@ export function planSilent(view: View): readonly PlanStep[] {
       }),
     );
   }
-  for (const word of words.gone) {
-    const server = [...view.servers.values()].find((one) => isMeant(word, one));
+  for (const nameOrPeerId of words.gone) {
+    const server = [...view.servers.values()].find((candidate) => isMeant(nameOrPeerId, candidate));
     // `checkNames` has refused unknown names. A server that was known only by its id is unknown after its removal.
     if (server === undefined) continue;
-    if (server.removedAt !== null && !server.member) {
-      // It was removed already. If it is back, another step deals with it.
-    } else if (server.kind === "alive" || server.kind === "starting" || server.kind === "disabled") {
+    // `planFaults` handles a server that was removed and came back.
+    if (server.removedAt !== null && !server.member) continue;
+    if (server.kind === "alive" || server.kind === "starting" || server.kind === "disabled") {
       const hint =
         "Drain or stop the server first. Removing a running server loses any data that is stored only on that server.";
       steps.push(

@@ -1,3 +1,7 @@
+/**
+ * Records the steps of a recovery in the ledger. `noteBegun` is the write-ahead record, and `noteDone` follows once
+ * the step's effect is verified.
+ */
 import { isAmong } from "../../jetstream/server-times.ts";
 import {
   acceptStream,
@@ -16,9 +20,9 @@ import { isDiscard } from "./discard-stream.ts";
 type NotedStep = Pick<PlanStep, "kind" | "target" | "arguments"> & Partial<Pick<PlanStep, "givesUp">>;
 
 /** Forgets what released streams without a backup held. A backup that turns up later still shows their loss. */
-function releasedFor(ledger: Ledger, { givesUp = [] }: NotedStep): Ledger {
+function forgetDiscardedStreams(ledger: Ledger, { givesUp = [] }: NotedStep): Ledger {
   const released = givesUp.filter(({ backup }) => backup === null);
-  return released.reduce((known, { account, stream }) => acceptStream(known, streamKey(account, stream)), ledger);
+  return released.reduce((updated, { account, stream }) => acceptStream(updated, streamKey(account, stream)), ledger);
 }
 
 /**
@@ -26,66 +30,55 @@ function releasedFor(ledger: Ledger, { givesUp = [] }: NotedStep): Ledger {
  * that Relight itself deleted a stream to restore it, and which server was removed.
  */
 export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
-  const { server, account, stream, consumer } = step.target;
-  const key = account !== null && stream !== null ? streamKey(account, stream) : null;
+  const { server, account, stream } = step.target;
+  if (account === null || stream === null) {
+    if (step.kind !== "peer-remove" || server === null) return ledger;
+    const servers = ledger.servers.map((entry) => (entry.name === server ? { ...entry, removedAt: at } : entry));
+    return { ...forgetDiscardedStreams(ledger, step), servers };
+  }
+  const key = streamKey(account, stream);
+  const updated = updateLedgerStream(ledger, key, (entry) => entryAfterStep(entry, step, at));
+  const isMerge = step.kind === "restore-consumers" || (step.kind === "restore" && step.arguments.newer !== null);
+  return isMerge ? withMerged(updated, key, at) : updated;
+}
+
+function entryAfterStep(entry: LedgerStream, step: NotedStep, at: string): LedgerStream {
   switch (step.kind) {
-    case "peer-remove":
-      if (key !== null || server === null) return ledger;
-      return {
-        ...releasedFor(ledger, step),
-        servers: ledger.servers.map((one) => (one.name === server ? { ...one, removedAt: at } : one)),
-      };
     case "step-down":
-      if (key === null) return ledger;
-      if (consumer === null) return updateLedgerStream(ledger, key, (one) => ({ ...one, stepDownAt: at }));
-      return updateLedgerStream(ledger, key, (one) => ({
-        ...one,
-        consumers: one.consumers.map((known) => (known.name === consumer ? { ...known, stepDownAt: at } : known)),
-      }));
+      return withStepDown(entry, step.target.consumer, at);
     case "scale-down":
-      // If this takes several steps, the first number counts.
-      return key === null
-        ? ledger
-        : updateLedgerStream(ledger, key, (one) => ({
-            ...one,
-            scaledFrom: one.scaledFrom ?? one.replicas,
-            stepDownAt: null,
-          }));
+      // Idempotent: a repeated scale-down keeps the original replica count.
+      return { ...entry, scaledFrom: entry.scaledFrom ?? entry.replicas, stepDownAt: null };
     case "scale-up":
-      return key === null ? ledger : updateLedgerStream(ledger, key, (one) => ({ ...one, scaledFrom: null }));
+      return { ...entry, scaledFrom: null };
     case "delete-stub":
-      if (key === null) return ledger;
-      // The entry stays for a while, so that the same command can be run again with the stream's name.
-      if (isDiscard(step))
-        return updateLedgerStream(ledger, key, (one) => ({
-          ...withoutBaseline(one),
-          scaledFrom: null,
-          goneOnRequestAt: at,
-        }));
-      // From now on it is known why the stream is missing: it will be restored.
-      return updateLedgerStream(ledger, key, (one) => ({ ...one, deletedAt: at, restoringAt: null }));
+      // A discarded stream keeps its entry for a while, so that a rerun of the command still accepts its name.
+      if (isDiscard(step)) return { ...withoutBaseline(entry), scaledFrom: null, goneOnRequestAt: at };
+      return { ...entry, deletedAt: at, restoringAt: null };
     case "restore":
-      return key === null
-        ? ledger
-        : updateLedgerStream(step.arguments.newer === null ? ledger : withMerged(ledger, key, at), key, (one) => ({
-            ...withoutBaseline(one),
-            restoredFrom: originsOf(one, step.arguments.created),
-            scaledFrom: pendingReplicas(one, step),
-            owedConsumers: owedConsumers(one),
-          }));
+      return { ...asRebuilt(entry, step), scaledFrom: pendingReplicas(entry, step) };
     case "restore-consumers":
-      // The undo may have rebuilt the stream, which gives it and its consumers new creation times.
-      return key === null
-        ? ledger
-        : updateLedgerStream(withMerged(ledger, key, at), key, (one) => ({
-            ...withoutBaseline(one),
-            restoredFrom: originsOf(one, step.arguments.created),
-            owedConsumers: owedConsumers(one),
-          }));
+      // The undo may have rebuilt the stream.
+      return asRebuilt(entry, step);
     default:
-      return ledger;
+      return entry;
   }
 }
+
+function withStepDown(entry: LedgerStream, consumerName: string | null, stepDownAt: string): LedgerStream {
+  if (consumerName === null) return { ...entry, stepDownAt };
+  const consumers = entry.consumers.map((consumer) =>
+    consumer.name === consumerName ? { ...consumer, stepDownAt } : consumer,
+  );
+  return { ...entry, consumers };
+}
+
+/** A rebuilt stream and its consumers have new creation times, so the next probe must set a new baseline. */
+const asRebuilt = (entry: LedgerStream, step: NotedStep): LedgerStream => ({
+  ...withoutBaseline(entry),
+  restoredFrom: lineageAfterRestore(entry, step.arguments.created),
+  owedConsumers: owedConsumers(entry),
+});
 
 /** A merge may leave a stream with less than its backups, as its limits or the keys of a bucket decide. That is no loss. */
 export const withMerged = (ledger: Ledger, key: string, at: string): Ledger => ({
@@ -95,8 +88,8 @@ export const withMerged = (ledger: Ledger, key: string, at: string): Ledger => (
 
 /** If a stream is restored with fewer replicas than it had, it gets them back later. */
 function pendingReplicas({ replicas, scaledFrom }: LedgerStream, step: NotedStep): number | null {
-  const had = Math.max(replicas ?? 1, scaledFrom ?? 1);
-  return step.arguments.replicas !== null && had > step.arguments.replicas ? had : null;
+  const formerReplicas = Math.max(replicas ?? 1, scaledFrom ?? 1);
+  return step.arguments.replicas !== null && formerReplicas > step.arguments.replicas ? formerReplicas : null;
 }
 
 /** The durable consumers that a restored stream must have again. The next probe clears those that are there. */
@@ -106,11 +99,13 @@ function owedConsumers({ consumers, owedConsumers: before = [] }: LedgerStream):
 }
 
 /** Creation times of the streams that a restored one continues. The restore gives it a new creation time. */
-function originsOf({ created, restoredFrom = [] }: LedgerStream, of: string | null): readonly string[] {
-  if (of === null) return [];
-  return isAmong(of, created === null ? restoredFrom : [...restoredFrom, created])
-    ? [...new Set([...restoredFrom, of])]
-    : [of];
+function lineageAfterRestore(
+  { created, restoredFrom = [] }: LedgerStream,
+  backupCreated: string | null,
+): readonly string[] {
+  if (backupCreated === null) return [];
+  const lineage = created === null ? restoredFrom : [...restoredFrom, created];
+  return isAmong(backupCreated, lineage) ? [...new Set([...restoredFrom, backupCreated])] : [backupCreated];
 }
 
 /**
@@ -132,24 +127,18 @@ export function noteBegun(ledger: Ledger, step: NotedStep, at: string): Ledger {
       const key = streamKey(account, stream);
       // A person chose between two streams of this name. The backups of the other one show no loss any more.
       const accepted = step.arguments.newer === "keep" ? { ...ledger.accepted, [key]: at } : ledger.accepted;
-      return updateLedgerStream({ ...withPending, accepted }, key, (one) => ({ ...one, deletedAt: at }));
+      return updateLedgerStream({ ...withPending, accepted }, key, (entry) => ({ ...entry, deletedAt: at }));
     }
-    case "restore":
-      return account === null || stream === null
-        ? ledger
-        : updateLedgerStream(
-            withEntry(
-              notePendingRestores(ledger, givesUp, mergeBegan, at),
-              { account, name: stream, created: step.arguments.created },
-              at,
-            ),
-            streamKey(account, stream),
-            (one) => ({
-              ...one,
-              restoringAt: at,
-              scaledFrom: pendingReplicas(one, step),
-            }),
-          );
+    case "restore": {
+      if (account === null || stream === null) return ledger;
+      const withPending = notePendingRestores(ledger, givesUp, mergeBegan, at);
+      const withStream = withEntry(withPending, { account, name: stream, created: step.arguments.created }, at);
+      return updateLedgerStream(withStream, streamKey(account, stream), (entry) => ({
+        ...entry,
+        restoringAt: at,
+        scaledFrom: pendingReplicas(entry, step),
+      }));
+    }
     default:
       return ledger;
   }

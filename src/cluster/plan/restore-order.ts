@@ -9,23 +9,26 @@ import type { View } from "./view.ts";
  */
 export class RestoreOrder {
   readonly #origins: (loss: LostStream) => readonly string[];
-  readonly #copies = new Map<string, string[]>();
-  readonly #certain: ReadonlySet<string>;
-  /** Streams whose order was asked for. If streams copy from each other in a circle, the first one does not wait. */
-  readonly #asked = new Set<string>();
+  readonly #stubCopiesByOrigin = new Map<string, string[]>();
+  readonly #unattendedKeys: ReadonlySet<string>;
+  /** A restore only waits for restores that were planned before it. This breaks cycles of sourcing streams. */
+  readonly #plannedKeys = new Set<string>();
 
-  constructor(certain: readonly LostStream[], origins: (loss: LostStream) => readonly string[]) {
+  /** `unattended`: the losses that can be restored without the operator. No restore waits for any other. */
+  constructor(unattended: readonly LostStream[], origins: (loss: LostStream) => readonly string[]) {
     this.#origins = origins;
-    this.#certain = new Set(certain.map(({ key }) => key));
-    for (const loss of certain.filter(({ stub }) => stub)) {
-      for (const origin of origins(loss)) this.#copies.set(origin, [...(this.#copies.get(origin) ?? []), loss.key]);
+    this.#unattendedKeys = new Set(unattended.map(({ key }) => key));
+    for (const loss of unattended.filter(({ stub }) => stub)) {
+      for (const origin of origins(loss))
+        this.#stubCopiesByOrigin.set(origin, [...(this.#stubCopiesByOrigin.get(origin) ?? []), loss.key]);
     }
   }
 
+  /** Ids of the steps that this restore waits for. Call it once per stream, origins first. */
   before(loss: LostStream): readonly string[] {
-    const stubs = (this.#copies.get(loss.key) ?? []).map((key) => `delete-stub:${key}`);
-    const restored = this.#origins(loss).filter((key) => this.#certain.has(key) && this.#asked.has(key));
-    this.#asked.add(loss.key);
+    const stubs = (this.#stubCopiesByOrigin.get(loss.key) ?? []).map((key) => `delete-stub:${key}`);
+    const restored = this.#origins(loss).filter((key) => this.#unattendedKeys.has(key) && this.#plannedKeys.has(key));
+    this.#plannedKeys.add(loss.key);
     return [...stubs, ...restored.map((key) => `restore:${key}`)];
   }
 }

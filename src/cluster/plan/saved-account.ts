@@ -18,21 +18,21 @@ export interface SavedAccount {
  * of the others. null: no repository has the account. Pure.
  */
 export function savedAccount(view: View, account: string): SavedAccount | null {
-  const listed = listOf(view, account);
+  const listed = listedBackups(view, account);
   const takenAt = listed
-    .map((one) => one.takenAt)
+    .map((backup) => backup.takenAt)
     .sort()
     .at(-1);
   if (takenAt === undefined) return null;
-  const unknown = [...new Set(listed.map(({ stream }) => stream))]
+  const backupOnlyStreams = [...new Set(listed.map(({ stream }) => stream))]
     .filter((name) => !view.streamsByKey.has(streamKey(account, name)))
     .map((name) => ({ name, coverage: coverageOf(view, account, name) }));
   return {
-    givesUp: unknown.map(({ name, coverage }) => givenUp(account, name, coverage)),
+    givesUp: backupOnlyStreams.map(({ name, coverage }) => givenUp(account, name, coverage)),
     evidence: [
       `no credentials for account ${account}, so its streams are listed from backups (latest: ` +
         `${timeText(takenAt)}). Streams that have no backup and are stored only on this server will be lost`,
-      ...unknown.map(({ coverage }) => coverage.text),
+      ...backupOnlyStreams.map(({ coverage }) => coverage.text),
     ],
   };
 }
@@ -42,7 +42,7 @@ export function savedAccount(view: View, account: string): SavedAccount | null {
  * backup is only a precaution, and other accounts must not wait for it.
  */
 export function isLeftToRepository(view: View, account: string): boolean {
-  return lacksCredential(view, account) && listOf(view, account).length > 0;
+  return lacksCredential(view, account) && listedBackups(view, account).length > 0;
 }
 
 /** Whether steps in two accounts may depend on each other. A step cannot run in an account without a credential. */
@@ -55,5 +55,5 @@ function lacksCredential(view: View, account: string): boolean {
   return isUnknown(inventory) && inventory.unseen === "no-account-credential";
 }
 
-const listOf = ({ request }: View, account: string): readonly UsableBackup[] =>
-  request.backups.filter((one) => one.isListed && one.proven && one.account === account);
+const listedBackups = ({ request }: View, account: string): readonly UsableBackup[] =>
+  request.backups.filter((backup) => backup.isListed && backup.proven && backup.account === account);

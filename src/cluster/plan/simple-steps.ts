@@ -61,12 +61,13 @@ export const consumerRisk = ({ rules }: View, wanted: number | null): string =>
 export function backUpStep(view: View, stream: StreamHealth, why: string): PlanStep | null {
   if (isLeftToRepository(view, stream.account) || isDamagedMirror(stream)) return null;
   // No backup catches up with publishers that never pause, so one in each run has to do.
-  if (view.backups.get(stream.name)?.some((one) => one.isOfThisRun && one.account === stream.account)) return null;
+  if (view.backups.get(stream.name)?.some((candidate) => candidate.isOfThisRun && candidate.account === stream.account))
+    return null;
   const { thresholds, now } = view.request;
   const { backup } = coverageOf(view, stream.account, stream.name);
   const lastSeq = stream.state?.lastSeq ?? stream.replicas[0]?.state.lastSeq ?? null;
-  const young = backup !== null && Date.parse(now) - Date.parse(backup.takenAt) <= thresholds.freshBackupMs;
-  if (young && lastSeq !== null && backup.lastSeq >= lastSeq) return null;
+  const isFresh = backup !== null && Date.parse(now) - Date.parse(backup.takenAt) <= thresholds.freshBackupMs;
+  if (isFresh && lastSeq !== null && backup.lastSeq >= lastSeq) return null;
   // Before 2.15 a stream in memory gives no snapshot, but its messages can be read one by one.
   return makeStep({
     kind: "back-up-first",

@@ -1,3 +1,6 @@
+/**
+ * Checks whether a stream without a leader can safely continue from its survivors, the replicas on running servers.
+ */
 import { Flag } from "../../hints/flag.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
@@ -17,45 +20,53 @@ export function emptied(stream: StreamHealth): StreamHealth["replicas"] {
 }
 
 /**
- * Why the stream must not go on from its surviving replicas; null: it may. `but`: replicas that will leave the group
+ * Why the stream must not go on from its surviving replicas; null: it may. `leaving`: replicas that will leave the group
  * first.
  */
-export function survivorBlocker(view: View, stream: StreamHealth, but: StreamHealth["replicas"] = []): Blocker | null {
+export function survivorBlocker(
+  view: View,
+  stream: StreamHealth,
+  leaving: StreamHealth["replicas"] = [],
+): Blocker | null {
   const coverage = coverageOf(view, stream.account, stream.name);
   if (coverage.released) return null;
   const hint =
     `Restart a lost server with its disk, specify a more recent backup, or pass ${Flag.allowLoss} ACCOUNT/STREAM ` +
     "to accept the data loss.";
   const block = (code: string, text: string): Blocker => ({ code, text: `${stream.key}: ${text}`, hint });
-  const left = survivors(stream).filter((replica) => !but.includes(replica));
-  const best = left[0]?.state.lastSeq;
-  if (best === undefined)
+  const remaining = survivors(stream).filter((replica) => !leaving.includes(replica));
+  const highestSeq = remaining[0]?.state.lastSeq;
+  if (highestSeq === undefined)
     return block("survivor-unseen", `no replica state was reported by ${stream.alive.join(", ")}`);
-  const baseline = coverage.baseline?.lastSeq ?? null;
-  const restorable = coverage.backup !== null && (coverage.covered || coverage.unsure);
-  // An empty survivor loses nothing: the backup is restored afterwards.
-  if (best === 0 && baseline !== 0 && restorable) return null;
-  if (best === 0 && baseline !== 0)
+  const baselineSeq = coverage.baseline?.lastSeq ?? null;
+  const isRestorable = coverage.backup !== null && (coverage.covered || coverage.unsure);
+  if (highestSeq === 0 && baselineSeq !== 0) {
+    // Empty survivors have nothing to lose, provided that a backup is restored afterwards.
+    if (isRestorable) return null;
     return block("survivor-empty", `no surviving replica contains any messages (${stream.alive.join(", ")})`);
-  if (baseline !== null && best < baseline && !coverage.covered) {
+  }
+  if (baselineSeq !== null && highestSeq < baselineSeq && !coverage.covered) {
     return block(
       "survivor-behind",
-      `the surviving replicas end at sequence ${best}, but the stream's last known sequence is ${baseline}`,
+      `the surviving replicas end at sequence ${highestSeq}, but the stream's last known sequence is ${baselineSeq}`,
     );
   }
   // The server chooses which replica stays. Another one may have more than the ledger remembers, and more than its
   // backup.
-  const least = left.at(-1)?.state.lastSeq ?? best;
-  const saved = restorable && (coverage.backup?.lastSeq ?? 0) >= best;
-  if (least < best && !saved)
-    return block("survivors-differ", `the surviving replicas have different last sequences (${least} and ${best})`);
+  const lowestSeq = remaining.at(-1)?.state.lastSeq ?? highestSeq;
+  const isBackedUp = isRestorable && (coverage.backup?.lastSeq ?? 0) >= highestSeq;
+  if (lowestSeq < highestSeq && !isBackedUp)
+    return block(
+      "survivors-differ",
+      `the surviving replicas have different last sequences (${lowestSeq} and ${highestSeq})`,
+    );
   return null;
 }
 
 /** The meta leader or the stream's leader calls this peer offline. */
 export function isOffline(view: View, stream: StreamHealth, server: string): boolean {
   const health = view.servers.get(server);
-  const peer = stream.peers.find((one) => one.name === server || one.peer === health?.peer);
+  const peer = stream.peers.find((member) => member.name === server || member.peer === health?.peer);
   return (health?.offline ?? false) || (peer !== undefined && isKnown(peer.standing) && peer.standing.offline);
 }
 
@@ -74,8 +85,8 @@ export function isEvicting(view: View, { kind, moving, dead, seen }: StreamHealt
   if (!view.rules.evictsDeadPeers || !moving || seen?.desired == null) return false;
   const isGone = (name: string): boolean => view.servers.get(name)?.kind === "gone";
   // The meta leader may choose another dead server for the replica.
-  const isForDead = seen.desired.peers.some((name) => isGone(name) && view.servers.get(name)?.member);
-  return (kind === "below-quorum" || isForDead) && dead.every(isGone);
+  const targetsLostServer = seen.desired.peers.some((name) => isGone(name) && view.servers.get(name)?.member);
+  return (kind === "below-quorum" || targetsLostServer) && dead.every(isGone);
 }
 
 /** A stream without a leader and without messages has nothing to move. Its change need not end before a removal. */

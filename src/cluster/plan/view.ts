@@ -46,10 +46,10 @@ export function viewOf(request: PlanRequest): View {
     const key = streamKey(stream.account, stream.name);
     return [key, { ...stream, loss: losses.get(key) }] as const;
   });
-  const owned = [...streams, ...ledger.streams].map(({ account, name }) => [name, account] as const);
-  const led = streams.filter(({ leader }) => leader !== null);
+  const namesWithAccounts = [...streams, ...ledger.streams].map(({ account, name }) => [name, account] as const);
+  const streamsWithLeader = streams.filter(({ leader }) => leader !== null);
   const proven = request.backups
-    .filter((one) => one.proven)
+    .filter((backup) => backup.proven)
     .sort((a, b) => b.lastSeq - a.lastSeq || (a.takenAt < b.takenAt ? 1 : -1));
   return {
     request,
@@ -61,9 +61,11 @@ export function viewOf(request: PlanRequest): View {
     regressions: regressions(ledger, clusterState, request.words.restore),
     hold: holdReasons(clusterState, meta, servers),
     memory: new Map(remembered),
-    copies: group(led.flatMap((stream) => originStreamKeys(stream).map((origin) => [origin, stream] as const))),
-    backups: group(proven.map((one) => [one.stream, one] as const)),
-    owners: new Map([...group(owned)].map(([name, accounts]) => [name, new Set(accounts)])),
+    copies: group(
+      streamsWithLeader.flatMap((stream) => originStreamKeys(stream).map((origin) => [origin, stream] as const)),
+    ),
+    backups: group(proven.map((backup) => [backup.stream, backup] as const)),
+    owners: new Map([...group(namesWithAccounts)].map(([name, accounts]) => [name, new Set(accounts)])),
     inventoryComplete: clusterState.later.accounts.every(({ inventory }) => isKnown(inventory)),
   };
 }
@@ -81,8 +83,8 @@ export const originKey = (account: string, name: string): string =>
 function group<Value>(entries: readonly (readonly [string, Value])[]): ReadonlyMap<string, readonly Value[]> {
   const groups = new Map<string, Value[]>();
   for (const [key, value] of entries) {
-    const known = groups.get(key);
-    if (known) known.push(value);
+    const values = groups.get(key);
+    if (values) values.push(value);
     else groups.set(key, [value]);
   }
   return groups;

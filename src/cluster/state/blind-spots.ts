@@ -75,14 +75,7 @@ export function blindSpots({ sight, meta, servers, accounts }: Probe): readonly 
   }
   for (const { name, inventory } of accounts) {
     if (isUnknown(inventory) && inventory.unseen !== "no-account-credential") {
-      const later = inventory.unseen === "refused" ? hints["no-answer"] : hints[inventory.unseen];
-      // A list is "not-told" only if a server outside this cluster may have given it.
-      const hint =
-        inventory.unseen === "not-told"
-          ? "move the standalone server to a separate JetStream domain"
-          : inventory.unseen === "forbidden"
-            ? later
-            : (headless ?? later);
+      const hint = inventoryHint(inventory.unseen, headless);
       add(`the stream list of account ${name}, so offline R1 streams may not be shown`, inventory, hint);
     }
   }
@@ -92,4 +85,11 @@ export function blindSpots({ sight, meta, servers, accounts }: Probe): readonly 
     add("the name of this account", sight.account, "grant this user publish permission on $SYS.REQ.USER.INFO");
   }
   return spots;
+}
+
+function inventoryHint(reason: UnknownReason, noLeaderHint: string | undefined): string {
+  // A list is "not-told" only if a server outside this cluster may have sent it.
+  if (reason === "not-told") return "move the standalone server to a separate JetStream domain";
+  if (reason === "forbidden") return hints.forbidden;
+  return noLeaderHint ?? hints[reason === "refused" ? "no-answer" : reason];
 }

@@ -21,12 +21,12 @@ export function continuityMark({ counters, loss }: LedgerStream): Mark | null {
 /** The servers of a stream whose process is newer than `since`: only those can have lost messages by themselves. */
 export function restartedServers(
   ledger: Ledger,
-  known: LedgerStream,
+  entry: LedgerStream,
   { servers }: Pick<Probe, "servers">,
-  since = known.countersAt ?? "",
+  since = entry.countersAt ?? "",
 ): readonly ObservedServer[] {
   return servers.filter(({ name, id }) => {
-    const process = known.servers.includes(name) && ledger.servers.find((one) => one.name === name)?.process;
+    const process = entry.servers.includes(name) && ledger.servers.find((server) => server.name === name)?.process;
     return process && ((isKnown(id) && id !== process.id) || process.since > since);
   });
 }
@@ -57,17 +57,17 @@ function byCounters(
  */
 export function markToCheck(
   ledger: Ledger,
-  known: LedgerStream,
-  seen: ObservedStream,
+  entry: LedgerStream,
+  observed: ObservedStream,
   probe: Pick<Probe, "servers">,
 ): Mark | null {
-  const mark = continuityMark(known);
-  const state = knownOr(seen.state, null);
-  if (!mark?.seq || state === null || known.storage === "memory" || byCounters(mark, state) !== null) return null;
-  const isInDoubt = known.loss || state.lastSeq < mark.seq || restartedServers(ledger, known, probe).length > 0;
+  const mark = continuityMark(entry);
+  const state = knownOr(observed.state, null);
+  if (!mark?.seq || state === null || entry.storage === "memory" || byCounters(mark, state) !== null) return null;
+  const isInDoubt = entry.loss || state.lastSeq < mark.seq || restartedServers(ledger, entry, probe).length > 0;
   return isInDoubt ? mark : null;
 }
 
 /** Whether the probe could not compare the messages with this baseline. The baseline must then stay for the next one. */
-export const isUnchecked = (known: LedgerStream | undefined, { check }: ObservedStream): boolean =>
-  known?.counters != null && check !== undefined && !(isKnown(check) && check.seq === continuityMark(known)?.seq);
+export const isUnchecked = (entry: LedgerStream | undefined, { check }: ObservedStream): boolean =>
+  entry?.counters != null && check !== undefined && !(isKnown(check) && check.seq === continuityMark(entry)?.seq);

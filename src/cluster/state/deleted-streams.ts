@@ -13,10 +13,11 @@ import { isSameStream } from "./stream-identity.ts";
  */
 export function deletedStreams(ledger: Ledger, probe: Probe): ReadonlySet<string> {
   const remembered = ledger.streams.filter(({ goneOnRequestAt }) => goneOnRequestAt == null);
-  const gone = remembered.filter((known) => isNotThere(known, probe) && wasDeletedOnRequest(ledger, known, probe));
-  const full = gone.filter(heldSomething);
-  const everyday = full.length < 2 || full.length * 2 < remembered.filter(heldSomething).length;
-  return new Set((everyday ? gone : gone.filter((known) => !heldSomething(known))).map(keyOf));
+  const gone = remembered.filter((entry) => isNotThere(entry, probe) && wasDeletedOnRequest(ledger, entry, probe));
+  const goneWithMessages = gone.filter(heldSomething);
+  const isRoutine =
+    goneWithMessages.length < 2 || goneWithMessages.length * 2 < remembered.filter(heldSomething).length;
+  return new Set((isRoutine ? gone : gone.filter((entry) => !heldSomething(entry))).map(keyOf));
 }
 
 const keyOf = ({ account, name }: LedgerStream): string => streamKey(account, name);
@@ -26,25 +27,25 @@ const heldSomething = ({ counters }: LedgerStream): boolean => (counters?.lastSe
  * Whether a complete list of its account lacks the stream. Streams that Relight itself deletes or restores do not
  * count.
  */
-function isNotThere(known: LedgerStream, { accounts }: Probe): boolean {
-  const { account, name, created, deletedAt, restoringAt, owed } = known;
+function isNotThere(entry: LedgerStream, { accounts }: Probe): boolean {
+  const { account, name, created, deletedAt, restoringAt, owed } = entry;
   if (deletedAt !== null || restoringAt !== null || owed != null) return false;
-  const own = accounts.find((one) => one.name === account);
-  if (own === undefined || !isKnown(own.inventory)) return false;
-  const seen = own.streams.find((stream) => stream.name === name);
-  if (seen === undefined || seen.answer.kind === "not-found") return true;
-  return created !== null && !isSameStream(known, seen);
+  const observedAccount = accounts.find((candidate) => candidate.name === account);
+  if (observedAccount === undefined || !isKnown(observedAccount.inventory)) return false;
+  const observed = observedAccount.streams.find((stream) => stream.name === name);
+  if (observed === undefined || observed.answer.kind === "not-found") return true;
+  return created !== null && !isSameStream(entry, observed);
 }
 
 /** Whether all servers have been running since the baseline was seen. `seenAt` may be later, and of another stream. */
-function wasDeletedOnRequest({ servers }: Ledger, known: LedgerStream, probe: Probe): boolean {
-  const { countersAt } = known;
-  const since = new Map(servers.map(({ name, process }) => [name, process ?? null]));
+function wasDeletedOnRequest({ servers }: Ledger, entry: LedgerStream, probe: Probe): boolean {
+  const { countersAt } = entry;
+  const processes = new Map(servers.map(({ name, process }) => [name, process ?? null]));
   const answering = probe.servers.filter(({ answers }) => knownOr(answers, false));
   if (countersAt === null) return false;
-  const ran = answering.every(({ name, id }) => {
-    const process = since.get(name) ?? null;
+  const noneRestarted = answering.every(({ name, id }) => {
+    const process = processes.get(name) ?? null;
     return process !== null && isKnown(id) && process.id === id && process.since <= countersAt;
   });
-  return ran && answering.some(({ name }) => known.servers.includes(name));
+  return noneRestarted && answering.some(({ name }) => entry.servers.includes(name));
 }

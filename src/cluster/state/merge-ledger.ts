@@ -49,30 +49,30 @@ export function mergeLedger(ledger: Ledger, clusterState: ClusterState): Ledger 
   const losses = streamLosses(ledger, clusterState);
   const streams = new Map<string, LedgerStream>();
   const listed = new Set(allStreams(probe).map(({ account, name }) => streamKey(account, name)));
-  for (const known of ledger.streams) {
-    const key = streamKey(known.account, known.name);
-    if (isTemporary({ stream: known.name }) && !listed.has(key)) continue;
-    const goneOnRequestAt = known.goneOnRequestAt ?? (deleted.has(key) ? probe.takenAt : null);
-    const longAgo = goneOnRequestAt !== null && Date.parse(probe.takenAt) - Date.parse(goneOnRequestAt) > forgottenMs;
-    if (!longAgo) streams.set(key, { ...known, goneOnRequestAt });
+  for (const entry of ledger.streams) {
+    const key = streamKey(entry.account, entry.name);
+    if (isTemporary({ stream: entry.name }) && !listed.has(key)) continue;
+    const goneOnRequestAt = entry.goneOnRequestAt ?? (deleted.has(key) ? probe.takenAt : null);
+    const isExpired = goneOnRequestAt !== null && Date.parse(probe.takenAt) - Date.parse(goneOnRequestAt) > forgottenMs;
+    if (!isExpired) streams.set(key, { ...entry, goneOnRequestAt });
   }
-  for (const { streams: seen } of probe.accounts) {
-    for (const stream of seen) {
+  for (const { streams: observedStreams } of probe.accounts) {
+    for (const stream of observedStreams) {
       const key = streamKey(stream.account, stream.name);
-      const known = streams.get(key);
+      const entry = streams.get(key);
       // Servers still list a deleted stream for a moment. Its entry stays, because a person may want it back.
-      if (stream.answer.kind === "not-found" && known?.goneOnRequestAt != null) continue;
+      if (stream.answer.kind === "not-found" && entry?.goneOnRequestAt != null) continue;
       // A removed server that is back serves its old copy for a moment, until it learns that it has to delete it.
-      if (known?.owed != null && servers.get(knownOr(stream.leader, null) ?? "")?.removedAt != null) continue;
-      const isRemade = known !== undefined && isRestoredOnRequest({ ledger, known, seen: stream, probe });
-      streams.set(key, mergeStream(known, stream, probe, { loss: losses.get(key), isRemade }));
+      if (entry?.owed != null && servers.get(knownOr(stream.leader, null) ?? "")?.removedAt != null) continue;
+      const isRemade = entry !== undefined && isRestoredOnRequest({ ledger, entry, observed: stream, probe });
+      streams.set(key, mergeStream(entry, stream, probe, { loss: losses.get(key), isRemade }));
     }
   }
-  const made = Object.fromEntries([...deleted].map((key) => [key, probe.takenAt]));
+  const deletionTimes = Object.fromEntries([...deleted].map((key) => [key, probe.takenAt]));
   return {
     ...ledger,
-    accepted: deleted.size > 0 ? { ...ledger.accepted, ...made } : ledger.accepted,
-    deletedOnRequest: deleted.size > 0 ? { ...ledger.deletedOnRequest, ...made } : ledger.deletedOnRequest,
+    accepted: deleted.size > 0 ? { ...ledger.accepted, ...deletionTimes } : ledger.accepted,
+    deletedOnRequest: deleted.size > 0 ? { ...ledger.deletedOnRequest, ...deletionTimes } : ledger.deletedOnRequest,
     updatedAt: probe.takenAt,
     servers: [...servers.values()].sort((a, b) => order(a.name, b.name)),
     streams: [...streams.values()].sort((a, b) => order(a.account, b.account) || order(a.name, b.name)),
@@ -80,24 +80,26 @@ export function mergeLedger(ledger: Ledger, clusterState: ClusterState): Ledger 
 }
 
 function mergeServer(
-  known: LedgerServer | undefined,
-  seen: ObservedServer,
+  entry: LedgerServer | undefined,
+  observed: ObservedServer,
   member: boolean,
   { takenAt }: Probe,
 ): LedgerServer {
-  const answers = knownOr(seen.answers, false);
-  const process = known?.process ?? null;
+  const answers = knownOr(observed.answers, false);
+  const process = entry?.process ?? null;
   return {
-    name: seen.name,
-    peer: seen.peer,
-    cluster: knownOr(seen.cluster, known?.cluster ?? null),
-    tags: knownOr(seen.tags, known?.tags ?? []),
-    lastSeen: seen.lastSeen ?? known?.lastSeen ?? null,
-    missedAt: answers ? null : (known?.missedAt ?? (seen.answers === false ? takenAt : null)),
+    name: observed.name,
+    peer: observed.peer,
+    cluster: knownOr(observed.cluster, entry?.cluster ?? null),
+    tags: knownOr(observed.tags, entry?.tags ?? []),
+    lastSeen: observed.lastSeen ?? entry?.lastSeen ?? null,
+    missedAt: answers ? null : (entry?.missedAt ?? (observed.answers === false ? takenAt : null)),
     // A removed server counts as back only if it is a member with JetStream on. An answer alone is not enough.
     removedAt:
-      answers && member && isKnown(seen.jetstream) && seen.jetstream.enabled ? null : (known?.removedAt ?? null),
-    process: isKnown(seen.id) && seen.id !== process?.id ? { id: seen.id, since: takenAt } : process,
+      answers && member && isKnown(observed.jetstream) && observed.jetstream.enabled
+        ? null
+        : (entry?.removedAt ?? null),
+    process: isKnown(observed.id) && observed.id !== process?.id ? { id: observed.id, since: takenAt } : process,
   };
 }
 
@@ -111,46 +113,46 @@ interface History {
 /** The ledger's entry of a stream; undefined: the stream is new to the ledger. */
 type Entry = LedgerStream | undefined;
 
-function mergeStream(before: Entry, seen: ObservedStream, probe: Probe, history: History): LedgerStream {
+function mergeStream(before: Entry, observed: ObservedStream, probe: Probe, history: History): LedgerStream {
   const at = probe.takenAt;
-  const known = isNameReused(before, seen) ? undefined : before;
-  const owed = pendingRestore(known, seen);
+  const entry = isNameReused(before, observed) ? undefined : before;
+  const owed = pendingRestore(entry, observed);
   // The stream that took the place of a lost one never sets the baseline.
-  const baseline = owed === null && continuesBaseline(known, seen, history) ? knownOr(seen.state, null) : null;
+  const baseline = owed === null && continuesBaseline(entry, observed, history) ? knownOr(observed.state, null) : null;
   return {
-    account: seen.account,
-    name: seen.name,
-    ...mergeCreationTimes(known, seen),
-    ...mergeGroup(known, seen),
-    origins: isKnown(seen.config) ? localOrigins(seen.config) : (known?.origins ?? []),
-    ...(baseline ? { counters: baseline, countersAt: at } : keptBaseline(known)),
+    account: observed.account,
+    name: observed.name,
+    ...mergeCreationTimes(entry, observed),
+    ...mergeGroup(entry, observed),
+    origins: isKnown(observed.config) ? localOrigins(observed.config) : (entry?.origins ?? []),
+    ...(baseline ? { counters: baseline, countersAt: at } : keptBaseline(entry)),
     seenAt: at,
-    consumers: baseline ? mergeConsumers(known, seen, probe) : (known?.consumers ?? []),
-    ...mergeTroubles(known, seen, probe),
-    scaledFrom: pendingReplicas(known, seen),
-    deletedAt: baseline ? pendingDeletion(known, seen) : (known?.deletedAt ?? null),
+    consumers: baseline ? mergeConsumers(entry, observed, probe) : (entry?.consumers ?? []),
+    ...mergeTroubles(entry, observed, probe),
+    scaledFrom: pendingReplicas(entry, observed),
+    deletedAt: baseline ? pendingDeletion(entry, observed) : (entry?.deletedAt ?? null),
     goneOnRequestAt: null,
-    restoringAt: known?.restoringAt ?? null,
-    anew: newerIncarnation(known, seen, at),
-    restoredFrom: known?.restoredFrom ?? [],
+    restoringAt: entry?.restoringAt ?? null,
+    anew: newerIncarnation(entry, observed, at),
+    restoredFrom: entry?.restoredFrom ?? [],
     owed,
-    owedConsumers: pendingConsumers(known, seen),
-    ...withLoss(before, known && history.loss),
+    owedConsumers: pendingConsumers(entry, observed),
+    ...withLoss(before, entry && history.loss),
   };
 }
 
 /** If a deleted stream's name is in use again, that is a new stream, unless its identity shows that it is the old one. */
-function isNameReused(before: Entry, seen: ObservedStream): boolean {
+function isNameReused(before: Entry, observed: ObservedStream): boolean {
   if (before?.goneOnRequestAt == null || before.created == null) return false;
-  return creationTimes(seen).length === 0 || !isSameStream(before, seen);
+  return creationTimes(observed).length === 0 || !isSameStream(before, observed);
 }
 
 /** Whether the probe shows that another stream has the name now. */
-const isOtherStream = (known: LedgerStream, seen: ObservedStream): boolean => !isSameStream(known, seen);
+const isOtherStream = (entry: LedgerStream, observed: ObservedStream): boolean => !isSameStream(entry, observed);
 
 /** Unlike `isSameStream`, this is false if the ledger or the probe has no creation time. */
-const isProvenSame = (known: LedgerStream, seen: ObservedStream): boolean =>
-  known.created != null && isKnown(seen.created) && isSameStream(known, seen);
+const isProvenSame = (entry: LedgerStream, observed: ObservedStream): boolean =>
+  entry.created != null && isKnown(observed.created) && isSameStream(entry, observed);
 
 /** Relight has deleted the stream or is restoring it, so changes of it are expected. */
 const isBeingReplaced = ({ deletedAt, restoringAt }: LedgerStream): boolean => deletedAt != null || restoringAt != null;
@@ -158,44 +160,44 @@ const isBeingReplaced = ({ deletedAt, restoringAt }: LedgerStream): boolean => d
 const hasLeader = ({ leader }: ObservedStream): boolean => knownOr(leader, null) !== null;
 
 /** The counters that a leader reports of a stream that has ever had a message; null: there are none. */
-function usedCounters(seen: ObservedStream): StreamCounters | null {
-  return hasLeader(seen) && isKnown(seen.state) && seen.state.lastSeq > 0 ? seen.state : null;
+function usedCounters(observed: ObservedStream): StreamCounters | null {
+  return hasLeader(observed) && isKnown(observed.state) && observed.state.lastSeq > 0 ? observed.state : null;
 }
 
 /** Whether what the stream has now may become its baseline. */
-function continuesBaseline(known: Entry, seen: ObservedStream, { isRemade, loss }: History): boolean {
-  if (known === undefined) return true;
-  if (isOtherStream(known, seen)) return false;
+function continuesBaseline(entry: Entry, observed: ObservedStream, { isRemade, loss }: History): boolean {
+  if (entry === undefined) return true;
+  if (isOtherStream(entry, observed)) return false;
   if (isRemade) return true;
-  if (loss || isUnchecked(known, seen)) return false;
-  return compareStates(asState(known.counters), asState(knownOr(seen.state, null))) === undefined;
+  if (loss || isUnchecked(entry, observed)) return false;
+  return compareStates(asState(entry.counters), asState(knownOr(observed.state, null))) === undefined;
 }
 
-const keptBaseline = (known: Entry): Pick<LedgerStream, "counters" | "countersAt"> => ({
-  counters: known?.counters ?? null,
-  countersAt: known?.countersAt ?? null,
+const keptBaseline = (entry: Entry): Pick<LedgerStream, "counters" | "countersAt"> => ({
+  counters: entry?.counters ?? null,
+  countersAt: entry?.countersAt ?? null,
 });
 
 /** The times of another stream with the same name are never added. */
-function mergeCreationTimes(known: Entry, seen: ObservedStream): Pick<LedgerStream, "created" | "createdToo"> {
-  if (known && isOtherStream(known, seen)) return { created: known.created, createdToo: known.createdToo ?? [] };
+function mergeCreationTimes(entry: Entry, observed: ObservedStream): Pick<LedgerStream, "created" | "createdToo"> {
+  if (entry && isOtherStream(entry, observed)) return { created: entry.created, createdToo: entry.createdToo ?? [] };
   return {
-    created: knownOr(seen.created, known?.created ?? null),
-    createdToo: [...new Set([...(known ? knownTimes(known) : []), ...creationTimes(seen)])],
+    created: knownOr(observed.created, entry?.created ?? null),
+    createdToo: [...new Set([...(entry ? knownTimes(entry) : []), ...creationTimes(observed)])],
   };
 }
 
 function mergeGroup(
-  known: Entry,
-  seen: ObservedStream,
+  entry: Entry,
+  observed: ObservedStream,
 ): Pick<LedgerStream, "raftGroup" | "replicas" | "storage" | "servers"> {
-  const { replicas = null, storage = null } = knownOr(seen.config, known) ?? {};
+  const { replicas = null, storage = null } = knownOr(observed.config, entry) ?? {};
   return {
-    raftGroup: knownOr(seen.raftGroup, null) ?? known?.raftGroup ?? null,
+    raftGroup: knownOr(observed.raftGroup, null) ?? entry?.raftGroup ?? null,
     replicas,
     storage,
     // Only a leader knows the members for certain.
-    servers: known && !hasLeader(seen) ? known.servers : membersOf(seen),
+    servers: entry && !hasLeader(observed) ? entry.servers : membersOf(observed),
   };
 }
 
@@ -207,31 +209,31 @@ function membersOf({ peers, leader }: Pick<ObservedStream, "peers" | "leader">):
 }
 
 /** The consumers of a stream that sets a new baseline. */
-function mergeConsumers(known: Entry, seen: ObservedStream, probe: Probe): readonly LedgerConsumer[] {
-  const positions = known === undefined || wasRestored(known, seen) ? [] : known.consumers;
-  if (!isKnown(seen.consumers)) return positions;
-  return seen.consumers.map((consumer) => {
+function mergeConsumers(entry: Entry, observed: ObservedStream, probe: Probe): readonly LedgerConsumer[] {
+  const positions = entry === undefined || wasRestored(entry, observed) ? [] : entry.consumers;
+  if (!isKnown(observed.consumers)) return positions;
+  return observed.consumers.map((consumer) => {
     const remembered = positions.find(({ name }) => name === consumer.name);
     return {
       ...remember(consumer, remembered, probe.takenAt),
-      ...trackPosition(remembered, { consumer, stream: seen, probe }),
+      ...trackPosition(remembered, { consumer, stream: observed, probe }),
     };
   });
 }
 
 /** Each trouble keeps the time of the first probe that showed it, until a probe shows it no more. */
 function mergeTroubles(
-  known: Entry,
-  seen: ObservedStream,
+  entry: Entry,
+  observed: ObservedStream,
   probe: Probe,
 ): Pick<LedgerStream, "leaderlessSince" | "behindSince" | "movingSince" | "stepDownAt"> {
   const at = probe.takenAt;
-  const isLeaderless = reportsNoLeader(seen) || isForgottenByServer(known, seen, probe);
+  const isLeaderless = reportsNoLeader(observed) || isForgottenByServer(entry, observed, probe);
   return {
-    leaderlessSince: isLeaderless ? (known?.leaderlessSince ?? at) : null,
-    behindSince: hasReplicaBehind(seen) ? (known?.behindSince ?? at) : null,
-    movingSince: isMoving(seen) ? (known?.movingSince ?? at) : null,
-    stepDownAt: isLeaderless ? (known?.stepDownAt ?? null) : null,
+    leaderlessSince: isLeaderless ? (entry?.leaderlessSince ?? at) : null,
+    behindSince: hasReplicaBehind(observed) ? (entry?.behindSince ?? at) : null,
+    movingSince: isMoving(observed) ? (entry?.movingSince ?? at) : null,
+    stepDownAt: isLeaderless ? (entry?.stepDownAt ?? null) : null,
   };
 }
 
@@ -239,87 +241,91 @@ const reportsNoLeader = ({ leader, peers }: ObservedStream): boolean =>
   leader === null && knownOr(peers, []).length > 0;
 
 /** A stream that no server reports may be on a server that answers but has forgotten it. */
-function isForgottenByServer(known: Entry, { leader, replicas }: ObservedStream, { servers }: Probe): boolean {
+function isForgottenByServer(entry: Entry, { leader, replicas }: ObservedStream, { servers }: Probe): boolean {
   const isUnreported = !isKnown(leader) && knownOr(replicas, null)?.length === 0;
-  return isUnreported && servers.some(({ name, answers }) => answers === true && known?.servers.includes(name));
+  return isUnreported && servers.some(({ name, answers }) => answers === true && entry?.servers.includes(name));
 }
 
-const hasReplicaBehind = (seen: ObservedStream): boolean => hasLeader(seen) && knownOr(seen.peers, []).some(isBehind);
+const hasReplicaBehind = (observed: ObservedStream): boolean =>
+  hasLeader(observed) && knownOr(observed.peers, []).some(isBehind);
 
 /** Servers before 2.15 do not report a move, but show more peers than replicas. */
 const isMoving = ({ desired, config, peers }: ObservedStream): boolean =>
   desired !== null || (isKnown(config) && knownOr(peers, []).length > config.replicas);
 
 /** The restore that is still to come. What an unfinished one has left may be deleted again, so it does not count. */
-function pendingRestore(known: Entry, seen: ObservedStream): PendingRestore | null {
-  if (known?.owed == null) return null;
-  const isBack = known.restoringAt === null && hasLeader(seen) && isRestored(known.owed, seen);
-  return isBack ? null : known.owed;
+function pendingRestore(entry: Entry, observed: ObservedStream): PendingRestore | null {
+  if (entry?.owed == null) return null;
+  const isBack = entry.restoringAt === null && hasLeader(observed) && isRestored(entry.owed, observed);
+  return isBack ? null : entry.owed;
 }
 
 /** The consumers that the stream had before its restore, and that were not seen since. */
-function pendingConsumers(known: Entry, seen: ObservedStream): LedgerStream["owedConsumers"] {
-  const present = knownOr(seen.consumers, []).map(({ name }) => name);
-  const lacking = known?.owedConsumers?.filter(({ name }) => !present.includes(name));
+function pendingConsumers(entry: Entry, observed: ObservedStream): LedgerStream["owedConsumers"] {
+  const present = knownOr(observed.consumers, []).map(({ name }) => name);
+  const lacking = entry?.owedConsumers?.filter(({ name }) => !present.includes(name));
   return lacking?.length ? lacking : undefined;
 }
 
 /** How many replicas a stream that Relight has scaled down must still get back. */
-function pendingReplicas(known: Entry, seen: ObservedStream): number | null {
-  if (known?.scaledFrom == null) return null;
-  return !isBeingReplaced(known) && hasReplicas(seen, known.scaledFrom) ? null : known.scaledFrom;
+function pendingReplicas(entry: Entry, observed: ObservedStream): number | null {
+  if (entry?.scaledFrom == null) return null;
+  return !isBeingReplaced(entry) && hasReplicas(observed, entry.scaledFrom) ? null : entry.scaledFrom;
 }
 
 /** For a stream that sets a new baseline. If it is the same and has messages, its deletion was never sent or failed. */
-function pendingDeletion(known: Entry, seen: ObservedStream): string | null {
-  if (known?.deletedAt == null) return null;
-  return isProvenSame(known, seen) && usedCounters(seen) !== null ? null : known.deletedAt;
+function pendingDeletion(entry: Entry, observed: ObservedStream): string | null {
+  if (entry?.deletedAt == null) return null;
+  return isProvenSame(entry, observed) && usedCounters(observed) !== null ? null : entry.deletedAt;
 }
 
 /** The stream with messages that has taken the name of the remembered one. It is forgotten when that one is back. */
-function newerIncarnation(known: Entry, seen: ObservedStream, at: string): LedgerHistory | null {
-  if (known === undefined || isProvenSame(known, seen)) return null;
-  const created = seen.created;
-  const counters = usedCounters(seen);
-  const times = creationTimes(seen);
-  const hasTakenName = isOtherStream(known, seen) && !isBeingReplaced(known);
-  if (!hasTakenName || !isKnown(created) || counters === null) return known.anew ?? null;
-  return { created, createdToo: times, counters: furtherOf(known.anew, times, counters), countersAt: at };
+function newerIncarnation(entry: Entry, observed: ObservedStream, at: string): LedgerHistory | null {
+  if (entry === undefined || isProvenSame(entry, observed)) return null;
+  const created = observed.created;
+  const counters = usedCounters(observed);
+  const times = creationTimes(observed);
+  const hasTakenName = isOtherStream(entry, observed) && !isBeingReplaced(entry);
+  if (!hasTakenName || !isKnown(created) || counters === null) return entry.anew ?? null;
+  return { created, createdToo: times, counters: furtherOf(entry.anew, times, counters), countersAt: at };
 }
 
 /** Whether the stream has all the replicas that it had before it was scaled down. */
-function hasReplicas(seen: ObservedStream, wanted: number): boolean {
-  const configured = knownOr(seen.config, null)?.replicas ?? 0;
-  const current = knownOr(seen.peers, []).filter(isCurrent).length;
-  return hasLeader(seen) && configured >= wanted && current >= wanted;
+function hasReplicas(observed: ObservedStream, wanted: number): boolean {
+  const configured = knownOr(observed.config, null)?.replicas ?? 0;
+  const current = knownOr(observed.peers, []).filter(isCurrent).length;
+  return hasLeader(observed) && configured >= wanted && current >= wanted;
 }
 
 /** The counters that reach further: they never go back. */
 function furtherOf(
-  known: LedgerHistory | null | undefined,
+  entry: LedgerHistory | null | undefined,
   times: readonly string[],
-  seen: StreamCounters,
+  observed: StreamCounters,
 ): StreamCounters {
-  const same = known != null && knownTimes(known).some((time) => isAmong(time, times));
-  return same && known.counters.lastSeq > seen.lastSeq ? known.counters : seen;
+  const same = entry != null && knownTimes(entry).some((time) => isAmong(time, times));
+  return same && entry.counters.lastSeq > observed.lastSeq ? entry.counters : observed;
 }
 
 /** Positions never go back, like counters. So a consumer that was reset shows less than the ledger. */
-function remember(consumer: ObservedConsumer, known: LedgerConsumer | undefined, at: string): LedgerConsumer {
-  const further = (seen: number | null, before: number | null | undefined): number | null =>
-    seen === null ? (before ?? null) : Math.max(seen, before ?? 0);
+function remember(consumer: ObservedConsumer, entry: LedgerConsumer | undefined, at: string): LedgerConsumer {
+  const further = (observed: number | null, before: number | null | undefined): number | null =>
+    observed === null ? (before ?? null) : Math.max(observed, before ?? 0);
   const members = membersOf(consumer);
   const leader = knownOr(consumer.leader, null);
   return {
     name: consumer.name,
-    durable: knownOr(consumer.durable, known?.durable ?? false),
-    replicas: knownOr(consumer.replicas, known?.replicas ?? 1),
-    servers: members.length > 0 ? members : (known?.servers ?? []),
-    delivered: further(knownOr(consumer.delivered, null), known?.delivered),
-    ackFloor: further(knownOr(consumer.ackFloor, null), known?.ackFloor),
-    stepDownAt: (leader === null && known?.stepDownAt) || undefined,
-    behindSince: leader !== null && laggards(consumer).length > 0 ? (known?.behindSince ?? at) : undefined,
+    durable: knownOr(consumer.durable, entry?.durable ?? false),
+    replicas: knownOr(consumer.replicas, entry?.replicas ?? 1),
+    servers: members.length > 0 ? members : (entry?.servers ?? []),
+    delivered: further(knownOr(consumer.delivered, null), entry?.delivered),
+    ackFloor: further(knownOr(consumer.ackFloor, null), entry?.ackFloor),
+    stepDownAt: (leader === null && entry?.stepDownAt) || undefined,
+    behindSince: leader !== null && laggards(consumer).length > 0 ? (entry?.behindSince ?? at) : undefined,
   };
 }
 
-const order = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
+function order(a: string, b: string): number {
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
+}

@@ -152,9 +152,10 @@ export const laggards = ({ peers }: Pick<ObservedConsumer, "peers">): readonly O
 
 /** The streams of this cluster that a stream mirrors or sources: "ORDERS" in its own account, else "ACCOUNT/ORDERS". */
 export function localOrigins({ mirror, sources }: StreamSettings): readonly string[] {
-  return [...(mirror ? [mirror] : []), ...sources].flatMap(({ name, external, account }) =>
-    external === null ? name : account === undefined ? [] : `${account}/${name}`,
-  );
+  return [...(mirror ? [mirror] : []), ...sources].flatMap(({ name, external, account }) => {
+    if (external === null) return name;
+    return account === undefined ? [] : `${account}/${name}`;
+  });
 }
 
 /** Whether the leader reports that a peer keeps up, or that it does not. Both are false if nothing is reported. */

@@ -2,10 +2,24 @@ import type { LossKind } from "../../backup/loss/compare-states.ts";
 import { compareStates } from "../../backup/loss/compare-states.ts";
 import { isSameConsumer, type PositionLoss } from "../../backup/loss/consumer-state-loss.ts";
 import { isTemporary } from "../../jetstream/restore-leftovers.ts";
-import type { ClusterState, ObservedStream, Probe, StreamCounters } from "./cluster-state.ts";
+import type {
+  ClusterState,
+  ObservedConsumer,
+  ObservedReplica,
+  ObservedStream,
+  Probe,
+  StreamCounters,
+} from "./cluster-state.ts";
 import { positionLossText, trackPosition } from "./consumer-positions.ts";
 import { isKnown, knownOr } from "./known.ts";
-import { type ConsumerCheckpoint, type Ledger, type LedgerStream, type StreamLoss, streamKey } from "./ledger.ts";
+import {
+  type ConsumerCheckpoint,
+  type Ledger,
+  type LedgerHistory,
+  type LedgerStream,
+  type StreamLoss,
+  streamKey,
+} from "./ledger.ts";
 import { ledgerLossText } from "./loss-text.ts";
 import { isRestored, pendingText } from "./pending-restores.ts";
 import { asState, isSameStream, wasRestored } from "./stream-identity.ts";
@@ -44,75 +58,84 @@ export interface Regression {
  * them.
  */
 export function regressions(
-  everything: Ledger,
+  fullLedger: Ledger,
   clusterState: ClusterState,
   named: readonly string[] = [],
 ): readonly Regression[] {
-  const missed = everything.streams.filter(({ account, name, goneOnRequestAt }) => {
+  const expectedStreams = fullLedger.streams.filter(({ account, name, goneOnRequestAt }) => {
     if (isTemporary({ stream: name })) return false;
     return goneOnRequestAt == null || named.includes(streamKey(account, name));
   });
-  const ledger: Ledger = { ...everything, streams: missed };
+  const ledger: Ledger = { ...fullLedger, streams: expectedStreams };
   const { earlier, later } = clusterState;
   const losses = streamLosses(ledger, clusterState);
-  const before = earlier === null ? [] : inProbe(ledger, earlier, losses);
-  const labelled = ({ kind, account, stream, consumer }: Regression): string =>
+  const before = earlier === null ? [] : regressionsInProbe(ledger, earlier, losses);
+  const idOf = ({ kind, account, stream, consumer }: Regression): string =>
     JSON.stringify([kind, account, stream, consumer]);
-  const sure = new Set(before.filter(({ certain }) => certain).map(labelled));
+  const certainEarlier = new Set(before.filter(({ certain }) => certain).map(idOf));
   // If Relight itself deleted a stream to restore it, one probe is enough.
   const deleted = new Set(
     ledger.streams.filter(({ deletedAt }) => deletedAt !== null).map(({ account, name }) => streamKey(account, name)),
   );
-  const isConfirmed = (found: Regression): boolean =>
-    found.loss !== undefined ||
-    sure.has(labelled(found)) ||
-    (found.kind === "vanished" && deleted.has(streamKey(found.account, found.stream)));
-  return inProbe(ledger, later, losses).map((found) => ({ ...found, certain: found.certain && isConfirmed(found) }));
+  const isConfirmed = (regression: Regression): boolean =>
+    regression.loss !== undefined ||
+    certainEarlier.has(idOf(regression)) ||
+    (regression.kind === "vanished" && deleted.has(streamKey(regression.account, regression.stream)));
+  return regressionsInProbe(ledger, later, losses).map((regression) => ({
+    ...regression,
+    certain: regression.certain && isConfirmed(regression),
+  }));
 }
 
-type ConsumerSign = Pick<Regression, "consumer" | "lostPosition">;
+/** A regression before it is labelled with its stream. */
+type Finding = Pick<Regression, "kind" | "text" | "certain"> & Partial<Pick<Regression, "consumer" | "lostPosition">>;
 
-function inProbe(ledger: Ledger, probe: Probe, losses: ReadonlyMap<string, StreamLoss>): readonly Regression[] {
-  const found: Regression[] = [];
-  const complete = new Set(probe.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name));
+function regressionsInProbe(
+  ledger: Ledger,
+  probe: Probe,
+  losses: ReadonlyMap<string, StreamLoss>,
+): readonly Regression[] {
+  const listedAccounts = new Set(probe.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name));
   const streams = new Map(
     probe.accounts.flatMap((account) =>
       account.streams.map((stream) => [streamKey(account.name, stream.name), stream]),
     ),
   );
-  for (const known of ledger.streams) {
-    if (known.counters === null && known.created === null && known.owed == null) continue;
-    const seen = streams.get(streamKey(known.account, known.name));
-    const sign = (
-      kind: Regression["kind"],
-      text: string,
-      certain: boolean,
-      details: ConsumerSign = { consumer: null },
-    ): void => {
-      found.push({ kind, account: known.account, stream: known.name, text, certain, ...details });
-    };
-    if (seen === undefined || seen.answer.kind === "not-found") {
+  return ledger.streams.flatMap((entry): readonly Regression[] => {
+    const hasHistory = entry.counters !== null || entry.created !== null || entry.owed != null;
+    if (!hasHistory) return [];
+    const key = streamKey(entry.account, entry.name);
+    const observed = streams.get(key);
+    const toRegression = ({ kind, text, certain, ...details }: Finding): Regression => ({
+      kind,
+      account: entry.account,
+      stream: entry.name,
+      text,
+      certain,
+      consumer: null,
+      ...details,
+    });
+    if (observed === undefined || observed.answer.kind === "not-found") {
       // A stream counts as gone only if the account lists all of its streams.
-      if (!complete.has(known.account)) continue;
-      const gone = `${streamKey(known.account, known.name)} no longer exists (last seen at ${known.seenAt})`;
-      sign("vanished", known.owed == null ? gone : pendingText(known, known.owed), true);
-      continue;
+      if (!listedAccounts.has(entry.account)) return [];
+      const text =
+        entry.owed == null ? `${key} no longer exists (last seen at ${entry.seenAt})` : pendingText(entry, entry.owed);
+      return [toRegression({ kind: "vanished", text, certain: true })];
     }
-    const loss = losses.get(streamKey(known.account, known.name));
-    if (loss && isAboutLoss(known, seen)) found.push(ofLoss(known, seen, loss));
-    else compare({ ledger, known, seen, probe }, sign);
-  }
-  return found;
+    const loss = losses.get(key);
+    if (loss && isAboutLoss(entry, observed)) return [ofLoss(entry, observed, loss)];
+    return compareWithLedger({ ledger, entry, observed, probe }).map(toRegression);
+  });
 }
 
 /** A restore that is still pending, or another stream under the name, says more than the open loss. */
-const isAboutLoss = (known: LedgerStream, seen: ObservedStream): boolean =>
-  isSameStream(known, seen) && (known.owed == null || isRestored(known.owed, seen));
+const isAboutLoss = (entry: LedgerStream, observed: ObservedStream): boolean =>
+  isSameStream(entry, observed) && (entry.owed == null || isRestored(entry.owed, observed));
 
-function ofLoss(known: LedgerStream, { state }: ObservedStream, loss: StreamLoss): Regression {
+function ofLoss(entry: LedgerStream, { state }: ObservedStream, loss: StreamLoss): Regression {
   const kind = knownOr(state, null)?.lastSeq === 0 ? "emptied" : "went-back";
-  const { account, name: stream } = known;
-  return { kind, account, stream, consumer: null, text: ledgerLossText(known, loss), certain: loss.isCertain, loss };
+  const { account, name: stream } = entry;
+  return { kind, account, stream, consumer: null, text: ledgerLossText(entry, loss), certain: loss.isCertain, loss };
 }
 
 /** Whether the stream has at least as many messages as before, by its counters. */
@@ -120,66 +143,89 @@ function holdsAll(now: StreamCounters, before: StreamCounters): boolean {
   return now.messages >= before.messages && now.lastSeq >= before.lastSeq && before.messages > 0;
 }
 
-function compare(
-  comparison: Comparison,
-  sign: (kind: Regression["kind"], text: string, certain: boolean, details?: ConsumerSign) => void,
-): void {
-  const { known, seen, probe } = comparison;
-  const name = streamKey(known.account, known.name);
-  const state = knownOr(seen.state, null);
-  const led = knownOr(seen.leader, null) !== null;
-  const created = knownOr(seen.created, null);
-  // The stream that had the name last, if it is not the one that the ledger mainly describes.
-  const last = known.anew != null && created !== null && isSameStream(known.anew, seen) ? known.anew : null;
-  const { counters: baseline, countersAt } = last ?? known;
-  // Without a leader, or while a living replica holds more, the stream may not really be empty.
-  const ahead = knownOr(seen.replicas, []).filter((replica) => replica.state.lastSeq > (state?.lastSeq ?? 0));
-  const isSeenWhole = led && isKnown(seen.replicas);
-  const certain = isSeenWhole && ahead.length === 0;
-  if (known.owed != null) {
-    if (state === null || isRestored(known.owed, seen)) return;
-    sign(state.messages === 0 ? "emptied" : "went-back", pendingText(known, known.owed), certain);
-    return;
+function compareWithLedger(comparison: Comparison): readonly Finding[] {
+  const { entry, observed, probe } = comparison;
+  const state = knownOr(observed.state, null);
+  if (entry.owed != null) {
+    if (state === null || isRestored(entry.owed, observed)) return [];
+    const kind = state.messages === 0 ? "emptied" : "went-back";
+    return [{ kind, text: pendingText(entry, entry.owed), certain: isLeaderAuthoritative(observed) }];
   }
-  // While publishers write, the first of two probes has less than the ledger has from the second.
-  const less =
-    last !== null && state !== null && state.lastSeq < last.counters.lastSeq && probe.takenAt >= last.countersAt;
-  const loss = compareStates(asState(baseline), { ...asState(state), isOther: !isSameStream(known, seen) && !less });
-  if (loss === "created-anew") {
-    const held = `its last sequence was ${known.counters?.lastSeq ?? "unknown"} at ${known.countersAt ?? known.seenAt}`;
-    const whole = state !== null && known.counters !== null && holdsAll(state, known.counters);
-    const same = whole ? ". Its message count has not dropped, which suggests a manual restore" : "";
-    // While publishers write, a follower is often ahead of an earlier answer. It has the new stream all the same.
-    const isOnlyStream = isSeenWhole && ahead.every(({ leader }) => leader === seen.leader);
-    sign("created-anew", `${name} was recreated at ${created} (${held})${same}`, isOnlyStream);
-    return;
+  const successor = observedSuccessor(comparison);
+  const baseline = (successor ?? entry).counters;
+  // While publishers write, the first of two probes has less than the ledger recorded from the second.
+  const hasSuccessorRolledBack =
+    successor !== null &&
+    state !== null &&
+    state.lastSeq < successor.counters.lastSeq &&
+    probe.takenAt >= successor.countersAt;
+  const isOther = !isSameStream(entry, observed) && !hasSuccessorRolledBack;
+  const lossKind = compareStates(asState(baseline), { ...asState(state), isOther });
+  if (lossKind === "created-anew") return [recreationFinding(comparison)];
+  if (state === null || baseline === null || isRestoredOnRequest(comparison)) return [];
+  if (lossKind === "went-back") return [rollbackFinding(comparison, state, baseline)];
+  if (wasRestored(entry, observed)) return [];
+  return knownOr(observed.consumers, []).flatMap((consumer) => consumerFinding(comparison, consumer) ?? []);
+}
+
+/** The ledger's record of a newer stream that took the name, if that is the observed stream. */
+function observedSuccessor({ entry: { anew }, observed }: Comparison): LedgerHistory | null {
+  return anew != null && isKnown(observed.created) && isSameStream(anew, observed) ? anew : null;
+}
+
+/** The replicas that reach further than the leader; null: there is no leader, or the replicas are unknown. */
+function replicasAheadOfLeader({ leader, replicas, state }: ObservedStream): readonly ObservedReplica[] | null {
+  if (knownOr(leader, null) === null || !isKnown(replicas)) return null;
+  const leaderLastSeq = knownOr(state, null)?.lastSeq ?? 0;
+  return replicas.filter((replica) => replica.state.lastSeq > leaderLastSeq);
+}
+
+/** Without a leader, or while a replica has more, the missing messages may still exist. */
+const isLeaderAuthoritative = (observed: ObservedStream): boolean => replicasAheadOfLeader(observed)?.length === 0;
+
+function recreationFinding({ entry, observed }: Comparison): Finding {
+  const { account, name, counters, countersAt, seenAt } = entry;
+  const baselineText = `its last sequence was ${counters?.lastSeq ?? "unknown"} at ${countersAt ?? seenAt}`;
+  const looksRestored = isKnown(observed.state) && counters !== null && holdsAll(observed.state, counters);
+  const note = looksRestored ? ". Its message count has not dropped, which suggests a manual restore" : "";
+  const text = `${streamKey(account, name)} was recreated at ${knownOr(observed.created, null)} (${baselineText})${note}`;
+  // While publishers write, a follower is often ahead of the leader's earlier response. It still has the new stream.
+  const certain = replicasAheadOfLeader(observed)?.every(({ leader }) => leader === observed.leader) ?? false;
+  return { kind: "created-anew", text, certain };
+}
+
+function rollbackFinding(comparison: Comparison, { lastSeq }: StreamCounters, baseline: StreamCounters): Finding {
+  const { entry, observed } = comparison;
+  const key = streamKey(entry.account, entry.name);
+  const successor = observedSuccessor(comparison);
+  // For the streams that `streamLosses` tracks, only it may confirm a rollback.
+  const isTracked = successor === null && canLose(entry) && !isBeingRestored(entry);
+  const certain = !isTracked && isLeaderAuthoritative(observed);
+  const baselineText = `(its last sequence was ${baseline.lastSeq} at ${(successor ?? entry).countersAt ?? entry.seenAt})`;
+  if (lastSeq >= baseline.lastSeq)
+    return { kind: "went-back", text: `${key} was emptied and contains only newer messages ${baselineText}`, certain };
+  if (lastSeq > 0)
+    return { kind: "went-back", text: `${key} rolled back to sequence ${lastSeq} ${baselineText}`, certain };
+  return { kind: "emptied", text: `${key} is empty but was not recreated ${baselineText}`, certain };
+}
+
+function consumerFinding({ entry, observed, probe }: Comparison, consumer: ObservedConsumer): Finding | null {
+  const label = `${streamKey(entry.account, entry.name)} > ${consumer.name}`;
+  const recorded = entry.consumers.find(({ name }) => name === consumer.name);
+  const { checkpoint, lostPosition } = trackPosition(recorded, { consumer, stream: observed, probe });
+  if (checkpoint && lostPosition && consumer.progress) {
+    const { kind } = lostPosition;
+    return {
+      kind: "consumer-reset",
+      text: positionLossText(label, kind, checkpoint.position),
+      certain: true,
+      consumer: consumer.name,
+      lostPosition: { kind, checkpoint, mayBeRecreated: !isSameConsumer(checkpoint, consumer.progress) },
+    };
   }
-  const text = `(its last sequence was ${baseline?.lastSeq ?? "unknown"} at ${countersAt ?? known.seenAt})`;
-  if (state === null || baseline === null || isRestoredOnRequest(comparison)) return;
-  if (loss === "went-back") {
-    // For most streams `streamLosses` decides that.
-    const isSure = certain && (last !== null || !canLose(known) || isBeingRestored(known));
-    const endsEarlier = state.lastSeq < baseline.lastSeq;
-    if (!endsEarlier) sign("went-back", `${name} was emptied and contains only newer messages ${text}`, isSure);
-    else if (state.lastSeq > 0) sign("went-back", `${name} rolled back to sequence ${state.lastSeq} ${text}`, isSure);
-    else sign("emptied", `${name} is empty but was not recreated ${text}`, isSure);
-    return;
-  }
-  if (wasRestored(known, seen)) return;
-  for (const consumer of knownOr(seen.consumers, [])) {
-    const remembered = known.consumers.find((one) => one.name === consumer.name);
-    const { checkpoint, lostPosition } = trackPosition(remembered, { consumer, stream: seen, probe });
-    if (checkpoint && lostPosition && consumer.progress) {
-      const { kind } = lostPosition;
-      const mayBeRecreated = !isSameConsumer(checkpoint, consumer.progress);
-      const details = { consumer: consumer.name, lostPosition: { kind, checkpoint, mayBeRecreated } };
-      sign("consumer-reset", positionLossText(`${name} > ${consumer.name}`, kind, checkpoint.position), true, details);
-      continue;
-    }
-    const floor = knownOr(consumer.ackFloor, null);
-    const before = remembered?.ackFloor ?? null;
-    if (floor === null || before === null || floor >= before) continue;
-    const consumerText = `the ack floor of consumer ${name} > ${consumer.name} rolled back from ${before} to ${floor}`;
-    sign("consumer-reset", consumerText, knownOr(consumer.leader, null) !== null, { consumer: consumer.name });
-  }
+  const ackFloor = knownOr(consumer.ackFloor, null);
+  const recordedFloor = recorded?.ackFloor ?? null;
+  if (ackFloor === null || recordedFloor === null || ackFloor >= recordedFloor) return null;
+  const text = `the ack floor of consumer ${label} rolled back from ${recordedFloor} to ${ackFloor}`;
+  return { kind: "consumer-reset", text, certain: knownOr(consumer.leader, null) !== null, consumer: consumer.name };
 }

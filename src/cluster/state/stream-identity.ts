@@ -1,55 +1,66 @@
+/**
+ * Decides whether two observations are of the same stream. NATS gives a stream no stable id, and its creation time is
+ * only an approximation of one.
+ *
+ * One stream can have several creation times: after a restore each replica reports its own, and after a restart a
+ * restored stream reports that of its backup. The ledger therefore keeps a set of times. If none matches, the messages
+ * decide, because a stored message never changes its timestamp.
+ */
 import type { EarlierState } from "../../backup/loss/compare-states.ts";
 import { type HistoryTrace, isSameHistory } from "../../backup/loss/history-trace.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import type { ObservedStream, StreamCounters } from "./cluster-state.ts";
-import { knownOr } from "./known.ts";
-import type { LedgerHistory, LedgerStream } from "./ledger.ts";
+import { isKnown, knownOr } from "./known.ts";
+import type { LedgerStream } from "./ledger.ts";
 
-/**
- * All creation times that are reported for a stream, the leader's first. After a restore to several replicas each has
- * its own time, so another time does not always mean another stream.
- */
-export function creationTimes(seen: ObservedStream): readonly string[] {
-  const leader = knownOr(seen.leader, null);
-  const created = knownOr(seen.created, null);
-  // A server that comes back may first report an older stream of this name. Such a replica does not follow the leader.
-  const group = knownOr(seen.replicas, []).filter((replica) => leader !== null && replica.leader === leader);
-  const told = group.flatMap((replica) => replica.created ?? []);
-  return [...new Set([...(created === null ? [] : [created]), ...told])];
+/** The creation times that a stream's leader and followers report, the leader's first. */
+export function creationTimes(stream: ObservedStream): readonly string[] {
+  const leader = knownOr(stream.leader, null);
+  const times = new Set(isKnown(stream.created) ? [stream.created] : []);
+  for (const replica of knownOr(stream.replicas, [])) {
+    // A rejoining server may briefly report an older stream of this name. That replica does not follow the leader.
+    const followsLeader = leader !== null && replica.leader === leader;
+    if (followsLeader && replica.created !== undefined) times.add(replica.created);
+  }
+  return [...times];
 }
 
 /** How many creation times are remembered: every replaced replica may bring another one. */
 const maxTimes = 16;
 
-/** The creation times by which a remembered stream is known, newest last. */
+/** The creation times that the ledger has recorded for a stream, newest last. */
 export function knownTimes({
   created,
   createdToo = [],
 }: Pick<LedgerStream, "created" | "createdToo">): readonly string[] {
-  return [...new Set([...createdToo, ...(created === null ? [] : [created])])].slice(-maxTimes);
+  const times = new Set(createdToo);
+  if (created !== null) times.add(created);
+  return [...times].slice(-maxTimes);
 }
 
-/**
- * Whether the stream is still the remembered one, even if it was emptied since. True if nothing shows that it is
- * another one.
- */
-export function isSameStream(
-  known:
-    | Pick<LedgerStream, "created" | "createdToo" | "counters" | "countersAt" | "replicas" | "restoredFrom">
-    | LedgerHistory,
-  seen: ObservedStream,
-): boolean {
-  const own = knownTimes(known);
-  // One that was restored tells the time of its backup after a restart.
-  const times = [...own, ...("restoredFrom" in known ? (known.restoredFrom ?? []) : [])];
-  const now = creationTimes(seen);
-  // Right after a restore the ledger has no time of the new stream yet.
-  if (own.length === 0 || now.length === 0 || now.some((time) => isAmong(time, times))) return true;
-  const history = isSameHistory(known.counters, knownOr(seen.state, null));
-  if (history !== null) return history;
-  // A replica that existed when the stream was last seen belongs to it, even if its time was never reported before.
-  const replicated = "replicas" in known && (known.replicas ?? 1) > 1;
-  return replicated && known.countersAt !== null && Date.parse(now[0] ?? "") <= Date.parse(known.countersAt);
+/** A ledger entry, or its record of a newer stream that took the name. */
+type RecordedStream = Pick<LedgerStream, "created" | "createdToo" | "counters" | "countersAt" | "restoredFrom"> &
+  Partial<Pick<LedgerStream, "replicas">>;
+
+/** Whether the observed stream is the recorded one, even if emptied since. True if either has no creation time. */
+export function isSameStream(recorded: RecordedStream, observed: ObservedStream): boolean {
+  const recordedTimes = knownTimes(recorded);
+  const observedTimes = creationTimes(observed);
+  const [leaderCreated] = observedTimes;
+  // Right after a restore, for example, the ledger has no creation time yet.
+  if (recordedTimes.length === 0 || leaderCreated === undefined) return true;
+
+  const lineage = [...recordedTimes, ...(recorded.restoredFrom ?? [])];
+  if (observedTimes.some((time) => isAmong(time, lineage))) return true;
+
+  const hasSameMessages = isSameHistory(recorded.counters, knownOr(observed.state, null));
+  if (hasSameMessages !== null) return hasSameMessages;
+
+  // There is no common message to compare. The new leader may be a replica whose creation time was never recorded. If
+  // it already existed when the baseline was taken, it belonged to this stream.
+  const isReplicated = (recorded.replicas ?? 1) > 1;
+  if (!isReplicated || recorded.countersAt === null) return false;
+  return Date.parse(leaderCreated) <= Date.parse(recorded.countersAt);
 }
 
 /**
@@ -61,21 +72,29 @@ export function isBackupOf(
   times: readonly string[],
   counters: HistoryTrace | null,
 ): boolean {
-  if (created !== null && times.includes(created)) return true;
-  return isSameHistory(trace ?? null, counters) ?? (created !== null && isAmong(created, times));
+  const hasExactTime = created !== null && times.includes(created);
+  if (hasExactTime) return true;
+  const hasSameMessages = isSameHistory(trace ?? null, counters);
+  if (hasSameMessages !== null) return hasSameMessages;
+  // `isAmong` tolerates a difference of one second.
+  return created !== null && isAmong(created, times);
 }
 
-/** What counters tell `compareStates`. */
+/** Converts counters to the input of `compareStates`. */
 export const asState = (counters: StreamCounters | null | undefined): Pick<EarlierState, "lastSeq" | "trace"> =>
   counters ? { lastSeq: counters.lastSeq, trace: counters } : {};
 
 /**
- * Whether a restore has made the stream again since the ledger saw it. An undo sets consumers back on purpose, so their
- * earlier positions no longer count. A move or a new replica changes only one of these two signs.
+ * Whether a restore has rebuilt the stream since the ledger recorded it. A restore changes both the Raft group and all
+ * creation times, whereas a move or a new replica changes only one of the two.
+ *
+ * Callers then ignore the recorded consumer positions, because an undo rewinds consumers on purpose.
  */
-export function wasRestored(known: LedgerStream, seen: ObservedStream): boolean {
-  const group = knownOr(seen.raftGroup, null);
-  const times = creationTimes(seen);
-  const hasOtherGroup = group !== null && known.raftGroup !== null && group !== known.raftGroup;
-  return hasOtherGroup && times.length > 0 && !times.some((time) => knownTimes(known).includes(time));
+export function wasRestored(entry: LedgerStream, observed: ObservedStream): boolean {
+  const raftGroup = knownOr(observed.raftGroup, null);
+  const hasNewRaftGroup = raftGroup !== null && entry.raftGroup !== null && raftGroup !== entry.raftGroup;
+  const recordedTimes = knownTimes(entry);
+  const observedTimes = creationTimes(observed);
+  const hasOnlyNewTimes = observedTimes.length > 0 && !observedTimes.some((time) => recordedTimes.includes(time));
+  return hasNewRaftGroup && hasOnlyNewTimes;
 }
