@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { planLines, planOf, stepOf } from "../../../test/support/check-plan.ts";
+import { decisionTable } from "../../../test/support/decision-table.ts";
+import { firstStream, viewFor, withAccount } from "../../../test/support/situation-parts.ts";
 import {
   backup,
   before,
@@ -18,7 +20,7 @@ import { clusterStatus } from "../diagnose/cluster-status.ts";
 import type { LedgerConsumer } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import type { ObservedConsumer } from "../state/observed-stream.ts";
-import { limitToLedger } from "./lost-positions.ts";
+import { findLostPositions, limitToLedger } from "./lost-positions.ts";
 import type { ConsumerReference, UsableBackup } from "./plan-request.ts";
 
 const intact: ConsumerProgress = {
@@ -186,3 +188,70 @@ describe("the plan for a consumer that lost its position with its server", () =>
     );
   });
 });
+
+const reference = { ...intact, takenAt: before(60_000), hasSkipped: false };
+const byBackup = { memory: [], backups: [inRepository(reference)] };
+const withConsumers = (...consumers: ObservedConsumer[]) => ({ streams: [{ ...whole(), consumers }] });
+const intactEarlier = { earlier: withAccount(withConsumers(observed({}))) };
+const bystander = { ...observed({}), name: "other" };
+const orders = remembered("ORDERS", three, { consumers: [inLedger("old")] });
+
+decisionTable(
+  "the consumers to reposition",
+  (changes: Partial<Situation>) => {
+    const view = viewFor(situation(observed(skipped), changes));
+    return findLostPositions(view, firstStream(view)).map(({ name }) => name);
+  },
+  {
+    "exclude an intact neighbour": [withConsumers(bystander, observed(skipped)), ["work"]],
+    "are matched with the backup by name": [
+      { ...byBackup, ...withConsumers(bystander, observed(skipped), { ...observed(skipped), name: "new" }) },
+      ["work"],
+    ],
+    "need two probes against the ledger": [intactEarlier, []],
+    "need two probes against a backup": [{ ...byBackup, ...intactEarlier }, []],
+    "need a stable stream leader": [{ streams: [{ ...whole(), leader: null, consumers: [observed(skipped)] }] }, []],
+    "exclude those of a stream that lost messages": [
+      { ...byBackup, memory: [remembered("ORDERS", three, { lastSeq: 900 })] },
+      [],
+    ],
+    "do not depend on other streams' losses": [{ memory: [orders, remembered("OTHER", three)] }, ["work"]],
+    "exclude one recreated after the backup": [{ ...byBackup, ...withConsumers(observed(recreated)) }, []],
+    "ignore another account's backup": [{ memory: [], backups: [{ ...inRepository(reference), account: "SHOP" }] }, []],
+    "ignore a backup that is newer than the first probe": [
+      { memory: [], backups: [inRepository({ ...reference, takenAt: before(11_999) })] },
+      [],
+    ],
+  },
+);
+
+it("positions are restored after a server's removal", () => {
+  const removal = situation(observed(skipped), { servers: [...three, "!n4"], words: { gone: ["n4"] } });
+  assert.deepEqual(stepOf(removal, "restore-consumers:APP/ORDERS").after, ["peer-remove:n4", "wait:healed:n4"]);
+});
+
+it("positions are not restored while another consumer's loss is unconfirmed", () => {
+  const unconfirmed = situation(observed(skipped), {
+    ...withConsumers(observed(skipped), { ...observed(skipped), name: "other" }),
+    earlier: withAccount(withConsumers(observed(skipped), bystander)),
+    memory: [{ ...orders, consumers: [inLedger("old"), { ...inLedger("old"), name: "other" }] }],
+  });
+  assert.deepEqual(planLines(unconfirmed), ["wait:consumers:APP/ORDERS waiting safe"]);
+});
+
+decisionTable(
+  "a rewound consumer's loss",
+  (current: ObservedConsumer) => {
+    const entry: LedgerConsumer = {
+      ...inLedger("ID-n3"),
+      lostPosition: { kind: "went-back", foundAt: before(20_000) },
+    };
+    const { ledger, clusterState } = sketchRequest(situation(current, { memory: [{ ...orders, consumers: [entry] }] }));
+    return mergeLedger(ledger, clusterState).streams[0]?.consumers[0]?.lostPosition ? "open" : "closed";
+  },
+  {
+    "stays open while it is behind": [observed(at(49, 49)), "open"],
+    "closes when it has caught up": [observed(at(50, 50)), "closed"],
+    "closes when it is recreated": [observed({ ...at(0, 0), created: before(5_000) }), "closed"],
+  },
+);
