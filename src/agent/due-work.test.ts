@@ -51,6 +51,13 @@ describe("the work that is due", () => {
     });
   });
 
+  it("is no retention if the configuration turns it off", () => {
+    const disabled = readSettings("server: nats://127.0.0.1:4999\nrepository: /b\nretention: false", "/relight.yaml");
+    const facts = { ...noFacts, streams: [entry("ORDERS", 1)] };
+    assert.equal(dueWork(settings, accounts, facts, overviewOf(facts, now)).retention, true);
+    assert.equal(dueWork(disabled, accounts, facts, overviewOf(facts, now)).retention, false);
+  });
+
   it("is a backup of accounts whose last one is old or failed long ago", () => {
     assert.deepEqual(due([entry("ORDERS", 1)]).backups, ["context new"]);
     assert.deepEqual(due([entry("ORDERS", 9)]).backups, ["context app", "context new"]);

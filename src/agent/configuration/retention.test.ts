@@ -37,6 +37,20 @@ describe("retention in the configuration", () => {
     );
   });
 
+  it("maps each key to its own rule", () => {
+    const counts = { last: 1, hourly: 2, daily: 3, weekly: 4, monthly: 5, yearly: 6 };
+    const keys = Object.entries(counts).map(([rule, count]) => `keep_${rule}: ${count}`);
+    const { policy } = read(`retention: { ${keys.join(", ")}, keep_within: 7d, keep_point_in_time: 8d }`).retention;
+    assert.deepEqual(policy, { ...counts, withinMs: 7 * dayMs, momentsMs: 8 * dayMs });
+  });
+
+  it("deletes nothing from a copy without rules while retention is off", () => {
+    assert.deepEqual(
+      read("retention: false\ncopies: { far: { repository: /far } }").copies.map(({ policy }) => policy),
+      [undefined],
+    );
+  });
+
   it("RT-30: matches retention and the other targets independently", () => {
     const targets = {
       "*": { lose_at_most: "1m", priority: 2, retention: { keep_daily: 9 } },

@@ -39,7 +39,7 @@ describe("a store in a directory", () => {
       await new DiskStore(directory).put("packs/1", Buffer.from("1"));
       const then = new Date(Date.now() - 25 * 3_600_000);
       for (const name of ["new.partial", "old.partial"]) await writeFile(join(directory, "packs", name), "cut");
-      await utimes(join(directory, "packs", "old.partial"), then, then);
+      for (const name of ["1", "old.partial"]) await utimes(join(directory, "packs", name), then, then);
       await new DiskStore(directory).put("packs/2", Buffer.from("2"));
       assert.deepEqual((await readdir(join(directory, "packs"))).sort(), ["1", "2", "new.partial"]);
     });
