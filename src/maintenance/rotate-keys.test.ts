@@ -68,7 +68,7 @@ describe("no key is deleted", () => {
     assert.deepEqual(await scene.names("keys/"), [...keys, "keys/ffffffffffff"]);
   });
 
-  for (const code of ["WRONG_KEY"] as const) {
+  for (const code of ["WRONG_KEY", "STORE_FAILED"] as const) {
     it(`if a snapshot of any site fails with ${code}, even one that is set aside`, async (context) => {
       const { scene, rotate, remove } = await withTwoKeys(context);
       for (const number of [1, 2]) {

@@ -5,6 +5,7 @@ import { systemClock } from "../../system/clock.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { type KeyHolder, newKeyPair, type RepositoryKeys, type Unlock } from "../packs/keys.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
+import { isUnreadable } from "../snapshots/latest-entries.ts";
 import type { Store, StoredObject } from "../store/store.ts";
 import {
   keyIdOf,
@@ -187,7 +188,7 @@ const concurrency = 8;
 
 /**
  * Call this before removing a key. After an interrupted rotation, another key file may hold keys that ours lacks.
- * Throws WRONG_KEY if a snapshot needs those keys.
+ * Throws WRONG_KEY if a snapshot needs those keys, and the store's errors.
  */
 export async function refuseLosingKeys(catalogue: Pick<Catalogue, "snapshots" | "readSnapshot">): Promise<void> {
   const names = await catalogue.snapshots();
@@ -195,7 +196,9 @@ export async function refuseLosingKeys(catalogue: Pick<Catalogue, "snapshots" | 
     try {
       await catalogue.readSnapshot(name);
     } catch (error) {
-      if (!isRelightError(error, "WRONG_KEY")) return;
+      // A damaged or inaccessible snapshot must not block the removal of a leaked key.
+      if (isUnreadable(error)) return;
+      if (!isRelightError(error, "WRONG_KEY")) throw error;
       throw new RelightError("WRONG_KEY", `the keys were rotated: ${name.name} requires a newer key`, {
         cause: error,
         hint: "Open the repository with the most recently added key. `relight key list` shows when each key was added.",
