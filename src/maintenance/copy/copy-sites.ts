@@ -78,7 +78,10 @@ async function noteSites(
     return { copy, from, next: isUpdated ? updatedCopy(copy, from) : copy };
   });
   // A site that only the target has keeps its name. One that was removed from the source gives it up.
-  const rankOf = ({ from }: (typeof updated)[number]): number => (from ? (from.ended === "removed" ? 2 : 1) : 0);
+  const rankOf = ({ from }: (typeof updated)[number]): number => {
+    if (!from) return 0;
+    return from.ended === "removed" ? 2 : 1;
+  };
   const taken = new Set<string>();
   let result = own;
   for (const { copy, from, next } of updated.toSorted((a, b) => rankOf(a) - rankOf(b))) {

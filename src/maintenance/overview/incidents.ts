@@ -20,8 +20,11 @@ export interface Incident {
 
 /** What a lost disk does to a stream. A purge is none of these. */
 const ofWholeStreams: readonly string[] = ["vanished", "created-anew", "went-back"] satisfies Unexpected["code"][];
-const kindOf = ({ code }: FoundLoss): Incident["kind"] =>
-  code === "tail" ? code : ofWholeStreams.includes(code) ? "gone" : "purged";
+
+function kindOf({ code }: FoundLoss): Incident["kind"] {
+  if (code === "tail") return code;
+  return ofWholeStreams.includes(code) ? "gone" : "purged";
+}
 
 /** A few purges may well have nothing to do with each other. */
 const fewestStreams = { gone: 2, purged: 4, tail: 2 };
@@ -40,7 +43,8 @@ export function incidentsOf<Loss extends FoundLoss>(
   const alike = Map.groupBy(sorted, (one) => `${kindOf(one)} ${isWholeSite ? "" : one.account}`);
   return new Map(
     [...alike.values()].flatMap(byMoment).flatMap((group) => {
-      const [first, last] = [group[0], group.at(-1)] as [Loss, Loss];
+      const first = group[0] as Loss;
+      const last = group.at(-1) as Loss;
       const kind = kindOf(first);
       const streams = new Set(group.map(keyOf)).size;
       const from = Date.parse(first.at);

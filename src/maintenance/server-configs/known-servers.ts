@@ -50,7 +50,8 @@ function linkOf({ servers }: RecordedSite, names: AccountNames, remote: Remote):
     url.endsWith(`:${listener?.port}`);
   const schemeOf = (url: string): string => {
     const { websocket } = hubs.find((hub) => isAt(url, hub.websocket)) ?? {};
-    return websocket ? (websocket.no_tls ? "ws" : "wss") : "nats";
+    if (!websocket) return "nats";
+    return websocket.no_tls ? "ws" : "wss";
   };
   const hasCertificate = hubs.some(({ leaf }) => leaf?.tls_verify && urls.some((url) => isAt(url, leaf)));
   return {

@@ -80,7 +80,8 @@ export async function mergeLog(
           held.has(one.chain) && one.segments.length > 0 ? { ...one, segments: [], heldBy: snapshot.id } : one,
         );
       const loaded = await loadChanges(repository, changes).catch(unlessUnreadable);
-      const [first, last] = [group[0], group.at(-1)].map((one) => one?.object) as [LogName, LogName];
+      const first = (group[0] as ReadObject).object;
+      const last = (group.at(-1) as ReadObject).object;
       const name = mergedName(first, last, Number(timeOf(snapshot.id)));
       const expired = group.flatMap((part) => part.expired);
       if (loaded) await putLog(store, name, await sealLog(repository.keyRing, name, loaded, expired));

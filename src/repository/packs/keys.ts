@@ -87,7 +87,8 @@ export async function unlockKeys(file: Uint8Array, unlock: Unlock): Promise<Repo
   if (begin.startsWith(ageMagic)) {
     const byPassword = begin.includes("\n-> scrypt ");
     const { password, identities = [] } = unlock;
-    const opening = !byPassword ? identities : password === undefined ? [] : [passwordIdentity(password, begin)];
+    const fromPassword = byPassword && password !== undefined ? [passwordIdentity(password, begin)] : [];
+    const opening = byPassword ? fromPassword : identities;
     if (opening.length === 0) return undefined;
     unlock.meanwhile?.();
     const decrypter = new (await age()).Decrypter();

@@ -32,8 +32,10 @@ export type FollowedScope = "account" | "accounts";
 export const pieceLocationKey = ({ pack, offset }: PiecePlace): string => `${pack} ${offset}`;
 
 /** Sorts pieces into the order that a store reads fastest. */
-export const byPlace = (a: PiecePlace, b: PiecePlace): number =>
-  a.pack === b.pack ? a.offset - b.offset : a.pack < b.pack ? -1 : 1;
+export function byPlace(a: PiecePlace, b: PiecePlace): number {
+  if (a.pack === b.pack) return a.offset - b.offset;
+  return a.pack < b.pack ? -1 : 1;
+}
 
 export const packPrefix = "packs/";
 /** The name of the object that holds a piece. */

@@ -9,7 +9,8 @@ export function restoreText(record: RestoreRecord): string {
   const moved = shortNameList(movedConsumers.map((name) => `"${name}"`));
   if (moved && returned === 0)
     return `restored the position of ${movedConsumers.length === 1 ? "consumer" : "consumers"} ${moved}`;
-  const noun = action !== "keys" ? "message" : stream.startsWith("OBJ_") ? "object" : "key";
+  const bucketNoun = stream.startsWith("OBJ_") ? "object" : "key";
+  const noun = action === "keys" ? bucketNoun : "message";
   const what = {
     create: `created with ${countText(returned, noun)}`,
     replace: `replaced with ${countText(returned, noun)}`,

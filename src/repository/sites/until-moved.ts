@@ -35,7 +35,8 @@ export function untilMoved(repository: OfSite, onMoved?: (error: RelightError) =
       onMoved?.(error);
       throw error;
     }
-    [lastNote, lookedAt] = [note, began];
+    lastNote = note;
+    lookedAt = began;
   };
   const permit = async (stored: string): Promise<void> => {
     const name = withinSite(stored);

@@ -18,7 +18,8 @@ export async function findSnapshot(
 ): Promise<SnapshotName> {
   const all = await catalogue.snapshots({ newest: wanted === "latest" });
   const at = timeIn(wanted);
-  const last = at ? snapshotAt(all, at, exactTime) : wanted === "latest" ? all.at(-1) : undefined;
+  const latest = wanted === "latest" ? all.at(-1) : undefined;
+  const last = at ? snapshotAt(all, at, exactTime) : latest;
   if (last) return at && last.time >= at ? last : await lastBackupUpTo(catalogue, last, wanted);
   const exact = all.filter(({ id }) => id === wanted);
   const matching = exact.length > 0 ? exact : all.filter(({ id }) => id.includes(wanted));

@@ -36,7 +36,11 @@ it("finds the last snapshot that repeats a backup, with few reads", async () => 
 });
 
 it("does not pass a later backup of a stream that was released afterwards", async () => {
-  assert.equal(await search((index) => (index < 300 ? 0 : index < 310 ? index : undefined)), 299);
+  const backupIn = (index: number): number | undefined => {
+    if (index < 300) return 0;
+    return index < 310 ? index : undefined;
+  };
+  assert.equal(await search(backupIn), 299);
 });
 
 it("does not pass a later backup because snapshots are damaged", async () => {

@@ -38,13 +38,15 @@ export function respelled(typed: string): RespelledAddress | undefined {
 /** The error for an address that seems remote and has no URL. `forms`: the addresses that there are. Pure. */
 export function unclearAddress(typed: string, forms: string): RelightError {
   const shown = typed.replace(/:.*@/s, ":...@");
-  const [, first, rest] = /^s3:([^/@]+)\/([^@]+)$/.exec(typed) ?? [];
-  const advice = first
-    ? `If ${first} is a server, use s3:https://${first}/${rest}. If it is a bucket, use s3://${first}/${rest}.`
-    : typed.startsWith("b2:")
-      ? "For Backblaze B2, use s3:https://<S3 endpoint>/bucket/prefix."
-      : "To use a directory on another host, mount it and specify the local path.";
   return new RelightError("USAGE", `invalid repository location ${shown}: expected ${forms}`, {
-    hint: `${advice} For a local directory with this name, prefix the path with ./`,
+    hint: `${addressAdvice(typed)} For a local directory with this name, prefix the path with ./`,
   });
+}
+
+function addressAdvice(typed: string): string {
+  const [, first, rest] = /^s3:([^/@]+)\/([^@]+)$/.exec(typed) ?? [];
+  if (first)
+    return `If ${first} is a server, use s3:https://${first}/${rest}. If it is a bucket, use s3://${first}/${rest}.`;
+  if (typed.startsWith("b2:")) return "For Backblaze B2, use s3:https://<S3 endpoint>/bucket/prefix.";
+  return "To use a directory on another host, mount it and specify the local path.";
 }

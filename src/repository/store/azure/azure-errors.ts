@@ -74,7 +74,8 @@ function refusalHint({ key, sas }: AzureAccount, code: string): string {
     return `The SAS token expired at ${timeText(expiry.toISOString())}. Generate a new token.`;
   if (code === "KeyBasedAuthenticationNotPermitted")
     return "Shared key access is disabled for this storage account. Use a Microsoft Entra identity.";
-  const what = key ? "the account key, the system clock" : sas ? "the SAS token" : "the identity's tenant";
+  const tokenSource = sas ? "the SAS token" : "the identity's tenant";
+  const what = key ? "the account key, the system clock" : tokenSource;
   return `Check ${what} and the storage account's firewall rules.`;
 }
 

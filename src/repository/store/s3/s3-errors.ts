@@ -139,7 +139,8 @@ function credentialsFailure(cause: Failure): RemoteFailure {
   // The arguments of a `credential_process` may be secret.
   const said = firstLine(message).replace(/Command failed: .*/, "the profile's credential_process failed");
   const words = statusOf(cause) === undefined ? said || cause.code : `${name}: ${said}`;
-  const reason = isTransient(cause) ? "transient" : expiredCredentials.includes(name) ? "expired" : "no credentials";
+  const permanentReason = expiredCredentials.includes(name) ? "expired" : "no credentials";
+  const reason = isTransient(cause) ? "transient" : permanentReason;
   return new RemoteFailure(reason, `failed to get AWS credentials (${words})`, credentialsHint(cause), { cause });
 }
 
