@@ -160,19 +160,38 @@ function credentialsHint(error: Failure): string {
   return "Check the credentials source: AWS_PROFILE, AWS_ROLE_ARN with AWS_WEB_IDENTITY_TOKEN_FILE, or the container's IAM role.";
 }
 
-/** Says why a request has failed, with a hint. `server` is the endpoint, as it was given. */
+/** Classifies a failed request, with a message and a hint. `server` is the endpoint as configured. */
 export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
   if (cause instanceof CredentialsFailure) return credentialsFailure(cause.cause as Failure);
-  const endpoint = redactUrl(server);
   const error = cause as Failure;
-  const { name, message, code = "", $metadata, $response } = error;
-  const status = $metadata?.httpStatusCode;
-  const failure = (reason: Reason, text: string, hint?: string): RemoteFailure =>
-    new RemoteFailure(isTransient(error) ? "transient" : reason, text, hint, { cause });
+  const endpoint = redactUrl(server);
+  // The first match wins. Specific causes come first, because many of them share HTTP 403 with a missing permission.
+  const { reason, text, hint } =
+    diagnoseObject(error, endpoint) ??
+    diagnoseClientSettings(error, endpoint) ??
+    diagnoseProxyOrTls(error, endpoint) ??
+    diagnoseEncryption(error) ??
+    diagnoseRefusal(error) ??
+    diagnoseConnection(error, server) ??
+    diagnoseResponse(error, server);
+  return new RemoteFailure(isTransient(error) ? "transient" : reason, text, hint, { cause });
+}
 
+interface Diagnosis {
+  readonly reason: Reason;
+  readonly text: string;
+  readonly hint: string | undefined;
+}
+
+const diagnosis = (reason: Reason, text: string, hint?: string): Diagnosis => ({ reason, text, hint });
+
+/** The object cannot be addressed, or its state does not allow the request. */
+function diagnoseObject(error: Failure, endpoint: string): Diagnosis | undefined {
+  const { name, message } = error;
+  const status = statusOf(error);
   if (name === "NoSuchKey" || name === "NoSuchVersion") {
     const hint = `The object was deleted, but the bucket is versioned. To read the previous version, pass ${Flag.asOf} with a time before the deletion.`;
-    return failure(
+    return diagnosis(
       "missing",
       `${name}: ${message}`,
       headerOf(error, "x-amz-delete-marker") === "true" ? hint : undefined,
@@ -180,29 +199,35 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
   }
   if (wantsHostName(error)) {
     const hint = "Set --s3-addressing (`s3_addressing` in the configuration file) to virtual.";
-    return failure("unusable", `${endpoint} requires virtual-hosted addressing (${name}: ${message})`, hint);
+    return diagnosis("unusable", `${endpoint} requires virtual-hosted addressing (${name}: ${message})`, hint);
   }
-  if (isObjectLockError(error)) return failure("locked", `the object is locked (${name})`);
-  if (status === 412) return failure("exists", `${name}: ${message}`);
-  if (status === 416) return failure("past the end", `${name}: ${message}`);
+  if (isObjectLockError(error)) return diagnosis("locked", `the object is locked (${name})`);
+  if (status === 412) return diagnosis("exists", `${name}: ${message}`);
+  if (status === 416) return diagnosis("past the end", `${name}: ${message}`);
   if (name === "InvalidObjectState") {
-    return failure("archived", error.AccessTier ?? error.StorageClass ?? "a cold storage class");
+    return diagnosis("archived", error.AccessTier ?? error.StorageClass ?? "a cold storage class");
   }
+  return undefined;
+}
+
+/** The bucket name, the region, the credentials or the clock are wrong. */
+function diagnoseClientSettings(error: Failure, endpoint: string): Diagnosis | undefined {
+  const { name, message } = error;
   if (name === "NoSuchBucket") {
     const hint =
       "Check the bucket name, or create the bucket. If the bucket is on another server, update --s3-endpoint.";
-    return failure("no bucket", `bucket not found at ${endpoint}`, hint);
+    return diagnosis("no bucket", `bucket not found at ${endpoint}`, hint);
   }
   if (lacksRegion(error))
-    return failure("unusable", `the AWS region is missing or invalid (${firstLine(message)})`, setRegion);
+    return diagnosis("unusable", `the AWS region is missing or invalid (${firstLine(message)})`, setRegion);
   if (expiredCredentials.includes(name)) {
     const hint =
       "Renew the credentials. Relight reloads credentials files automatically, but must be restarted if environment variables change.";
-    return failure("expired", `the credentials have expired (${name})`, hint);
+    return diagnosis("expired", `the credentials have expired (${name})`, hint);
   }
-  if (areCredentialsRefused(error)) return failure("credentials", `authentication failed (${name})`, checkKeys);
+  if (areCredentialsRefused(error)) return diagnosis("credentials", `authentication failed (${name})`, checkKeys);
   if (name === "RequestTimeTooSkewed") {
-    return failure(
+    return diagnosis(
       "unusable",
       "the clock skew between this host and the S3 server is too large",
       "Synchronize the system clock.",
@@ -211,30 +236,51 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
   if (isElsewhere(error)) {
     const region = otherRegion(error);
     const hint = region ? `Set AWS_REGION=${region}` : "Set AWS_REGION to the bucket's region.";
-    return failure("unusable", `the bucket is in ${region ? `region ${region}` : "another region"}`, hint);
+    return diagnosis("unusable", `the bucket is in ${region ? `region ${region}` : "another region"}`, hint);
   }
-  if (cause instanceof ProxyFailure) {
-    return failure("unusable", `${endpoint} is unreachable: ${message}`, checkProxy);
+  return undefined;
+}
+
+function diagnoseProxyOrTls(error: Failure, endpoint: string): Diagnosis | undefined {
+  const { message, code = "" } = error;
+  if (error instanceof ProxyFailure) {
+    return diagnosis("unusable", `${endpoint} is unreachable: ${message}`, checkProxy);
   }
   if (certificate.test(code)) {
     // After a semicolon Node recommends one of its own flags.
-    return failure(
+    return diagnosis(
       "unusable",
       `the TLS certificate of ${endpoint} is not trusted (${message.split(";")[0]})`,
       checkCertificate,
     );
   }
+  return undefined;
+}
+
+function diagnoseEncryption(error: Failure): Diagnosis | undefined {
+  const { name, message } = error;
   if (isOfKms(error) && !isTransient(error)) {
     const key = error.upload?.SSEKMSKeyId ? `the KMS key set in ${encryptionSetting}` : "the bucket's KMS key";
     const hint = `Check that ${key} exists and is enabled, and grant kms:Decrypt and kms:GenerateDataKey to this user.`;
-    return failure("permission", `cannot use the bucket's KMS key (${name}: ${message})`, hint);
+    return diagnosis("permission", `cannot use the bucket's KMS key (${name}: ${message})`, hint);
   }
-  if (error.upload && status !== 403 && isDeclined(error) && /encrypt|\bKMS\b|\bSSE\b/i.test(message)) {
+  const isRejectedUpload = error.upload && statusOf(error) !== 403 && isDeclined(error);
+  if (isRejectedUpload && /encrypt|\bKMS\b|\bSSE\b/i.test(message)) {
     const text = `upload rejected because of the server-side encryption setting (${name}: ${message})`;
-    return failure("other", text, `Set ${encryptionSetting} to a value that the server supports: ${encryptionForms}.`);
+    return diagnosis(
+      "other",
+      text,
+      `Set ${encryptionSetting} to a value that the server supports: ${encryptionForms}.`,
+    );
   }
+  return undefined;
+}
+
+function diagnoseRefusal(error: Failure): Diagnosis | undefined {
+  const { name, message } = error;
+  const status = statusOf(error);
   if (status === 403 && error.upload) {
-    return failure("permission", `upload denied (${name}: ${message})`, uploadHint(error));
+    return diagnosis("permission", `upload denied (${name}: ${message})`, uploadHint(error));
   }
   if (status === 403) {
     // Amazon names the permission, but only to users of the bucket's own organisation.
@@ -242,40 +288,52 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
     const hint = lacking
       ? `Grant ${lacking} to this user.`
       : "Grant this user s3:ListBucket on the bucket, and s3:GetObject, s3:PutObject and s3:DeleteObject on its objects.";
-    return failure("permission", `access denied (${name}: ${message})`, hint);
+    return diagnosis("permission", `access denied (${name}: ${message})`, hint);
   }
   if (name === "NotImplemented") {
-    return failure("other", `the S3 server does not support a required feature: ${message}`);
+    return diagnosis("other", `the S3 server does not support a required feature: ${message}`);
   }
-  if (connection.test(code) || name === "TimeoutError") {
-    const { hostname } = error;
-    if (hostname?.endsWith(`.${URL.parse(server)?.hostname}`)) {
-      const hint =
-        "Check the network connection, the bucket name and --s3-endpoint. If the server does not support virtual-hosted addressing, set --s3-addressing to path.";
-      return failure("unusable", `${hostname} is unreachable (${code})`, hint);
-    }
+  return undefined;
+}
+
+function diagnoseConnection(error: Failure, server: string): Diagnosis | undefined {
+  const { name, message, hostname, code = "" } = error;
+  if (!connection.test(code) && name !== "TimeoutError") return undefined;
+  if (hostname?.endsWith(`.${URL.parse(server)?.hostname}`)) {
     const hint =
-      "Check the network connection and the URL in --s3-endpoint or AWS_ENDPOINT_URL, including the scheme (http or https).";
-    return failure("unusable", `${endpoint} is unreachable (${code || message})`, hint);
+      "Check the network connection, the bucket name and --s3-endpoint. If the server does not support virtual-hosted addressing, set --s3-addressing to path.";
+    return diagnosis("unusable", `${hostname} is unreachable (${code})`, hint);
   }
+  const hint =
+    "Check the network connection and the URL in --s3-endpoint or AWS_ENDPOINT_URL, including the scheme (http or https).";
+  return diagnosis("unusable", `${redactUrl(server)} is unreachable (${code || message})`, hint);
+}
+
+/** The fallback: an overloaded server, one that does not speak S3, or an unknown error. */
+function diagnoseResponse(error: Failure, server: string): Diagnosis {
+  const { name, message, code = "", $response } = error;
+  const status = statusOf(error);
+  const endpoint = redactUrl(server);
   if (isBusyStatus(status) && isForeign(error)) {
     const hint = "Try again later. If the error persists, check --s3-endpoint and any proxy in front of the S3 server.";
-    return failure("transient", `the storage service is unavailable or overloaded (HTTP ${status})`, hint);
+    return diagnosis("transient", `the storage service is unavailable or overloaded (HTTP ${status})`, hint);
   }
-  if (cause instanceof NotS3 || $response !== undefined ? isForeign(error) : /^(?:HPE_|EPROTO|ERR_SSL)/.test(code)) {
+  const hasResponse = $response !== undefined || error instanceof NotS3;
+  const isOtherProtocol = hasResponse ? isForeign(error) : /^(?:HPE_|EPROTO|ERR_SSL)/.test(code);
+  if (isOtherProtocol) {
     const hint =
       "Check that --s3-endpoint or AWS_ENDPOINT_URL uses the S3 API port and the correct scheme (http or https).";
-    return failure("unusable", `unexpected response from ${endpoint}: not a valid S3 endpoint`, hint);
+    return diagnosis("unusable", `unexpected response from ${endpoint}: not a valid S3 endpoint`, hint);
   }
   if (isTransient(error)) {
-    return failure(
+    return diagnosis(
       "transient",
       `the storage service is unavailable or overloaded (${name}: ${message})`,
       "Try again later.",
     );
   }
   const hint = "Check the bucket name, the credentials, --s3-endpoint and the network connection.";
-  return failure("other", `${name}: ${message?.replaceAll(server, endpoint)}`, hint);
+  return diagnosis("other", `${name}: ${message?.replaceAll(server, endpoint)}`, hint);
 }
 
 const encryptionSetting = "--s3-encryption (`s3_encryption` in the configuration file)";
