@@ -1,3 +1,7 @@
+// Measures how much data the repository still stores although it was deleted on the server, as for an erasure request.
+//
+// Messages that a record or the log references can be counted: each stream's latest state says which ones still exist.
+// Pack contents that nothing references ("unlisted") can only be measured in bytes.
 import type { Change } from "../../repository/log/change.ts";
 import { withFollowed } from "../../repository/log/latest-followed.ts";
 import { type LogName, listLog } from "../../repository/log/log-names.ts";
@@ -14,13 +18,13 @@ import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { inParallel, readAhead } from "../../system/in-parallel.ts";
 import { type DeletedCount, DeletedMessages } from "./deleted-messages.ts";
 
-/** What is deleted on the server, as far as the last backups and the log know, and still stored. */
+/** A message counts as deleted once the last backup or the log shows its deletion. */
 export interface DeletedStats extends DeletedCount {
-  /** The size of what no snapshot lists in packs. Nothing says which messages those are, so some may be deleted ones. */
+  /** Bytes in packs that no snapshot references. Their content is unknown, so they may include deleted messages. */
   readonly unlistedBytes: number;
   /** When the oldest of those packs was written; RFC 3339. */
   readonly unlistedSince: string | undefined;
-  /** The part of that which no prune deletes yet, because a running or killed run may need it. */
+  /** The part of `unlistedBytes` that prunes keep, because a running or killed run may need it. */
   readonly unfinishedBytes: number;
   /** Streams whose earlier backups are kept until they are released, as "APP/ORDERS". */
   readonly keptStreams: readonly string[];
@@ -35,15 +39,21 @@ interface SplitPacks {
 
 const concurrency = 8;
 
-/** Collects {@link DeletedStats} from all records of a repository. Methods throw what reading the catalogue throws. */
+interface CounterOptions {
+  readonly signal: AbortSignal | undefined;
+  /** Called for each change in the log, so that the caller need not read it again. */
+  readonly onChange: (change: Change) => void;
+}
+
+/** Call `begin`, then `add` for every record in the repository, then `finish`. Throws the repository's read errors. */
 export class DeletedCounter {
   readonly #repository: Repository;
   readonly #streams = new Map<string, DeletedMessages>();
-  readonly #kept: string[] = [];
-  /** The lengths of the listed segments in each pack, by their offsets. */
-  readonly #listed = new Map<string, Map<number, number>>();
-  /** Packs with records and index pages. */
-  readonly #ofCatalogue = new Set<string>();
+  readonly #keptStreams: string[] = [];
+  /** By pack and offset, the length of each referenced segment. Records share segments, and each must count once. */
+  readonly #segmentLengths = new Map<string, Map<number, number>>();
+  /** Packs with records and index pages. They contain no messages. */
+  readonly #metadataPacks = new Set<string>();
 
   private constructor(repository: Repository) {
     this.#repository = repository;
@@ -53,81 +63,99 @@ export class DeletedCounter {
   static async begin(
     repository: Repository,
     latest: ReadonlyMap<string, StreamEntry>,
-    { signal, onChange }: { readonly signal: AbortSignal | undefined; readonly onChange: (change: Change) => void },
+    options: CounterOptions,
   ): Promise<DeletedCounter> {
     const counter = new DeletedCounter(repository);
-    const followed = await withFollowed(repository, latest);
-    await inParallel([...latest], concurrency, async ([stream, { record, vanishedAt }]) => {
-      signal?.throwIfAborted();
-      if (vanishedAt !== null) return void counter.#kept.push(stream);
-      const state = await repository.readRecord(followed.get(stream)?.record ?? record).catch(unlessUnreadable);
-      const last = state ?? (await repository.readRecord(record));
-      counter.#streams.set(stream, new DeletedMessages(last));
-      if (last.before.length > 0) counter.#kept.push(stream);
-    });
-    const read = (object: LogName) => readLog(repository, object).catch(unlessUnreadable);
-    for await (const changes of readAhead((await listLog(repository.store)).objects, concurrency, read)) {
-      signal?.throwIfAborted();
-      for (const change of changes ?? []) {
-        counter.#of(keyOf(change)).addChange(change);
-        onChange(change);
-      }
-    }
+    await counter.#readLatestStates(latest, options);
+    await counter.#readLog(options);
     return counter;
   }
 
-  add(place: PiecePlace, record: StreamRecord): void {
-    this.#of(keyOf(record)).addRecord(record);
-    for (const { pack } of [place, ...(record.pages ?? []).flatMap(({ copies }) => copies)])
-      this.#ofCatalogue.add(pack);
-    for (const { pack, offset, length } of record.segments)
-      this.#listed.set(pack, (this.#listed.get(pack) ?? new Map()).set(offset, length));
+  async #readLatestStates(latest: ReadonlyMap<string, StreamEntry>, { signal }: CounterOptions): Promise<void> {
+    const repository = this.#repository;
+    const followed = await withFollowed(repository, latest);
+    await inParallel([...latest], concurrency, async ([key, backup]) => {
+      signal?.throwIfAborted();
+      if (backup.vanishedAt !== null) {
+        this.#keptStreams.push(key);
+        return;
+      }
+      // The log may have a newer state. Fall back to the backup if that cannot be read.
+      const newest = followed.get(key) ?? backup;
+      const newestRecord = await repository.readRecord(newest.record).catch(unlessUnreadable);
+      const record = newestRecord ?? (await repository.readRecord(backup.record));
+      this.#streams.set(key, new DeletedMessages(record));
+      const pinsEarlierBackups = record.before.length > 0;
+      if (pinsEarlierBackups) this.#keptStreams.push(key);
+    });
   }
 
-  /** Returns the figures of the repository, and the number of deleted messages of each stream. */
+  async #readLog({ signal, onChange }: CounterOptions): Promise<void> {
+    const { objects } = await listLog(this.#repository.store);
+    const readChanges = (object: LogName) => readLog(this.#repository, object).catch(unlessUnreadable);
+    for await (const changes of readAhead(objects, concurrency, readChanges)) {
+      signal?.throwIfAborted();
+      for (const change of changes ?? []) {
+        this.#messagesOf(keyOf(change)).addChange(change);
+        onChange(change);
+      }
+    }
+  }
+
+  add(location: PiecePlace, record: StreamRecord): void {
+    this.#messagesOf(keyOf(record)).addRecord(record);
+    const indexPages = (record.pages ?? []).flatMap(({ copies }) => copies);
+    for (const { pack } of [location, ...indexPages]) this.#metadataPacks.add(pack);
+    for (const { pack, offset, length } of record.segments) {
+      const lengths = this.#segmentLengths.get(pack) ?? new Map<number, number>();
+      lengths.set(offset, length);
+      this.#segmentLengths.set(pack, lengths);
+    }
+  }
+
+  /** Returns the totals, and the number of deleted messages of each stream. */
   async finish({ needed, spare }: SplitPacks): Promise<readonly [DeletedStats, ReadonlyMap<string, number>]> {
     const counts = [...this.#streams].map(([stream, messages]) => ({ stream, ...messages.count() }));
-    const headBytes = await this.#repository.packHeadBytes();
-    const trimmedSizes = await this.#readTrimmedSizes([...needed, ...spare]);
-    const unlistedIn = (packs: readonly PackObject[]): readonly PackObject[] =>
-      packs
-        .map((pack) => ({
-          ...pack,
-          bytes:
-            (trimmedSizes.get(pack.id) ?? pack.bytes) -
-            headBytes -
-            sum([...(this.#listed.get(pack.id)?.values() ?? [])]),
-        }))
-        .filter(({ id, bytes }) => bytes > 0 && !this.#ofCatalogue.has(id));
-    const unlisted = unlistedIn([...needed, ...spare]);
-    const unfinished = unlistedIn(needed.filter(({ id }) => !this.#listed.has(id)));
+    const unlistedBytes = await this.#measureUnlistedBytes([...needed, ...spare]);
+    const writeTimes = [...unlistedBytes.keys()].map(({ modified }) => modified.toISOString());
+    // A pack that is needed although no record references it belongs to an unfinished run.
+    const unfinishedPacks = needed.filter(({ id }) => !this.#segmentLengths.has(id));
     const stats = {
       restorable: sum(counts.map(({ restorable }) => restorable)),
       leftOver: sum(counts.map(({ leftOver }) => leftOver)),
-      unlistedBytes: sum(unlisted.map(({ bytes }) => bytes)),
-      unlistedSince: unlisted.map(({ modified }) => modified.toISOString()).sort()[0],
-      unfinishedBytes: sum(unfinished.map(({ bytes }) => bytes)),
-      keptStreams: this.#kept.toSorted(),
+      unlistedBytes: sum([...unlistedBytes.values()]),
+      unlistedSince: writeTimes.sort()[0],
+      unfinishedBytes: sum(unfinishedPacks.map((pack) => unlistedBytes.get(pack) ?? 0)),
+      keptStreams: this.#keptStreams.toSorted(),
       heldSnapshots: [...(await heldSnapshots(this.#repository))],
     };
-    return [stats, new Map(counts.map(({ stream, restorable, leftOver }) => [stream, restorable + leftOver]))];
+    const deletedByStream = new Map(counts.map(({ stream, restorable, leftOver }) => [stream, restorable + leftOver]));
+    return [stats, deletedByStream];
   }
 
-  /** How much of each trimmed pack is still stored, by its id. Its oldest object has the most. */
-  async #readTrimmedSizes(packs: readonly PackObject[]): Promise<ReadonlyMap<string, number>> {
-    const sizes = new Map<string, number>();
-    await inParallel(packs, concurrency, async ({ id, objects }) => {
-      const oldest = objects?.[0];
-      if (!oldest) return;
-      const table = isTrimmed(oldest)
-        ? await readTable(this.#repository.store, oldest).catch(unlessUnreadable)
-        : undefined;
-      sizes.set(id, table?.count ?? oldest.bytes);
+  /** Returns only the packs that have unlisted bytes. */
+  async #measureUnlistedBytes(packs: readonly PackObject[]): Promise<ReadonlyMap<PackObject, number>> {
+    const headerBytes = await this.#repository.packHeadBytes();
+    const unlistedBytes = new Map<PackObject, number>();
+    await inParallel(packs, concurrency, async (pack) => {
+      const storedBytes = await this.#readStoredBytes(pack);
+      const listedBytes = sum([...(this.#segmentLengths.get(pack.id)?.values() ?? [])]);
+      const bytes = storedBytes - headerBytes - listedBytes;
+      if (bytes > 0 && !this.#metadataPacks.has(pack.id)) unlistedBytes.set(pack, bytes);
     });
-    return sizes;
+    return unlistedBytes;
   }
 
-  #of(stream: string): DeletedMessages {
+  /** How much of the original pack is still stored. Of a trimmed pack's generations, the oldest has the most. */
+  async #readStoredBytes(pack: PackObject): Promise<number> {
+    const oldest = pack.objects?.[0] ?? pack;
+    if (!isTrimmed(oldest)) return oldest.bytes;
+    const keptRanges = await readTable(this.#repository.store, oldest).catch(unlessUnreadable);
+    return keptRanges?.count ?? oldest.bytes;
+  }
+
+  /** A stream without a latest state no longer exists, so all of its messages count as deleted. */
+  #messagesOf(stream: string): DeletedMessages {
     const messages = this.#streams.get(stream) ?? new DeletedMessages(undefined);
     this.#streams.set(stream, messages);
     return messages;

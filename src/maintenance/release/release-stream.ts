@@ -95,7 +95,7 @@ async function findEntry(
   return one.entry;
 }
 
-/** `matchesStreamName`: the last snapshot lists the stream. */
+/** `isNamed`: the last snapshot lists the stream. */
 async function planOf(
   repository: Repository,
   entry: StreamEntry,

@@ -6,7 +6,7 @@ import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { type Change, isOutrun, marginMs } from "./change.ts";
 import { type LogName, listLog } from "./log-names.ts";
 
-/** How long every moment is kept. */
+/** The default window for point-in-time restores. */
 export const defaultMomentsMs = 2 * dayMs;
 
 export interface LogExpiry {
@@ -35,44 +35,52 @@ export async function planExpiry(
   if (log === undefined) return { expired: [], needed: new Set() };
   const { objects, covered } = await listLog(store);
   const expired = new Set<LogName>();
-  const isSpent = async (object: LogName): Promise<boolean> => {
+  const canExpire = async (object: LogName): Promise<boolean> => {
+    const isOld = object.until < before;
+    if (!isOld) return false;
+    // Objects are merged only after a backup has superseded them.
+    if (object.isMerged) return true;
     try {
-      return object.until < before && (object.isMerged || isOutrun(object, await log.changesIn(object), last));
+      return isOutrun(object, await log.changesIn(object), last);
     } catch (error) {
       if (isDamage(error)) return true;
       throw error;
     }
   };
-  // A stream's last state keeps its object, and so the later ones of that writer: the log has no holes.
-  for (const own of Map.groupBy(objects, ({ writer }) => writer).values()) {
-    for (const object of own.sort((a, b) => a.first - b.first)) {
-      if (!(await isSpent(object))) break;
+  // Invariant: only a prefix of each writer's log expires. Changes build on each other, so none can be read past a hole.
+  for (const ofWriter of Map.groupBy(objects, ({ writer }) => writer).values()) {
+    for (const object of ofWriter.sort((a, b) => a.first - b.first)) {
+      if (!(await canExpire(object))) break;
       expired.add(object);
     }
   }
   const coveredBy = Map.groupBy(covered, ({ by }) => by);
-  const ofWriters = [...Map.groupBy(expired, ({ writer }) => writer).values()].map((own) =>
-    own.map((one) => ({ name: one.name, covered: (coveredBy.get(one) ?? []).map(({ object }) => object.name) })),
+  const namesCoveredBy = (merged: LogName): string[] => (coveredBy.get(merged) ?? []).map(({ object }) => object.name);
+  const ofWriters = [...Map.groupBy(expired, ({ writer }) => writer).values()].map((ofWriter) =>
+    ofWriter.map((object) => ({ name: object.name, covered: namesCoveredBy(object) })),
   );
-  const kept = objects.filter((one) => !expired.has(one));
-  return { expired: ofWriters, needed: aroundInEachShard(kept, snapshots) };
+  const kept = objects.filter((object) => !expired.has(object));
+  return { expired: ofWriters, needed: snapshotsNeededBy(kept, snapshots) };
 }
 
 /** A shard's streams build on its own snapshots, until those of another number of shards have taken them over. Pure. */
-function aroundInEachShard(objects: readonly LogName[], snapshots: readonly SnapshotName[]): ReadonlySet<string> {
-  const needed = [...Map.groupBy(snapshots, shardKey).values()].flatMap((own) => {
-    const last = own.at(-1) as SnapshotName;
+function snapshotsNeededBy(objects: readonly LogName[], snapshots: readonly SnapshotName[]): ReadonlySet<string> {
+  const needed = [...Map.groupBy(snapshots, shardKey).values()].flatMap((ofShard) => {
+    const last = ofShard.at(-1) as SnapshotName;
     const cover = new ShardCover(last.shard);
-    const end = snapshots.slice(snapshots.indexOf(last) + 1).find(({ shard }) => cover.add(shard) && cover.isComplete);
-    const isOwn = ({ shard, from }: LogName): boolean =>
-      overlaps(shard, last.shard) && !(end && end.time.getTime() <= from - 2 * marginMs);
-    return [...around(objects.filter(isOwn), own)];
+    const later = snapshots.slice(snapshots.indexOf(last) + 1);
+    const takeover = later.find(({ shard }) => cover.add(shard) && cover.isComplete);
+    const buildsOnShard = ({ shard, from }: LogName): boolean => {
+      const isAfterTakeover = takeover !== undefined && takeover.time.getTime() <= from - 2 * marginMs;
+      return overlaps(shard, last.shard) && !isAfterTakeover;
+    };
+    return [...surroundingSnapshots(objects.filter(buildsOnShard), ofShard)];
   });
   return new Set(needed);
 }
 
 /** The snapshots from the last one before each object to the first one after it. Both lists are oldest first. Pure. */
-function around(objects: readonly LogName[], snapshots: readonly SnapshotName[]): ReadonlySet<string> {
+function surroundingSnapshots(objects: readonly LogName[], snapshots: readonly SnapshotName[]): ReadonlySet<string> {
   const needed = new Set<string>();
   const timeAt = (index: number): number => snapshots[index]?.time.getTime() ?? Number.POSITIVE_INFINITY;
   let first = 0;

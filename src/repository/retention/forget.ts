@@ -1,3 +1,7 @@
+// Applies a retention policy: read the state, plan with the pure `planRetention`, then delete.
+//
+// Dependents are deleted first, so that a crash at any step leaves a consistent repository: the log builds on snapshots,
+// and snapshots on packs. Packs are left to `prune`. See docs/design/retention.md.
 import type { LogExpiry } from "../log/expire-log.ts";
 import type { Repository } from "../repository.ts";
 import { removeTruncatedObjects } from "../runs/truncated-objects.ts";
@@ -16,24 +20,24 @@ export type { ForgetPolicy };
 
 export interface ForgetOptions {
   readonly dryRun?: boolean | undefined;
-  /** One run rewrites about this much of the log at most. */
+  /** A soft limit on how much of the log one run rewrites. */
   readonly maxRewriteBytes?: number | undefined;
 }
 
 export interface ForgetResult extends RetentionPlan {
-  /** This run locks earlier releases out of the site, or would do so. */
+  /** This run writes the per-stream format marker, or would do so. Earlier releases then cannot use the site. */
   readonly changesFormat: boolean;
   /** What a policy per stream has removed from log objects that other streams still need, and what is left. */
   readonly log: LogTrimResult;
 }
 
-interface Decided {
+interface StateAndPlan {
   readonly state: RetentionState;
   readonly plan: RetentionPlan;
 }
 
 /**
- * Removes the backups that `planRetention` does not keep. A prune frees their space. It is safe to kill and to repeat.
+ * Removes the backups that `planRetention` does not keep. A prune frees their space. Idempotent and crash-safe.
  *
  * A snapshot that the store refuses to delete is returned as kept. If reading the snapshots fails, it throws before it
  * deletes anything. Throws USAGE for a policy with an unknown key, a wrong value or no rule.
@@ -45,32 +49,32 @@ export async function forgetBackups(
 ): Promise<ForgetResult> {
   checkPolicy(policy);
   if (!dryRun) await removeTruncatedObjects(catalogue);
-  const wanted = await decide(catalogue, policy);
-  const logTrim = await LogTrim.prepare(catalogue, wanted.state, { policy, maxRewriteBytes });
-  const needsMarker = needsPerStreamFormat(wanted, policy) || logTrim.planned.rewritten > 0;
+
+  const requested = await readAndPlan(catalogue, policy);
+  const logTrim = await LogTrim.prepare(catalogue, requested.state, { policy, maxRewriteBytes });
+  const needsMarker = needsPerStreamFormat(requested.plan, policy) || logTrim.planned.rewritten > 0;
   const changesFormat = needsMarker && !catalogue.timeline?.expiry.isPerStream;
-  if (dryRun) return { ...wanted.plan, changesFormat, log: logTrim.planned };
+  if (dryRun) return { ...requested.plan, changesFormat, log: logTrim.planned };
   if (needsMarker) await catalogue.enablePerStreamRetention();
-  const keptLog = (await Array.fromAsync(wanted.state.expiredLog, (own) => deleteInTurn(catalogue, own))).flat();
-  // What is left of the log still builds on its snapshots.
-  const possible = keptLog.length === 0 ? wanted : await decide(catalogue, withWholeLog(policy));
-  const needed = new Set(possible.plan.snapshots.filter(isKept).map(({ snapshot }) => snapshot.id));
-  const deleted = new Set<string>();
-  const locked = new Set<ForgetDecision>();
-  for (const decision of wanted.plan.snapshots.filter((planned) => !isKept(planned))) {
-    const { id, name } = decision.snapshot;
-    if (!needed.has(id) && (await tryDelete(catalogue.deleting, name))) deleted.add(id);
-    else locked.add(decision);
-  }
-  if (isPerStream(policy)) await expireBackups(catalogue, possible.state, { plan: possible.plan, deleted });
-  const names = [...keptLog, ...[...locked].map(({ snapshot }) => snapshot.name)];
-  await noteUnwanted(catalogue, { names, by: policy.only || policy.streams ? "person" : "policy" });
-  await deleteSpentNotes(catalogue, possible.state);
-  const snapshots = wanted.plan.snapshots.map((decision) =>
-    locked.has(decision) ? { ...decision, reasons: ["locked by the store"] } : decision,
+
+  const lockedLogNames = await deleteExpiredLog(catalogue, requested.state.expiredLog);
+  const isLogLocked = lockedLogNames.length > 0;
+  // Log objects that could not be deleted still need their snapshots, so plan again as if none had expired.
+  const feasible = isLogLocked ? await readAndPlan(catalogue, withWholeLog(policy)) : requested;
+
+  const { deleted, locked } = await deleteSnapshots(catalogue, requested.plan, feasible.plan);
+  if (isPerStream(policy)) await expireBackups(catalogue, feasible.state, { plan: feasible.plan, deleted });
+
+  // Without this note, prunes would keep renewing the locks of what could not be deleted.
+  const isManual = Boolean(policy.only || policy.streams);
+  await noteUnwanted(catalogue, { names: [...lockedLogNames, ...locked], by: isManual ? "person" : "policy" });
+  await deleteSpentNotes(catalogue, feasible.state);
+  const log = await logTrim.apply({ isLocked: isLogLocked });
+
+  const snapshots = requested.plan.snapshots.map((decision) =>
+    locked.has(decision.snapshot.name) ? { ...decision, reasons: ["locked by the store"] } : decision,
   );
-  const log = await logTrim.apply({ isLocked: keptLog.length > 0 });
-  return { snapshots, streams: possible.plan.streams, changesFormat, log };
+  return { snapshots, streams: feasible.plan.streams, changesFormat, log };
 }
 
 /** {@link forgetBackups} for callers that need only the snapshots. */
@@ -78,17 +82,19 @@ export const forgetSnapshots = async (
   ...request: Parameters<typeof forgetBackups>
 ): Promise<readonly ForgetDecision[]> => (await forgetBackups(...request)).snapshots;
 
+/** A plan keeps a snapshot by giving a reason for it. */
 const isKept = ({ reasons }: ForgetDecision): boolean => reasons.length > 0;
 
-function decide(catalogue: Catalogue | Repository, policy: ForgetPolicy): Promise<Decided> {
+/** Retries if a concurrent `forget` deletes a snapshot between the listing and the read. */
+function readAndPlan(catalogue: Catalogue | Repository, policy: ForgetPolicy): Promise<StateAndPlan> {
   return retryIfForgotten(async () => {
     const state = await readRetentionState(catalogue, policy);
     return { state, plan: planRetention(state, policy) };
   });
 }
 
-/** Rules for single streams need it at once, because an earlier release would delete what they keep. */
-function needsPerStreamFormat({ plan }: Decided, policy: ForgetPolicy): boolean {
+/** Per-stream rules need the marker even before they remove anything: an earlier release would delete what they keep. */
+function needsPerStreamFormat(plan: RetentionPlan, policy: ForgetPolicy): boolean {
   if (!isPerStream(policy)) return false;
   const hasStreamRules = isPerStream({ ...policy, streams: undefined });
   return hasStreamRules || plan.streams.some(({ removed }) => removed.count > 0);
@@ -99,12 +105,48 @@ function withWholeLog(policy: ForgetPolicy): ForgetPolicy {
   return { ...policy, momentsMs, perStream: policy.perStream?.map((rules) => ({ ...rules, momentsMs })) };
 }
 
-/** Stops at the first refusal, so that the log has no holes. Returns the names that are left. */
-async function deleteInTurn({ store }: Catalogue, objects: LogExpiry["expired"][number]): Promise<readonly string[]> {
-  for (const [at, { name, covered }] of objects.entries()) {
-    // Covered objects go first, or they would count again.
-    for (const one of [...covered, name]) {
-      if (!(await tryDelete(store, one))) return objects.slice(at).map((left) => left.name);
+interface SnapshotDeletions {
+  /** Snapshot ids. */
+  readonly deleted: ReadonlySet<string>;
+  /** The object names of the snapshots that are locked, or that a locked log object needs. */
+  readonly locked: ReadonlySet<string>;
+}
+
+/** Deletes the snapshots that neither plan keeps. */
+async function deleteSnapshots(
+  catalogue: Catalogue,
+  requested: RetentionPlan,
+  feasible: RetentionPlan,
+): Promise<SnapshotDeletions> {
+  const stillNeeded = new Set(feasible.snapshots.filter(isKept).map(({ snapshot }) => snapshot.id));
+  const deleted = new Set<string>();
+  const locked = new Set<string>();
+  for (const decision of requested.snapshots) {
+    if (isKept(decision)) continue;
+    const { id, name } = decision.snapshot;
+    const isDeleted = !stillNeeded.has(id) && (await tryDelete(catalogue.deleting, name));
+    if (isDeleted) deleted.add(id);
+    else locked.add(name);
+  }
+  return { deleted, locked };
+}
+
+/** Returns the names of the expired objects that remain. */
+async function deleteExpiredLog(catalogue: Catalogue, byWriter: LogExpiry["expired"]): Promise<readonly string[]> {
+  const remaining = await Array.fromAsync(byWriter, (objects) => deleteOldestFirst(catalogue, objects));
+  return remaining.flat();
+}
+
+/** Stops at the first refusal, so that the writer's log has no holes. Returns the names that remain. */
+async function deleteOldestFirst(
+  { store }: Catalogue,
+  objects: LogExpiry["expired"][number],
+): Promise<readonly string[]> {
+  for (const [index, object] of objects.entries()) {
+    // A merged object hides the small ones that it covers. They go first, or they would become visible again.
+    for (const name of [...object.covered, object.name]) {
+      const isDeleted = await tryDelete(store, name);
+      if (!isDeleted) return objects.slice(index).map((remaining) => remaining.name);
     }
   }
   return [];
