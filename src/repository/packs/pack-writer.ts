@@ -1,3 +1,5 @@
+// A "piece" is a segment of messages, a stream record or an index page. A "pack" is one stored object with many pieces.
+// Each piece is compressed and encrypted separately, so that a range request can read it.
 import { randomBytes } from "node:crypto";
 import { freeMemory } from "../../system/free-memory.ts";
 import type { Store } from "../store/store.ts";
@@ -12,20 +14,22 @@ export interface PiecePlace {
   readonly pack: string;
   readonly offset: number;
   readonly length: number;
-  /** Set if a state of the log is meant, which continues the record at this place: see `followedEntry`. */
+  /** Set for a state from the continuous backup log, which is the record here plus later changes. See `followedEntry`. */
   readonly followed?: FollowedPlace;
 }
 
+/** Identifies a change in the log. A chain is an unbroken series of numbered changes to one stream. */
 interface FollowedPlace {
   readonly chain: string;
   readonly number: number;
-  /** The times of the backup and of the state; RFC 3339. */
+  /** The time of the base backup; RFC 3339. */
   readonly since: string;
+  /** The time of the state; RFC 3339. */
   readonly at: string;
   readonly scope?: FollowedScope;
 }
 
-/** A follower had a chain for every stream in its only account, or in each of its several accounts. */
+/** The continuous backup covered every stream of one account, or of several accounts. */
 export type FollowedScope = "account" | "accounts";
 
 /** Identifies a piece. */
@@ -41,62 +45,66 @@ export const packPrefix = "packs/";
 /** The name of the object that holds a piece. */
 export const objectOf = (pack: string): string => (pack.includes("/") ? pack : packPrefix + pack);
 /** A pack is written when it reaches this size. */
-const packBytes = 16 * 1024 * 1024;
+const targetPackBytes = 16 * 1024 * 1024;
 /** How many packs may be uploaded in parallel. */
 const concurrency = 2;
 
 /** Collects pieces in packs and writes those, so that many small streams do not become many objects. */
 export class PackWriter {
   readonly #store: Store;
-  readonly #key: () => Promise<KeyPair>;
-  #open: Promise<ObjectWriter> | undefined;
-  readonly #underWay = new Set<Promise<void>>();
+  readonly #getKey: () => Promise<KeyPair>;
+  #currentPack: Promise<ObjectWriter> | undefined;
+  readonly #uploads = new Set<Promise<void>>();
   /** The total size of all packs, including unfinished ones. */
   storedBytes = 0;
-  /** It then starts no thread and holds one pack at a time. That takes far less memory, and longer. */
+  /** Low-memory mode, which is slower: compress on the main thread, and hold one pack at a time. */
   isLean = false;
 
-  /** `key` is asked for each pack, because the keys may be rotated meanwhile. */
-  constructor(store: Store, key: () => Promise<KeyPair>) {
+  /** `getKey` is called for each pack, because the keys may be rotated meanwhile. */
+  constructor(store: Store, getKey: () => Promise<KeyPair>) {
     this.#store = store;
-    this.#key = key;
+    this.#getKey = getKey;
   }
 
   /** Returns the piece's location. The piece is durable only after `finish`. Waits if the store falls behind. */
   async add(content: Uint8Array): Promise<PiecePlace> {
     const { isLean } = this;
     const compressed = isLean ? compressNow(content) : await compress(content);
-    while (this.#underWay.size >= (isLean ? 1 : concurrency)) await Promise.race(this.#underWay);
+    // Backpressure: each upload holds a whole pack in memory.
+    const maxUploads = isLean ? 1 : concurrency;
+    while (this.#uploads.size >= maxUploads) await Promise.race(this.#uploads);
     for (;;) {
-      this.#open ??= this.#key().then((key) => ObjectWriter.begin(packPrefix + randomBytes(16).toString("hex"), key));
-      const open = this.#open;
-      const pack = await open;
-      // A concurrent call may have filled the pack.
-      if (this.#open !== open) continue;
-      const place = pack.add(compressed);
+      this.#currentPack ??= this.#getKey().then((key) =>
+        ObjectWriter.begin(packPrefix + randomBytes(16).toString("hex"), key),
+      );
+      const opening = this.#currentPack;
+      const pack = await opening;
+      // Race: another call may have closed the pack during the await. Retry with the next one.
+      if (this.#currentPack !== opening) continue;
+      const range = pack.add(compressed);
       if (isLean) freeMemory(compressed);
-      if (pack.bytes >= packBytes) this.#close(pack);
-      return { pack: pack.name.slice(packPrefix.length), ...place };
+      if (pack.bytes >= targetPackBytes) this.#startUpload(pack);
+      return { pack: pack.name.slice(packPrefix.length), ...range };
     }
   }
 
   /** Resolves when everything that was added is durable. */
   async finish(): Promise<void> {
-    const open = this.#open;
-    const pack = await open;
+    const opening = this.#currentPack;
+    const pack = await opening;
     // A concurrent call may have closed the pack.
-    if (pack && this.#open === open) this.#close(pack);
-    await Promise.all(this.#underWay);
+    if (pack && this.#currentPack === opening) this.#startUpload(pack);
+    await Promise.all(this.#uploads);
   }
 
-  #close(pack: ObjectWriter): void {
-    this.#open = undefined;
+  #startUpload(pack: ObjectWriter): void {
+    this.#currentPack = undefined;
     this.storedBytes += pack.bytes;
-    const put = this.#store.put(pack.name, pack.finish());
-    this.#underWay.add(put);
-    // A failed write throws in the next call that waits, and again in `finish`.
-    put.then(
-      () => this.#underWay.delete(put),
+    const upload = this.#store.put(pack.name, pack.finish());
+    this.#uploads.add(upload);
+    // A failed upload stays in the set, so that it rejects the next call that waits, and every `finish`.
+    upload.then(
+      () => this.#uploads.delete(upload),
       () => {},
     );
   }

@@ -33,16 +33,20 @@ interface RunStart {
   readonly shard: Shard | undefined;
   readonly time: RunTime;
   readonly checkpoints: RunCheckpoints;
-  readonly known: ReadonlyMap<string, StreamEntry>;
+  readonly lastEntries: ReadonlyMap<string, StreamEntry>;
   readonly parts: ReadonlyMap<string, StreamRecord>;
   readonly packs: UsablePacks;
-  readonly checkedFrom: string;
+  readonly sampleStart: string;
   readonly missing: ReadonlySet<string>;
 }
 
 /**
- * The repository's side of one backup run: begin, add pieces, commit. A run can safely overlap with other runs, prunes
- * and forgets. See RP-50 to RP-53 in docs/design/repository.md.
+ * The repository's side of one backup run: begin, add pieces to the writers, commit, end. The snapshot is the commit
+ * point, and nothing is visible before it is written.
+ *
+ * Runs, prunes and forgets overlap without a lock. A run first announces its packs in a "pending note", which later
+ * prunes respect, and then checks that they are "usable": they exist, and no earlier prune may delete them yet. The note
+ * also serves as a checkpoint, from which the next run resumes. See RP-50 to RP-53 in docs/design/repository.md.
  */
 export class Run implements AsyncDisposable {
   readonly #repository: Catalogue;
@@ -50,9 +54,9 @@ export class Run implements AsyncDisposable {
   readonly shard: Shard | undefined;
   /** The run's note stops prunes from deleting packs stored during this run. It also holds the run's progress. */
   readonly #checkpoints: RunCheckpoints;
-  readonly #known: ReadonlyMap<string, StreamEntry>;
-  readonly #parts: RunStart["parts"];
-  #noting: Promise<void> | undefined;
+  readonly #lastEntries: ReadonlyMap<string, StreamEntry>;
+  readonly #partialBackups: RunStart["parts"];
+  #checkpointWrite: Promise<void> | undefined;
   #hasEnded = false;
   readonly messages: PieceWriter;
   /** Stores compacted messages. They get separate packs, because they are likely to outlive new messages. */
@@ -60,85 +64,93 @@ export class Run implements AsyncDisposable {
   readonly records: PieceWriter;
   /** Store the two copies of index pages. They get separate packs, because they outlive records. */
   readonly pages: readonly PieceWriter[];
-  readonly #further: PieceWriter[] = [];
+  readonly #extraWriters: PieceWriter[] = [];
 
   /** Usually by the store's clock. It is after every snapshot, even if that clock is behind. */
   readonly started: Date;
-  /** What is wrong with the clocks, for people. */
+  /** A warning about clock skew. */
   readonly clockWarning: string | undefined;
-  /** The start by the clock that dates packs. */
-  readonly #since: string;
-  readonly #began = systemClock.monotonic();
-  /** The usable ones among the packs that earlier runs have left to this one. */
+  /** Unlike `started` it is never corrected, because prunes compare it with the modification times of packs. */
+  readonly #storeTimeAtStart: string;
+  readonly #monotonicStart = systemClock.monotonic();
+  /** The usable packs of the last backups and of the checkpoints. */
   readonly packs: UsablePacks;
-  /** Each run looks for other old packs. It looks for the same ones twice, because at its end it cannot replace one. */
-  readonly #checkedFrom: string;
+  /**
+   * A run checks that a sample of the old packs exists, beginning at this random id. The commit checks the same sample,
+   * because it is then too late to store a missing pack again.
+   */
+  readonly #sampleStart: string;
   readonly isUsable = (pack: string): boolean => this.packs.has(pack);
   /** Packs of the last backups that are stored in an archive tier. A thawed one counts, because it does not stay readable. */
   readonly archived: ReadonlySet<string>;
-  /** Packs that are gone, of streams with an open loss. They count as damaged, so that the loss is not forgotten. */
+  /** Missing packs of streams with an open loss. They count as damaged, so that the loss is not forgotten. */
   readonly missing: ReadonlySet<string>;
   #publishedBytes = 0;
 
   private constructor(
     repository: Catalogue,
-    { shard, time, checkpoints, known, parts, packs, checkedFrom, missing }: RunStart,
+    { shard, time, checkpoints, lastEntries, parts, packs, sampleStart, missing }: RunStart,
   ) {
-    this.missing = missing;
-    this.shard = shard;
-    this.#checkedFrom = checkedFrom;
-    this.archived = new Set(
-      [...packsOf({ streams: [...known.values()] })].filter((pack) => isArchived(packs.get(pack))),
-    );
-    this.#parts = parts;
-    this.packs = packs;
-    this.#checkpoints = checkpoints;
     this.#repository = repository;
+    this.shard = shard;
+    this.#checkpoints = checkpoints;
+    this.#lastEntries = lastEntries;
+    this.#partialBackups = parts;
+
     this.started = time.started;
     this.clockWarning = time.warning;
-    this.#since = time.storeTime.toISOString();
-    this.#known = known;
+    this.#storeTimeAtStart = time.storeTime.toISOString();
+
+    this.packs = packs;
+    this.#sampleStart = sampleStart;
+    this.missing = missing;
+    this.archived = new Set(packsOfEntries(lastEntries.values()).filter((pack) => isArchived(packs.get(pack))));
+
     this.messages = repository.messageWriter();
     this.survivors = repository.messageWriter();
     this.records = repository.recordWriter();
     this.pages = [repository.recordWriter(), repository.recordWriter()];
   }
 
-  static async begin(repository: Catalogue, serverClock?: ServerClock, only?: Shard): Promise<Run> {
-    const shard = realShard(only);
+  static async begin(repository: Catalogue, serverClock?: ServerClock, requestedShard?: Shard): Promise<Run> {
+    const shard = realShard(requestedShard);
     await removeTruncatedObjects(repository, shard);
     const time = await chooseRunTime(repository, serverClock);
     const { started, storeTime } = time;
+    // From here on, prunes keep every new pack.
     const note = pendingName(shard);
     await repository.writeNote(note, { packs: [], since: storeTime.toISOString() });
-    const ofOthers = await readCheckpoints(repository, storeTime, shard);
+
+    // The run can build on committed backups, and on the checkpoints of other runs.
+    const otherCheckpoints = await readCheckpoints(repository, storeTime, shard);
     const committed = await latestEntries(repository, undefined, shard);
-    const latest = packsOf({ streams: [...committed.values()] });
-    // A killed run with a wrong clock must not hide the backups that came after it.
-    const found = ofOthers.map(({ progress }) =>
-      progressWhere(progress, (one) => isInShard(one, shard) && !isInFuture(one.takenAt, started)),
+    // A checkpoint dated in the future by a wrong clock would hide the backups that came after it.
+    const resumable = otherCheckpoints.map(({ progress }) =>
+      progressWhere(progress, (backup) => isInShard(backup, shard) && !isInFuture(backup.takenAt, started)),
     );
-    const left = new Set([...latest, ...found.flatMap((progress) => [...packsOfProgress(progress)])]);
-    const checkedFrom = randomBytes(4).toString("hex");
-    const packs = await usablePacks(repository, left, { now: storeTime, from: checkedFrom, latest });
-    const isUsable = (pack: string): boolean => packs.has(pack);
-    const stored = found.flatMap(({ entries, parts }) => [...entries, ...parts]);
-    const trimmedAway = await findTrimmedAway(repository, stored, shard);
-    const { entries, parts } = inheritedProgress(found, committed, { packs, trimmedAway });
-    const known = new Map([...committed, ...entries.map((entry) => [keyOf(entry), entry] as const)]);
-    const usable = [...known].filter(
-      ([, entry]) => hasOpenLoss(entry) || [entry.record.pack, ...entry.packs].every(isUsable),
-    );
-    const missing = [...packsOf({ streams: usable.map(([, entry]) => entry) })].filter((pack) => !isUsable(pack));
+
+    const committedPacks = new Set(packsOfEntries(committed.values()));
+    const resumablePacks = resumable.flatMap((progress) => [...packsOfProgress(progress)]);
+    const sampleStart = randomBytes(4).toString("hex");
+    const packs = await usablePacks(repository, new Set([...committedPacks, ...resumablePacks]), {
+      now: storeTime,
+      from: sampleStart,
+      latest: committedPacks,
+    });
+    const resumableBackups = resumable.flatMap(({ entries, parts }) => [...entries, ...parts]);
+    const trimmedAway = await findTrimmedAway(repository, resumableBackups, shard);
+
+    const inherited = inheritedProgress(resumable, committed, { packs, trimmedAway });
+    const lastEntries = entriesToBuildOn(committed, inherited, packs);
     return new Run(repository, {
       shard,
       time,
-      checkpoints: new RunCheckpoints(repository, { shard, note, ofOthers, inherited: { entries, parts } }),
+      checkpoints: new RunCheckpoints(repository, { shard, note, ofOthers: otherCheckpoints, inherited }),
       packs,
-      checkedFrom,
-      missing: new Set(missing),
-      known: new Map(usable),
-      parts: new Map(parts.map((part) => [keyOf(part), part])),
+      sampleStart,
+      missing: new Set(packsOfEntries(lastEntries.values()).filter((pack) => !packs.has(pack))),
+      lastEntries,
+      parts: new Map(inherited.parts.map((part) => [keyOf(part), part])),
     });
   }
 
@@ -147,23 +159,23 @@ export class Run implements AsyncDisposable {
    * An entry with an open loss always stays.
    */
   get known(): ReadonlyMap<string, StreamEntry> {
-    return this.#known;
+    return this.#lastEntries;
   }
 
   find(account: string, stream: string): StreamEntry | undefined {
-    return this.#known.get(keyOf({ account, stream }));
+    return this.#lastEntries.get(keyOf({ account, stream }));
   }
 
-  /** Returns the part of a stream that another run has stored since the last backup. Only the server can confirm it. */
+  /** Returns a partial backup from another run's checkpoint. The caller must validate it against the server. */
   findPart(account: string, stream: string): StreamRecord | undefined {
-    return this.#parts.get(keyOf({ account, stream }));
+    return this.#partialBackups.get(keyOf({ account, stream }));
   }
 
-  /** A further writer of messages, whose packs it shares with no other. */
+  /** Creates another message writer, with packs of its own. */
   newWriter(): PieceWriter {
     const writer = this.#repository.messageWriter();
     writer.isLean = this.messages.isLean ?? false;
-    this.#further.push(writer);
+    this.#extraWriters.push(writer);
     return writer;
   }
 
@@ -174,8 +186,10 @@ export class Run implements AsyncDisposable {
 
   /** Makes the added pieces durable, and records a checkpoint. `progress` may list only pieces with a location. */
   note(progress: RunProgress): Promise<void> {
-    this.#noting = this.#finishPacks().then(() => this.#checkpoints.write({ since: this.#since }, progress));
-    return this.#noting;
+    this.#checkpointWrite = this.#finishPacks().then(() =>
+      this.#checkpoints.write({ since: this.#storeTimeAtStart }, progress),
+    );
+    return this.#checkpointWrite;
   }
 
   /** What the next run would continue from, if this one ended now. */
@@ -189,12 +203,7 @@ export class Run implements AsyncDisposable {
     events: readonly AuditEvent[] = [],
   ): Promise<Snapshot> {
     await this.#finishPacks();
-    const storeTime = await this.#repository.store.now();
-    const now =
-      storeTime >= this.started ? storeTime : new Date(Number(this.started) + systemClock.monotonic() - this.#began);
-    // A store that tells whole seconds may be a little behind the times of the run's own entries.
-    const looked = content.streams.map(({ takenAt }) => takenAt).filter((time) => !isInFuture(time, now));
-    const finished = new Date(newestTime([now.toISOString(), ...looked]));
+    const finished = await this.#chooseFinishTime(content.streams);
     return await this.publish({
       ...content,
       streams: withLossRecords({ ...content, finished: finished.toISOString() }, this.known, events),
@@ -205,6 +214,19 @@ export class Run implements AsyncDisposable {
     });
   }
 
+  /** A snapshot must not be dated before its start or its entries, even if the store's clock is behind. */
+  async #chooseFinishTime(entries: readonly StreamEntry[]): Promise<Date> {
+    const storeTime = await this.#repository.store.now();
+    const now = storeTime >= this.started ? storeTime : this.#addElapsedTime(this.started);
+    // Some stores round their time down to whole seconds.
+    const entryTimes = entries.map(({ takenAt }) => takenAt).filter((time) => !isInFuture(time, now));
+    return new Date(newestTime([now.toISOString(), ...entryTimes]));
+  }
+
+  #addElapsedTime(start: Date): Date {
+    return new Date(start.getTime() + systemClock.monotonic() - this.#monotonicStart);
+  }
+
   /**
    * Makes all pieces durable, and then writes the snapshot, whose time may be earlier than this run.
    *
@@ -212,8 +234,8 @@ export class Run implements AsyncDisposable {
    * committed in that case, and the next run stores the data again.
    */
   async publish(content: Omit<Snapshot, "addedBytes">): Promise<Snapshot> {
-    const stored = await this.#finishPacks();
-    const snapshot: Snapshot = { ...content, addedBytes: stored - this.#publishedBytes };
+    const totalBytes = await this.#finishPacks();
+    const snapshot: Snapshot = { ...content, addedBytes: totalBytes - this.#publishedBytes };
     // This note protects our packs from prunes that start later. An earlier prune deletes only packs that were already
     // due, and the check below detects those.
     const pending = pendingName(this.shard);
@@ -224,30 +246,31 @@ export class Run implements AsyncDisposable {
     } finally {
       await endNote(this.#repository, pending);
     }
-    this.#publishedBytes = stored;
+    this.#publishedBytes = totalBytes;
     await this.#checkpoints.commit(snapshot.streams);
     return snapshot;
   }
 
+  /** Returns the bytes that the run has stored so far. */
   async #finishPacks(): Promise<number> {
-    const writers = [this.messages, this.survivors, ...this.#further, this.records, ...this.pages];
+    const writers = [this.messages, this.survivors, ...this.#extraWriters, this.records, ...this.pages];
     for (const writer of writers) await writer.finish();
     return writers.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
   }
 
   /**
-   * Ends the run, whether or not it has committed. What its snapshot lacks of `progress` is left to the next run. If the
+   * Ends the run, whether or not it has committed. Uncommitted `progress` becomes a checkpoint for the next run. If the
    * store fails, the last checkpoint stays instead.
    */
   async end(progress?: Promise<RunProgress | undefined>): Promise<void> {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
-    await this.#noting?.catch(() => {});
-    const rest = this.#checkpoints.uncommitted(await progress);
-    if (countOf(rest) > 0) {
-      const ended = new Date(Date.parse(this.#since) + systemClock.monotonic() - this.#began).toISOString();
+    await this.#checkpointWrite?.catch(() => {});
+    const uncommitted = this.#checkpoints.uncommitted(await progress);
+    if (countOf(uncommitted) > 0) {
+      const ended = this.#addElapsedTime(new Date(this.#storeTimeAtStart)).toISOString();
       await this.#finishPacks()
-        .then(() => this.#checkpoints.write({ ended }, rest))
+        .then(() => this.#checkpoints.write({ ended }, uncommitted))
         .catch(() => {});
     }
     // Best effort: a leftover note only delays prunes.
@@ -258,13 +281,13 @@ export class Run implements AsyncDisposable {
     return this.end();
   }
 
-  /** Finds the usable ones among any packs. Throws the store's errors. */
+  /** Checks which of these packs are usable now. Throws the store's errors. */
   async findUsable(packs: ReadonlySet<string>): Promise<UsablePacks> {
     const now = await this.#repository.store.now();
-    return await usablePacks(this.#repository, packs, { now, from: this.#checkedFrom, shard: this.shard });
+    return await usablePacks(this.#repository, packs, { now, from: this.#sampleStart, shard: this.shard });
   }
 
-  /** Prunes then trim packs, so the run need not move a stream out of a pack because of other pieces in it. */
+  /** If true, prunes trim unused pieces out of packs, so the run need not repack a stream to free them. */
   get hasPerStreamRetention(): boolean {
     return this.#repository.timeline?.expiry.isPerStream ?? false;
   }
@@ -279,30 +302,47 @@ export class Run implements AsyncDisposable {
 
   async #checkPacks(snapshot: Snapshot): Promise<void> {
     const usable = await this.findUsable(packsOf(snapshot));
-    const ofOthers = packsOf({ streams: snapshot.streams.filter((entry) => !hasOpenLoss(entry)) });
-    const lost = [...packsOf(snapshot)].filter(
-      (pack) => !usable.has(pack) && (!this.missing.has(pack) || ofOthers.has(pack)),
-    );
-    lost.push(...(await findTrimmedAway(this.#repository, snapshot.streams, this.shard)));
-    if (lost.length === 0) return;
+    const required = packsOf({ streams: snapshot.streams.filter((entry) => !hasOpenLoss(entry)) });
+    // An open loss must be carried forward even if its packs were already missing when the run began.
+    const mayBeMissing = (pack: string): boolean => this.missing.has(pack) && !required.has(pack);
+    const prunedPacks = [...packsOf(snapshot)].filter((pack) => !usable.has(pack) && !mayBeMissing(pack));
+    prunedPacks.push(...(await findTrimmedAway(this.#repository, snapshot.streams, this.shard)));
+    if (prunedPacks.length === 0) return;
     throw new RelightError(
       "PACKS_PRUNED",
-      `a concurrent prune deleted ${countText(lost.length, "pack")} that this backup needs`,
+      `a concurrent prune deleted ${countText(prunedPacks.length, "pack")} that this backup needs`,
       {
-        context: { packs: lost },
+        context: { packs: prunedPacks },
       },
     );
   }
 }
 
-/** The newest progress of each stream among that whose packs can be read, and are safe from prunes. Pure. */
+const packsOfEntries = (entries: Iterable<StreamEntry>): readonly string[] => [...packsOf({ streams: [...entries] })];
+
+/** See {@link Run.known}. Pure. */
+function entriesToBuildOn(
+  committed: ReadonlyMap<string, StreamEntry>,
+  inherited: RunProgress,
+  usable: UsablePacks,
+): ReadonlyMap<string, StreamEntry> {
+  const newest = new Map(committed);
+  for (const entry of inherited.entries) newest.set(keyOf(entry), entry);
+  const isIntact = ({ record, packs }: StreamEntry): boolean =>
+    [record.pack, ...packs].every((pack) => usable.has(pack));
+  return new Map([...newest].filter(([, entry]) => hasOpenLoss(entry) || isIntact(entry)));
+}
+
+/** Each stream's newest checkpoint whose packs are all readable and usable. Pure. */
 function inheritedProgress(
-  found: readonly RunProgress[],
+  candidates: readonly RunProgress[],
   committed: ReadonlyMap<string, StreamEntry>,
   { packs, trimmedAway }: { readonly packs: UsablePacks; readonly trimmedAway: ReadonlySet<string> },
 ): RunProgress {
   const isReadable = (pack: string): boolean =>
     packs.has(pack) && !isArchived(packs.get(pack)) && !trimmedAway.has(pack);
-  const whole = found.map((progress) => progressWhere(progress, (one) => packsOfStored(one).every(isReadable)));
-  return newestProgress(whole, [...committed.values()]);
+  const intact = candidates.map((progress) =>
+    progressWhere(progress, (backup) => packsOfStored(backup).every(isReadable)),
+  );
+  return newestProgress(intact, [...committed.values()]);
 }
