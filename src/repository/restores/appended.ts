@@ -1,42 +1,62 @@
-/** Lost messages that were published again at the end of their stream. It is JSON. */
+/** Lost messages that an undo has republished at the end of their stream. Stored, so that no undo adds them twice. */
 export interface Appended {
   /** The creation time of the stream that got them. */
   readonly created: string;
   /** Spans of that stream's sequences that hold them, among other messages. */
-  readonly at: readonly (readonly [first: number, last: number])[];
-  /** Which messages they were, in their order. A queue forgets them, so only these runs tell that it has had them. */
+  readonly at: readonly Span[];
+  /** Their original positions, in order. A work queue deletes consumed messages, so this may be their only trace. */
   readonly originals: readonly OriginalRun[];
 }
 
-/** Messages of a backup without a gap between them. The times are nanoseconds since 1970. */
+type Span = readonly [first: number, last: number];
+
+/** Consecutive messages of a backup. The times are nanoseconds since 1970. */
 export type OriginalRun = readonly [first: number, last: number, firstTime: string, lastTime: string];
 
-/** Reading a few foreign messages costs less than a span for each window. */
-const nearby = 1_000;
+/** Spans this close are joined: reading a few unrelated messages costs less than tracking many spans. */
+const maxSpanGap = 1_000;
 
-/** One entry for each stream, with as few runs and spans as possible. Pure. */
-export function joinAppended(all: readonly Appended[]): Appended[] {
-  return Array.from(
-    Map.groupBy(all, ({ created }) => created),
-    ([created, own]) => {
-      const at: [number, number][] = [];
-      for (const [first, last] of own.flatMap((one) => one.at).sort(([a], [b]) => a - b)) {
-        const before = at.at(-1);
-        if (before && first <= before[1] + nearby) before[1] = Math.max(before[1], last);
-        else at.push([first, last]);
-      }
-      const originals: OriginalRun[] = [];
-      for (const run of own.flatMap((one) => one.originals).sort(inOrder)) {
-        const before = originals.at(-1);
-        // Under other sequences, the same messages may be in a run of another backup.
-        const isWithin = before && run[0] >= before[0] && run[0] <= before[1] && BigInt(run[2]) <= BigInt(before[3]);
-        if (!before || !(isWithin || run[0] === before[1] + 1)) originals.push(run);
-        else if (run[1] > before[1]) originals[originals.length - 1] = [before[0], run[1], before[2], run[3]];
-      }
-      return { created, at, originals };
-    },
-  );
+/** Returns one entry for each stream, with as few runs and spans as possible. Pure. */
+export function joinAppended(entries: readonly Appended[]): Appended[] {
+  const byStream = Map.groupBy(entries, ({ created }) => created);
+  return Array.from(byStream, ([created, ofStream]) => ({
+    created,
+    at: joinSpans(ofStream.flatMap(({ at }) => at)),
+    originals: joinRuns(ofStream.flatMap(({ originals }) => originals)),
+  }));
 }
 
-const inOrder = (one: OriginalRun, other: OriginalRun): number =>
-  Number(BigInt(one[2]) - BigInt(other[2])) || one[0] - other[0];
+function joinSpans(spans: readonly Span[]): Span[] {
+  const joined: { first: number; last: number }[] = [];
+  for (const [first, last] of spans.toSorted(([a], [b]) => a - b)) {
+    const previous = joined.at(-1);
+    if (previous && first <= previous.last + maxSpanGap) previous.last = Math.max(previous.last, last);
+    else joined.push({ first, last });
+  }
+  return joined.map(({ first, last }) => [first, last]);
+}
+
+function joinRuns(runs: readonly OriginalRun[]): OriginalRun[] {
+  const joined: OriginalRun[] = [];
+  for (const run of runs.toSorted(byTimeAndSequence)) {
+    const previous = joined.at(-1);
+    if (previous && canJoin(previous, run)) joined[joined.length - 1] = extendRun(previous, run);
+    else joined.push(run);
+  }
+  return joined;
+}
+
+function canJoin([first, last, , lastTime]: OriginalRun, [nextFirst, , nextFirstTime]: OriginalRun): boolean {
+  const isAdjacent = nextFirst === last + 1;
+  // Another backup may number the same messages differently, so both sequences and times must overlap.
+  const overlaps = first <= nextFirst && nextFirst <= last && BigInt(nextFirstTime) <= BigInt(lastTime);
+  return isAdjacent || overlaps;
+}
+
+function extendRun(run: OriginalRun, [, nextLast, , nextLastTime]: OriginalRun): OriginalRun {
+  const [first, last, firstTime] = run;
+  return nextLast > last ? [first, nextLast, firstTime, nextLastTime] : run;
+}
+
+const byTimeAndSequence = ([firstA, , timeA]: OriginalRun, [firstB, , timeB]: OriginalRun): number =>
+  Number(BigInt(timeA) - BigInt(timeB)) || firstA - firstB;

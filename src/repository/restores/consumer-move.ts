@@ -1,17 +1,17 @@
 import type { ConsumerConfig } from "../../jetstream/api-types.ts";
 import type { FormerConsumer } from "../snapshots/stream-record.ts";
 
-/** The consumers that a merge puts back to positions of their own. */
+/** The consumers that a merge resets to their earlier positions. Stored in the merge's note. */
 export interface ConsumerMoves {
   readonly moves: readonly ConsumerMove[];
-  /** That is all it does: no message comes back. */
+  /** The merge only moves consumers, and restores no messages. */
   readonly isAlone: boolean;
 }
 
-/** What an undo does to one consumer. Its sequences are those of the stream afterwards. */
+/** What an undo does to one consumer. Sequences refer to the stream after the merge. */
 export interface ConsumerMove {
   readonly name: string;
-  /** `time`: a person has named the time that it goes back to. */
+  /** `time`: the operator has asked to rewind the consumer to a point in time. */
   readonly cause: FormerConsumer["cause"] | "time";
   /** With the cause `ahead`: a server lost the consumer's state. */
   readonly isStateLost?: true | undefined;
@@ -19,32 +19,32 @@ export interface ConsumerMove {
   readonly backup: string | null;
   /** Set if the consumer is missing, and is created with these settings. A live one keeps its own. */
   readonly config?: ConsumerConfig | undefined;
-  /** The last sequence that it had passed when the plan was made. Null: it is missing. */
+  /** The consumer's position at planning time. Null: the consumer does not exist. */
   readonly from: number | null;
-  /** It gets the messages after this sequence. */
+  /** Delivery resumes after this sequence. */
   readonly position: number;
   /**
-   * Set if it keeps the progress that it has made: it is at `least` or further on, and gets the runs of sequences in
+   * Set if the consumer keeps its progress: its position is `least` or higher, and it receives the sequence ranges in
    * `pending` as redeliveries. With the cause `time`, it is exactly at `least`.
    */
   readonly kept?:
     | { readonly least: number; readonly pending: readonly (readonly [first: number, last: number])[] }
     | undefined;
-  /** Messages that it has passed without an acknowledgement that a backup knows of. It gets them now. */
+  /** Messages that the consumer has passed without a recorded acknowledgement. They will be delivered. */
   readonly missed: number;
-  /** Messages that it has had, and gets again. */
+  /** Messages that will be delivered a second time. */
   readonly again: number;
-  /** At most so many further ones it may have had, after the backup. */
+  /** An upper bound on additional duplicates: messages that may have been delivered after the backup. */
   readonly unsure: number;
-  /** Messages that it was about to get again, and now skips. */
+  /** Messages that were about to be delivered again, and will now be skipped. */
   readonly skipped: number;
-  /** Messages after its position that it has not had, and that the stream no longer has. */
+  /** Undelivered messages after `position` that the stream no longer has. */
   readonly gone: number;
   /** `gone` is an upper bound: nothing shows the subjects of those messages, or who has acknowledged them. */
   readonly mayBeFewerGone: boolean;
   /** The counts include messages that its filter leaves out, because there were too many to read. */
   readonly isEstimate: boolean;
-  /** Why it gets no redeliveries, although going back repeats messages: one of its settings, or `keep-order`, for example. */
+  /** Why the consumer is rewound, with duplicates, instead of getting redeliveries: a setting, or `keep-order`, for example. */
   readonly because?: string | undefined;
   /** The server could reset it, but that would repeat the messages that it acknowledged after a pending one. */
   readonly avoidsReset?: true | undefined;

@@ -1,3 +1,8 @@
+// A merge blocks a live stream, saves it, deletes it, and recreates it with the lost messages added. Its notes are a
+// write-ahead log in the repository, from which any host can finish an interrupted merge.
+//
+// A merge is finished once a restore of its stream is recorded. It is "repaired" if a regular backup has instead seen the
+// stream accept messages again, as after a manual fix. Otherwise it is unfinished.
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
@@ -12,7 +17,7 @@ import type { ConsumerMoves } from "./consumer-move.ts";
 import { OpenInBackups } from "./open-in-backups.ts";
 import type { RestoreRecord } from "./restore-records.ts";
 
-/** A stream in the repository, as JSON. */
+/** A backup that a merge reads, in its stored form. */
 export interface NotedState {
   readonly entry: StreamEntry;
   readonly next?: StreamEntry | undefined;
@@ -29,16 +34,16 @@ export interface MergeNote {
   readonly stream: string;
   /** RFC 3339. */
   readonly since: string;
-  /** The configuration that the stream gets in the end. */
+  /** The final configuration of the merged stream. */
   readonly config: StreamConfig;
-  /** The names of the consumers that it gets. The notes of earlier releases lack them. */
+  /** The consumers of the merged stream. The notes of earlier releases lack them. */
   readonly consumers?: readonly string[] | undefined;
-  /** Its consumers go back, so that they get all messages in order. */
+  /** Consumers are rewound, so that they receive all messages in order. */
   readonly keepOrder?: boolean | undefined;
   readonly moved?: ConsumerMoves | undefined;
-  /** What it takes messages from, oldest first. */
+  /** The backups to merge, oldest first. */
   readonly backups: readonly NotedState[];
-  /** The live streams that it has saved before it deleted them, oldest first. */
+  /** The safety backups of the live stream, taken before each deletion, oldest first. */
   readonly saved: readonly StreamEntry[];
   /** The creation time of the merged stream, once that is complete. */
   readonly complete?: string | undefined;
@@ -67,7 +72,8 @@ export async function readMergeReports(
   listed?: readonly ReportName[],
 ): Promise<readonly MergeReport[]> {
   const reports: (MergeReport & Pick<ReportName, "time">)[] = [];
-  for (const { name, time } of (listed ?? (await listReports(repository))).filter((report) => report.kind === kind)) {
+  const allReports = listed ?? (await listReports(repository));
+  for (const { name, time } of allReports.filter((report) => report.kind === kind)) {
     try {
       reports.push({ ...((await readReport(repository, { name })) as MergeReport), name, time });
     } catch (error) {
@@ -76,17 +82,19 @@ export async function readMergeReports(
     }
   }
   const backups = new OpenInBackups(repository);
-  const notesOf = Map.groupBy(
+  const notesByStream = Map.groupBy(
     reports.flatMap(({ merges }) => merges),
     keyOf,
   );
   return await Array.fromAsync(reports, async ({ name, time, merges }): Promise<MergeReport> => {
     const seenOpen = new Set<string>();
     for (const note of merges) {
-      const written = newestTime([time.toISOString(), ...note.saved.map(({ takenAt }) => takenAt)]);
+      const writtenAt = newestTime([time.toISOString(), ...note.saved.map(({ takenAt }) => takenAt)]);
       // A later merge may have blocked the stream again, so the last backup before that one counts too.
-      const later = (notesOf.get(keyOf(note)) ?? []).flatMap(({ since }) => (since > written ? since : []));
-      if (await backups.wasOpenAfter(keyOf(note), written, later)) seenOpen.add(keyOf(note));
+      const laterMergeStarts = (notesByStream.get(keyOf(note)) ?? []).flatMap(({ since }) =>
+        since > writtenAt ? since : [],
+      );
+      if (await backups.wasOpenAfter(keyOf(note), writtenAt, laterMergeStarts)) seenOpen.add(keyOf(note));
     }
     return { name, merges, seenOpen };
   });
@@ -99,13 +107,13 @@ export async function readMergeReports(
 export const unfinishedMerges = (
   reports: readonly MergeReport[],
   restores: readonly RestoreRecord[],
-): ReadonlyMap<string, MergeNote> => unite(sortNotes(reports, restores).unfinished);
+): ReadonlyMap<string, MergeNote> => combineByStream(classifyNotes(reports, restores).unfinished);
 
 /** The merges that a repair has ended. Their backups and saved streams are older backups like any others. Pure. */
 export const repairedMerges = (
   reports: readonly MergeReport[],
   restores: readonly RestoreRecord[],
-): ReadonlyMap<string, MergeNote> => unite(sortNotes(reports, restores).repaired);
+): ReadonlyMap<string, MergeNote> => combineByStream(classifyNotes(reports, restores).repaired);
 
 /**
  * Whether the server shows a repair that no backup has seen yet: the stream is open, and the merge has never deleted
@@ -119,47 +127,48 @@ export async function isMergeRepaired(
   if (!live || complete !== undefined || holderOf(live).kind !== "open") return false;
   // A merge deletes a stream only after it has noted it as saved.
   for (const { record } of saved) {
-    if ((await repository.readRecord(record).catch(unlessUnreadable))?.created !== live.created) return false;
+    const savedStream = await repository.readRecord(record).catch(unlessUnreadable);
+    if (savedStream?.created !== live.created) return false;
   }
   return true;
 }
 
-/** Says which notes a repair has ended. It leaves out those from before the last restore of their streams. */
-function sortNotes(
+/** Leaves out finished merges: those that began before the last recorded restore of their stream. */
+function classifyNotes(
   reports: readonly MergeReport[],
   restores: readonly RestoreRecord[],
 ): Readonly<Record<"unfinished" | "repaired", readonly MergeNote[]>> {
-  const restored = new Map(restores.map((one) => [keyOf(one), one.at]));
+  const lastRestoredAt = new Map(restores.map((restore) => [keyOf(restore), restore.at]));
   const notes = reports
     .flatMap(({ merges, seenOpen }) => merges.map((note) => ({ note, wasOpen: seenOpen?.has(keyOf(note)) })))
-    .filter(({ note }) => (restored.get(keyOf(note)) ?? "") < note.since);
-  // Only the note of an origin tells its unfinished copies by how much their sequences move.
-  const origins = new Set(notes.flatMap(({ note, wasOpen }) => (wasOpen ? [] : originNames(note.config))));
-  // Only its note tells that a queue has had its old messages, once consumers have taken them.
-  const queues = new Set(
+    .filter(({ note }) => (lastRestoredAt.get(keyOf(note)) ?? "") < note.since);
+  // An unfinished mirror or sourcing stream needs the note of its origin, to know how the sequences were renumbered.
+  const neededOrigins = new Set(notes.flatMap(({ note, wasOpen }) => (wasOpen ? [] : originNames(note.config))));
+  // A queue deletes consumed messages, so only its note shows that the lost ones were already restored.
+  const mergedQueues = new Set(
     notes.flatMap(({ note }) => (note.complete && removesAcknowledged(note.config) ? keyOf(note) : [])),
   );
-  const isEnded = ({ note, wasOpen }: (typeof notes)[number]): boolean =>
-    wasOpen === true && !origins.has(note.stream) && !queues.has(keyOf(note));
+  const isRepaired = ({ note, wasOpen }: (typeof notes)[number]): boolean =>
+    wasOpen === true && !neededOrigins.has(note.stream) && !mergedQueues.has(keyOf(note));
   return {
-    unfinished: notes.flatMap((one) => (isEnded(one) ? [] : one.note)),
-    repaired: notes.flatMap((one) => (isEnded(one) ? one.note : [])),
+    unfinished: notes.filter((merge) => !isRepaired(merge)).map(({ note }) => note),
+    repaired: notes.filter(isRepaired).map(({ note }) => note),
   };
 }
 
 const originNames = ({ mirror, sources }: StreamConfig): readonly string[] =>
   [mirror ?? [], sources ?? []].flat().map(({ name }) => name);
 
-/** The last note of each stream, with all that its notes have saved. Two runs may have written them. */
-function unite(notes: readonly MergeNote[]): ReadonlyMap<string, MergeNote> {
+/** Returns the last note of each stream, with the safety backups of all its notes, which may be from several runs. */
+function combineByStream(notes: readonly MergeNote[]): ReadonlyMap<string, MergeNote> {
   return new Map(
-    Array.from(Map.groupBy(notes, keyOf), ([key, own]) => {
-      const last = own.at(-1) as MergeNote;
-      const byTime = new Map(own.flatMap((one) => one.saved).map((entry) => [entry.takenAt, entry]));
+    Array.from(Map.groupBy(notes, keyOf), ([key, ofStream]) => {
+      const last = ofStream.at(-1) as MergeNote;
+      const byTime = new Map(ofStream.flatMap((note) => note.saved).map((entry) => [entry.takenAt, entry]));
       const saved = [...byTime.values()].sort((a, b) => (a.takenAt < b.takenAt ? -1 : 1));
-      // The merged stream lacks what only another run has saved.
-      const isWhole = saved.every(({ takenAt }) => last.saved.some((one) => one.takenAt === takenAt));
-      return [key, { ...last, saved, complete: isWhole ? last.complete : undefined }];
+      // If only another run knows a safety backup, the merged stream lacks its messages and is not complete.
+      const includesAllSaved = saved.every(({ takenAt }) => last.saved.some((entry) => entry.takenAt === takenAt));
+      return [key, { ...last, saved, complete: includesAllSaved ? last.complete : undefined }];
     }),
   );
 }

@@ -6,24 +6,32 @@ type LastBackup = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanished
   Partial<Pick<StreamEntry, "record">>;
 
 /**
- * The losses of a stream that are open, newest first, each by the time of the last backup before it. A loss begins when
- * a backup finds it, or when a restore finds that the server lacks data of the last backup. It ends when a restore finds
- * that nothing is missing. Backups, restores and the status all ask here.
+ * Returns a stream's open losses, newest first. A loss is identified by the time of the last backup before it. Backups,
+ * restores and the status all use this function. Pure.
  *
- * `restores`: the restores since `last`, oldest first. Released losses are removed when both are read. Pure.
+ * A loss opens when a backup detects it, or when a restore finds that the server lacks data of the last backup. It closes
+ * when a restore finds nothing missing. Released losses were already removed when the arguments were read.
+ *
+ * `restores`: the restores since `last`, oldest first.
  */
 export function openLosses(last: LastBackup, restores: readonly RestoreRecord[]): readonly string[] {
   const { takenAt, vanishedAt, isRestart, beforeLosses = [] } = last;
-  const open = new Set(vanishedAt === null || isRestart ? beforeLosses : [takenAt, ...beforeLosses]);
-  for (const restore of inEffect(restores.filter((one) => keyOf(one) === keyOf(last) && !one.isElsewhere))) {
-    for (const time of restore.undoes) open.delete(time);
-    if (!isRestart && leavesOut(restore, last)) open.add(takenAt);
+  const losses = new Set(beforeLosses);
+  // A memory stream is expected to disappear with a server restart.
+  const wasDeleted = vanishedAt !== null && !isRestart;
+  if (wasDeleted) losses.add(takenAt);
+
+  const restoresOfStream = restores.filter((restore) => keyOf(restore) === keyOf(last) && !restore.isElsewhere);
+  for (const restore of inEffect(restoresOfStream)) {
+    for (const backupTime of restore.undoes) losses.delete(backupTime);
+    if (!isRestart && leftDataMissing(restore, last)) losses.add(takenAt);
   }
-  return [...open].sort().reverse();
+  return [...losses].sort().reverse();
 }
 
-/** A follower goes on adding to a backup, so the restore may have compared another state of it. */
-function leavesOut({ compared = [] }: RestoreRecord, { takenAt, record }: LastBackup): boolean {
-  const since = record?.followed?.since ?? takenAt;
-  return compared.some(({ backups, missing }) => missing !== 0 && backups.some((time) => time >= since));
+/** Whether data of the last backup was missing after the restore. An unknown count (null) counts as missing. */
+function leftDataMissing({ compared = [] }: RestoreRecord, { takenAt, record }: LastBackup): boolean {
+  // Continuous backup adds states to a base backup, and the restore may have compared any of them.
+  const baseTime = record?.followed?.since ?? takenAt;
+  return compared.some(({ backups, missing }) => missing !== 0 && backups.some((time) => time >= baseTime));
 }

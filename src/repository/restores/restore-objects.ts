@@ -10,14 +10,19 @@ const keptMs = 7 * dayMs;
 
 /** Deletes the objects of restores in which nothing has happened for a week. Throws the store's errors. */
 export async function deleteOldRestores(store: Pick<Store, "list" | "delete">, now: Date): Promise<void> {
-  const byRestore = Map.groupBy(await listOwn(store, restorePrefix), ({ name }) => name.split("-", 2).join());
-  const old = [...byRestore.values()].filter((own) => own.every(({ modified }) => +now - +modified > keptMs));
-  // A plan goes first, so that no shard joins what is half deleted.
-  const isPlan = ({ name }: StoredObject): boolean => name.endsWith("-plan");
-  const gone = await deleteSpare(store, old.flat().filter(isPlan));
-  const planless = old.filter((own) => own.every((one) => !isPlan(one) || gone.has(one.name)));
-  await deleteSpare(
-    store,
-    planless.flat().filter((one) => !isPlan(one)),
-  );
+  const byRestore = Map.groupBy(await listOwn(store, restorePrefix), restoreIdOf);
+  const isOld = ({ modified }: StoredObject): boolean => now.getTime() - modified.getTime() > keptMs;
+  const abandoned = [...byRestore.values()].filter((objects) => objects.every(isOld));
+
+  // The plan goes first, so that no shard joins a half-deleted restore. If the plan is locked, the rest stays too.
+  const deletedPlans = await deleteSpare(store, abandoned.flat().filter(isPlan));
+  const isRemainingPlan = (object: StoredObject): boolean => isPlan(object) && !deletedPlans.has(object.name);
+  const withoutPlan = abandoned.filter((objects) => !objects.some(isRemainingPlan));
+  const orphans = withoutPlan.flat().filter((object) => !isPlan(object));
+  await deleteSpare(store, orphans);
 }
+
+/** The objects of one restore share the first two parts of their names. */
+const restoreIdOf = ({ name }: StoredObject): string => name.split("-", 2).join();
+
+const isPlan = ({ name }: StoredObject): boolean => name.endsWith("-plan");

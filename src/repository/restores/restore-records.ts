@@ -1,3 +1,6 @@
+// Every completed restore leaves a record in the repository. The next backup uses it to tell a restore from data loss, and
+// `openLosses` to close losses. Backups are identified by their time (`takenAt`), and losses by the last backup before them.
+// A "followed" state is one from the continuous backup log. The field names here are stored, and must not change.
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isOtherSite } from "../../jetstream/site-of.ts";
 import { inParallel } from "../../system/in-parallel.ts";
@@ -29,15 +32,15 @@ export interface RestoredState {
 export interface ComparedBackup {
   /** The `takenAt` of that backup, and of the followed states that belong to it. */
   readonly backups: readonly string[];
-  /** How many of its messages or keys are missing, without those that a person has given up. Null: unknown. */
+  /** How many of its messages or keys are missing, not counting those that the operator has discarded. Null: unknown. */
   readonly missing: number | null;
-  /** The restore has brought back a part of it. */
+  /** The backup was partially restored. */
   readonly isPart?: true | undefined;
-  /** That part, if a cut selected it. A queue no longer shows the part once its workers have finished those jobs. */
+  /** The filter of a partial restore. A queue has no trace of those messages once they are consumed. */
   readonly part?: RestoredPart | undefined;
   /** The loss had happened by this time; RFC 3339. After a restore of a part, the stream no longer shows that. */
   readonly lostBy?: string | undefined;
-  /** Set if that part is all from a sequence on. */
+  /** Set if everything from some sequence on was restored. */
   readonly tail?: TailOfBackup | undefined;
 }
 
@@ -66,11 +69,11 @@ export interface RestoredStream {
   readonly stream: string;
   /** `keys`: values of a bucket or an object store were written again. `append`: so were lost messages. */
   readonly action: "create" | "replace" | "merge" | "keys" | "append";
-  /** The `takenAt` of each backup of this stream that it brought back whole: that of its entry, or of its record. */
+  /** The `takenAt` of each backup of this stream that was fully restored: that of its entry, or of its record. */
   readonly backups: readonly string[];
-  /** The backups before losses that it did not bring back whole. Undefined in the records of release 1.1 and earlier. */
+  /** The backups before losses that were not fully restored. Undefined in the records of release 1.1 and earlier. */
   readonly compared?: readonly ComparedBackup[] | undefined;
-  /** It was to bring the newest backup. A newer one that turns up, as in a copy that lagged, then shows a loss. */
+  /** The latest backup was requested. If a newer one appears, as after a restore from a lagging copy, that is a loss. */
   readonly isOfLatest?: true | undefined;
   /** Set if its backups were those of another account, as with `--map-account`. */
   readonly fromAccount?: string | undefined;
@@ -78,15 +81,15 @@ export interface RestoredStream {
   readonly fromSite?: ({ readonly id: string } & Pick<RestoredStream, "backups" | "compared">) | undefined;
   /** The stream that it was restored from, if that has another name. */
   readonly copyOf?: string | undefined;
-  /** Where the messages came from, for people. */
+  /** A description of the source, for display. */
   readonly source?: string | undefined;
-  /** How many messages, keys or objects came back. */
+  /** How many messages, keys or objects were restored. */
   readonly returned: number;
-  /** The consumers that it has put back to an earlier position of their own. */
+  /** The consumers that were reset to an earlier position. */
   readonly movedConsumers?: readonly string[] | undefined;
   /** The held snapshot with the stream as it was before. */
   readonly safety?: string | undefined;
-  /** The servers that got it: see `siteOf`. Empty where the repository was opened for their site. */
+  /** The target servers: see `siteOf`. Empty where the repository was opened for their site. */
   readonly site?: readonly string[] | undefined;
   readonly after: RestoredState;
   /** The lost messages that the stream has under new sequences. No later merge may bring them back again. */
@@ -104,14 +107,14 @@ export interface RestoredStream {
 export interface RestoreRecord extends RestoredStream {
   /** When it was recorded; RFC 3339. It is after every backup of the stream that the repository had then. */
   readonly at: string;
-  /** The losses whose messages came back, each by the `takenAt` of the entry and of the record before it. */
+  /** The losses that this restore has closed, each by the `takenAt` of the entry and of the record before it. */
   readonly undoes: readonly string[];
-  /** The last backup was made of other servers. */
+  /** The target was not the servers of the last backup, so the restore closes none of their losses. */
   readonly isElsewhere: boolean;
 }
 
 type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote" | "timeline">;
-type Looked = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt"> &
+type ObservedStream = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt"> &
   Partial<Pick<StreamEntry, "record" | "beforeLosses">>;
 
 export const restoreKind = "restore";
@@ -135,104 +138,122 @@ export async function recordRestore(
   { durationMs }: TimedReport = {},
 ): Promise<void> {
   const runs = await lastRuns(repository);
-  const entries = mergeEntries(runs);
-  const site = runs.at(-1)?.site;
-  const followed = await withFollowed(repository, entries);
+  const backedUpSite = runs.at(-1)?.site;
+  const lastBackups = mergeEntries(runs);
+  const followedStates = await withFollowed(repository, lastBackups);
   const now = (await repository.store.now()).toISOString();
   const streams: RestoreRecord[] = [];
-  await inParallel([restored].flat(), concurrency, async (one) => {
-    const entry = followed.get(keyOf(one));
-    // A store's clock may tell whole seconds only.
-    const at = entry ? newestTime([now, new Date(Date.parse(lookedAt(entry)) + 1).toISOString()]) : now;
+  await inParallel([restored].flat(), concurrency, async (stream) => {
+    const lastBackup = lastBackups.get(keyOf(stream));
+    const newestState = followedStates.get(keyOf(stream));
+    // The record must sort after the last backup, even if the store rounds its time down to whole seconds.
+    const at = newestState ? newestTime([now, justAfter(observedAt(newestState))]) : now;
     // The next backup starts from the followed state if that shows a loss, and from the snapshot otherwise.
-    const lasts = [...new Set([entries.get(keyOf(one)), entry])].filter((last) => last !== undefined);
-    const undoes = [...new Set((await Promise.all(lasts.map((last) => undoneBy(repository, last, one)))).flat())];
-    streams.push({ ...one, at, undoes, isElsewhere: isOtherSite(site, one.site) });
+    const baselines = [...new Set([lastBackup, newestState])].filter((entry) => entry !== undefined);
+    const closedLosses = await Promise.all(baselines.map((entry) => undoneBy(repository, entry, stream)));
+    const undoes = [...new Set(closedLosses.flat())];
+    streams.push({ ...stream, at, undoes, isElsewhere: isOtherSite(backedUpSite, stream.site) });
   });
   await writeReport(repository, restoreKind, { streams, durationMs });
 }
 
+const justAfter = (time: string): string => new Date(Date.parse(time) + 1).toISOString();
+
 export interface RestoreSearch {
-  /** Only restores that no backup of these streams has followed are needed. */
-  readonly after?: readonly Looked[] | undefined;
+  /** Restores that are older than all of these backups may be left out. */
+  readonly after?: readonly ObservedStream[] | undefined;
   /** Also those since the open losses of these streams, which may have restored a part. */
   readonly withOpenLosses?: boolean | undefined;
-  /** A listing of the reports, to save one. */
+  /** An existing listing of the reports, which saves a request. */
   readonly reports?: readonly ReportName[] | undefined;
 }
 
-/** No report changes, so a process reads each one once. */
-const alreadyRead = new WeakMap<Reports, Map<string, readonly RestoreRecord[]>>();
+/** By report name. Reports are immutable, so a process reads each one once. */
+const recordCaches = new WeakMap<Reports, Map<string, readonly RestoreRecord[]>>();
 
 /** Oldest first. A damaged report is left out: `verify` lists it. Throws the store's errors. */
-export async function readRestores(
-  repository: Reports,
-  { after, withOpenLosses, reports }: RestoreSearch = {},
-): Promise<readonly RestoreRecord[]> {
-  const losses = withOpenLosses ? (after ?? []).flatMap(({ beforeLosses = [] }) => beforeLosses) : [];
-  const [oldest] = after ? [oldestLook(after) ?? [], losses].flat().sort() : [];
-  const all = (reports ?? (await listReports(repository))).filter(({ kind }) => kind === restoreKind);
-  // A run over other streams leaves a vanished stream as it is, also if that was restored.
-  const kept = all.length - (after?.some(({ vanishedAt }) => vanishedAt !== null) ? concurrency : 0);
-  const wanted = all.filter(({ time }, index) => index >= kept || !(oldest && isInFuture(oldest, time)));
-  const read = alreadyRead.get(repository) ?? new Map<string, readonly RestoreRecord[]>();
-  alreadyRead.set(repository, read);
-  const unread = wanted.filter(({ name }) => !read.has(name));
+export async function readRestores(repository: Reports, search: RestoreSearch = {}): Promise<readonly RestoreRecord[]> {
+  const allReports = search.reports ?? (await listReports(repository));
+  const wanted = selectReports(allReports, search);
+  const cache = recordCaches.get(repository) ?? new Map<string, readonly RestoreRecord[]>();
+  recordCaches.set(repository, cache);
+  const unread = wanted.filter(({ name }) => !cache.has(name));
   await inParallel(unread, concurrency, async (report) => {
     try {
-      read.set(report.name, ((await readReport(repository, report)) as { streams: readonly RestoreRecord[] }).streams);
+      cache.set(report.name, ((await readReport(repository, report)) as { streams: readonly RestoreRecord[] }).streams);
     } catch (error) {
       if (!isUnreadable(error)) throw error;
     }
   });
-  await dropReleased(repository, read, wanted);
-  return wanted.flatMap(({ name }) => read.get(name) ?? []);
+  await dropReleased(repository, cache, wanted);
+  return wanted.flatMap(({ name }) => cache.get(name) ?? []);
 }
 
-/** Drops the comparisons whose backups a person has released. Other records stay the same objects. */
+/** A run over other streams does not notice that a deleted stream was restored, so this many reports are always read. */
+const minReportsAfterDeletion = 16;
+
+/** Skips the restores that are older than every backup in the search. */
+function selectReports(
+  allReports: readonly ReportName[],
+  { after: backups = [], withOpenLosses }: RestoreSearch,
+): readonly ReportName[] {
+  const reports = allReports.filter(({ kind }) => kind === restoreKind);
+  const lossTimes = withOpenLosses ? backups.flatMap(({ beforeLosses = [] }) => beforeLosses) : [];
+  const [cutoff] = [...observationTimes(backups), ...lossTimes].sort();
+  if (!cutoff) return reports;
+  const hasDeletedStream = backups.some(({ vanishedAt }) => vanishedAt !== null);
+  const alwaysReadFrom = reports.length - (hasDeletedStream ? minReportsAfterDeletion : 0);
+  return reports.filter(({ time }, index) => {
+    const isBeforeCutoff = isInFuture(cutoff, time);
+    return index >= alwaysReadFrom || !isBeforeCutoff;
+  });
+}
+
+/** Drops the comparisons whose backups the operator has released. Other records stay the same objects. */
 async function dropReleased(
   repository: Reports,
-  read: Map<string, readonly RestoreRecord[]>,
+  cache: Map<string, readonly RestoreRecord[]>,
   reports: readonly ReportName[],
 ): Promise<void> {
   const hasMissing = ({ compared = [] }: RestoreRecord): boolean => compared.some(({ missing }) => missing !== 0);
-  const withMissing = reports.filter(({ name }) => read.get(name)?.some(hasMissing));
+  const withMissing = reports.filter(({ name }) => cache.get(name)?.some(hasMissing));
   if (withMissing.length === 0) return;
   const releases = await readReleases(repository);
-  const stillOpen = (record: RestoreRecord): RestoreRecord => {
+  const withoutReleasedBackups = (record: RestoreRecord): RestoreRecord => {
     const compared = record.compared?.filter(
       ({ backups }) => !backups.some((takenAt) => isReleased(releases, { ...record, takenAt })),
     );
     return compared?.length === record.compared?.length ? record : { ...record, compared };
   };
-  for (const { name } of withMissing) read.set(name, (read.get(name) ?? []).map(stillOpen));
+  for (const { name } of withMissing) cache.set(name, (cache.get(name) ?? []).map(withoutReleasedBackups));
 }
 
-/** A vanished stream keeps its times, but each run over its account looks for it. */
-function oldestLook(entries: readonly Looked[]): string | undefined {
-  const looks = [...Map.groupBy(entries, ({ account }) => account).values()].flatMap((own) => {
-    const present = own.filter(({ vanishedAt }) => vanishedAt === null);
-    return (present.length > 0 ? present : own).map(lookedAt);
+/** When backups last checked these streams. A deleted stream's times are frozen, so its account's live streams stand in. */
+function observationTimes(entries: readonly ObservedStream[]): readonly string[] {
+  const byAccount = Map.groupBy(entries, ({ account }) => account);
+  return [...byAccount.values()].flatMap((ofAccount) => {
+    const live = ofAccount.filter(({ vanishedAt }) => vanishedAt === null);
+    return (live.length > 0 ? live : ofAccount).map(observedAt);
   });
-  return looks.sort()[0];
 }
 
-const lookedAt = ({ takenAt, vanishedAt }: Looked): string => newestTime([takenAt, vanishedAt ?? ""]);
+const observedAt = ({ takenAt, vanishedAt }: ObservedStream): string => newestTime([takenAt, vanishedAt ?? ""]);
 
-/** A follower does not judge restores. */
-const judgedAt = (last: Looked): string => lookedAt({ ...last, takenAt: last.record?.followed?.since ?? last.takenAt });
+/** Only regular backups evaluate restores, so a followed state counts with the time of its base backup. */
+const evaluatedAt = (last: ObservedStream): string =>
+  observedAt({ ...last, takenAt: last.record?.followed?.since ?? last.takenAt });
 
 /**
  * Returns a function that gives the restores of a stream since its last backup, oldest first. Earlier ones no longer
  * count, because that backup has seen what became of them. Pure.
  */
-export function restoresSince(restores: readonly RestoreRecord[]): (last: Looked) => readonly RestoreRecord[] {
+export function restoresSince(restores: readonly RestoreRecord[]): (last: ObservedStream) => readonly RestoreRecord[] {
   const byStream = Map.groupBy(restores, keyOf);
-  return (last) => (byStream.get(keyOf(last)) ?? []).filter(({ at }) => at > judgedAt(last));
+  return (last) => (byStream.get(keyOf(last)) ?? []).filter(({ at }) => at > evaluatedAt(last));
 }
 
 /** Returns a function that says when a restore brought back a stream that the last backup found gone. Pure. */
-export function returnFinder(restores: readonly RestoreRecord[]): (last: Looked) => string | undefined {
+export function returnFinder(restores: readonly RestoreRecord[]): (last: ObservedStream) => string | undefined {
   const since = restoresSince(restores);
   return (last) => (last.vanishedAt === null ? undefined : since(last).find(({ isElsewhere }) => !isElsewhere)?.at);
 }
@@ -246,19 +267,18 @@ export const onlyPublishes = ({ action }: { readonly action: string }): boolean 
  * time of the backup in place of that of the restore, or the reverse. `replaced`: the time of the stream before it. Pure.
  */
 export function isMadeBy(restore: RestoreRecord, created: string, replaced: string): boolean {
-  const ms = Date.parse(created);
-  if (ms === Date.parse(restore.after.created)) return true;
-  return !onlyPublishes(restore) && ms <= Date.parse(restore.at) && ms !== Date.parse(replaced);
+  const createdMs = Date.parse(created);
+  if (createdMs === Date.parse(restore.after.created)) return true;
+  return !onlyPublishes(restore) && createdMs <= Date.parse(restore.at) && createdMs !== Date.parse(replaced);
 }
 
 /** The restores whose messages are still in the stream: a creation or a replacement ends all before it. Pure. */
-export const inEffect = (restores: readonly RestoreRecord[]): readonly RestoreRecord[] =>
-  restores.slice(
-    Math.max(
-      0,
-      restores.findLastIndex(({ action }) => action === "create" || action === "replace"),
-    ),
-  );
+export function inEffect(restores: readonly RestoreRecord[]): readonly RestoreRecord[] {
+  const lastCreation = restores.findLastIndex(createsStream);
+  return restores.slice(Math.max(0, lastCreation));
+}
+
+const createsStream = ({ action }: RestoreRecord): boolean => action === "create" || action === "replace";
 
 /**
  * Whether a stream was created or replaced from another state than its last backup, which then says nothing about it.
@@ -267,9 +287,9 @@ export const inEffect = (restores: readonly RestoreRecord[]): readonly RestoreRe
 export function isSuperseded(restores: readonly RestoreRecord[], takenAt: string): boolean {
   const current = inEffect(restores);
   // A restore from a directory names no backups.
-  const hasLast = ({ backups, undoes }: RestoreRecord): boolean =>
+  const includesLastBackup = ({ backups, undoes }: RestoreRecord): boolean =>
     (backups.length > 0 ? backups : undoes).some((time) => time >= takenAt);
-  return current.some(({ action }) => action === "create" || action === "replace") && !current.some(hasLast);
+  return current.some(createsStream) && !current.some(includesLastBackup);
 }
 
 /**
@@ -280,6 +300,6 @@ export const isUndone = (
   restores: readonly RestoreRecord[],
   before: Pick<StreamEntry, "account" | "stream" | "takenAt">,
 ): boolean =>
-  inEffect(restores.filter((one) => keyOf(one) === keyOf(before) && !one.isElsewhere)).some(({ undoes }) =>
+  inEffect(restores.filter((restore) => keyOf(restore) === keyOf(before) && !restore.isElsewhere)).some(({ undoes }) =>
     undoes.includes(before.takenAt),
   );

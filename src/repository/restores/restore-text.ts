@@ -3,7 +3,7 @@ import { countText, groupDigits, shortNameList, timeText } from "../../text/text
 import type { RestoreRecord } from "./restore-records.ts";
 import type { RestoredTail } from "./restored-tails.ts";
 
-/** What a restore did, for people: "replaced with 5,000 messages". Pure. */
+/** Describes a restore: "replaced with 5,000 messages". Pure. */
 export function restoreText(record: RestoreRecord): string {
   const { action, returned, after, source, isElsewhere, stream, movedConsumers = [] } = record;
   const moved = shortNameList(movedConsumers.map((name) => `"${name}"`));
@@ -11,7 +11,7 @@ export function restoreText(record: RestoreRecord): string {
     return `restored the position of ${movedConsumers.length === 1 ? "consumer" : "consumers"} ${moved}`;
   const bucketNoun = stream.startsWith("OBJ_") ? "object" : "key";
   const noun = action === "keys" ? bucketNoun : "message";
-  const what = {
+  const summary = {
     create: `created with ${countText(returned, noun)}`,
     replace: `replaced with ${countText(returned, noun)}`,
     merge: `${countText(returned, noun)} merged`,
@@ -21,10 +21,10 @@ export function restoreText(record: RestoreRecord): string {
   // Stored records describe a stream's own backup as "its state".
   const origin = source?.replace(/^its state as of /, "the backup as of ");
   const total = action === "merge" ? ` (${groupDigits(after.messages)} in the stream afterwards)` : "";
-  return `${what}${origin ? ` from ${origin}` : ""}${total}${isElsewhere ? " (on different servers than the backup source)" : ""}`;
+  return `${summary}${origin ? ` from ${origin}` : ""}${total}${isElsewhere ? " (on different servers than the backup source)" : ""}`;
 }
 
-/** What a stream lacks since a restore of its tail. Pure. */
+/** Describes what is missing after only the newest messages of a stream were restored. Pure. */
 export function tailText({ missing, firstSequence, backups }: RestoredTail): string {
   const amount =
     missing === null ? "older messages are" : `${countText(missing, "older message")} ${missing === 1 ? "is" : "are"}`;
@@ -32,7 +32,7 @@ export function tailText({ missing, firstSequence, backups }: RestoredTail): str
   return `the stream was restored starting at sequence ${groupDigits(firstSequence)}, so ${amount} only in the backup from ${backup}`;
 }
 
-/** One merge brings back the history of all tails of a stream, unless a chosen point in time has given up what came later. Pure. */
+/** The command that restores the older messages. It repeats a chosen point in time, so that later ones stay excluded. Pure. */
 export const historyCommand = (
   streams: string | readonly string[],
   { chosenAt }: Pick<RestoredTail, "chosenAt">,

@@ -2,7 +2,7 @@ import { keyOf } from "../snapshots/latest-entries.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import type { RestoreRecord, TailOfBackup } from "./restore-records.ts";
 
-/** A restore has brought back a backup from some sequence on, and has left its history out. */
+/** A partial restore of a backup's newest messages (the "tail"). The older ones (the "history") remain an open loss. */
 export interface RestoredTail extends TailOfBackup, Pick<StreamEntry, "account" | "stream"> {
   /** When the restore was recorded; RFC 3339. */
   readonly at: string;
@@ -12,14 +12,16 @@ export interface RestoredTail extends TailOfBackup, Pick<StreamEntry, "account" 
   readonly missing: number | null;
 }
 
-/** The tails that no later restore has taken another part of, by "ACCOUNT/STREAM". `restores`: oldest first. Pure. */
+/** By "ACCOUNT/STREAM". Only the last partial restore of each backup counts. `restores`: oldest first. Pure. */
 export function restoredTails(restores: readonly RestoreRecord[]): ReadonlyMap<string, readonly RestoredTail[]> {
   const tails = new Map<string, readonly RestoredTail[]>();
   for (const { account, stream, at, compared = [] } of restores) {
     const key = keyOf({ account, stream });
     for (const { backups, missing, tail } of compared.filter(({ isPart }) => isPart)) {
-      const others = (tails.get(key) ?? []).filter((one) => !one.backups.some((time) => backups.includes(time)));
-      tails.set(key, tail ? [...others, { ...tail, account, stream, at, backups, missing }] : others);
+      const ofOtherBackups = (tails.get(key) ?? []).filter(
+        (earlier) => !earlier.backups.some((time) => backups.includes(time)),
+      );
+      tails.set(key, tail ? [...ofOtherBackups, { ...tail, account, stream, at, backups, missing }] : ofOtherBackups);
     }
   }
   return tails;
@@ -31,8 +33,10 @@ export const tailOf = (tails: readonly RestoredTail[] | undefined, backup: strin
 
 /**
  * Whether the server would have removed every message of the backup by now. A `max_age` that was lowered since may be an
- * accident, so it counts only as far as the restored one does. `maxAge`: the live one, in nanoseconds. Pure.
+ * accident, so both the restored and the live limit must have passed. `maxAge`: the live one, in nanoseconds. Pure.
  */
 export function hasHistoryExpired({ lastTime, expiresAt }: TailOfBackup, maxAge: number, nowMs: number): boolean {
-  return expiresAt !== undefined && Math.max(Date.parse(expiresAt), Date.parse(lastTime) + maxAge / 1e6) < nowMs;
+  if (expiresAt === undefined) return false;
+  const liveExpiryMs = Date.parse(lastTime) + maxAge / 1e6;
+  return Math.max(Date.parse(expiresAt), liveExpiryMs) < nowMs;
 }

@@ -1,3 +1,5 @@
+// A restore may delete a stream before it creates it again, which a concurrent backup would report as a loss. So a running
+// restore keeps a "notice" in the repository: a heartbeat that it renews every minute, and that expires after a crash.
 import { isOtherSite } from "../../jetstream/site-of.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import {
@@ -24,11 +26,11 @@ export interface RestoreUnderWay {
 type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote">;
 
 const kind = "restore-under-way";
-/** The notice of a killed restore must not keep backups quiet for long. */
+/** The notice of a killed restore must not suppress loss detection for long. */
 export const noticeValidMs = 3 * 60_000;
 const renewMs = 60_000;
 
-/** Keeps a notice in the repository until the result is disposed. Throws the store's errors, but only at first. */
+/** Keeps a notice in the repository until the result is disposed. Throws if the first write fails; renewals are best effort. */
 export async function announceRestore(
   repository: Reports,
   restore: RestoreUnderWay,
@@ -36,17 +38,18 @@ export async function announceRestore(
 ): Promise<AsyncDisposable> {
   const withdraw = ({ name }: ReportName): Promise<void> => repository.store.delete(name).catch(() => {});
   let notice = Promise.resolve(await writeReport(repository, kind, restore));
-  const renew = async (last: ReportName): Promise<ReportName> => {
-    const next = await writeReport(repository, kind, restore).catch(() => last);
-    if (next !== last) await withdraw(last);
+  const renew = async (previous: ReportName): Promise<ReportName> => {
+    const next = await writeReport(repository, kind, restore).catch(() => previous);
+    if (next !== previous) await withdraw(previous);
     return next;
   };
-  const stop = clockOf(context).every(renewMs, () => {
+  const stopRenewing = clockOf(context).every(renewMs, () => {
+    // Chained, so that renewals and the final withdrawal never overlap.
     notice = notice.then(renew);
   });
   return {
     [Symbol.asyncDispose]: async () => {
-      stop();
+      stopRenewing();
       await withdraw(await notice);
     },
   };
@@ -54,21 +57,22 @@ export async function announceRestore(
 
 /**
  * Deletes the notices of killed restores, so that backups need not wait for them to expire. The caller holds the lock of
- * `streams` and has no notice yet, so one that names any of them is not of a running restore. Throws the store's errors.
+ * `streams` and has no notice yet, so any notice that names one of them is stale. Throws the store's errors.
  */
 export async function withdrawKilled(repository: Reports, { account, streams, site }: RestoreUnderWay): Promise<void> {
   const validSince = new Date((await repository.store.now()).getTime() - noticeValidMs);
-  const held = new Set(streams);
+  const lockedStreams = new Set(streams);
   for (const notice of await listReports(repository, kind, reportPrefix + snapshotId(validSince))) {
     const other = await readIntactReport<RestoreUnderWay>(repository, notice);
-    const isHere = other?.account === account && !isOtherSite(other.site, site);
-    if (isHere && other.streams.some((stream) => held.has(stream))) await repository.store.delete(notice.name);
+    const isSameTarget = other?.account === account && !isOtherSite(other.site, site);
+    if (isSameTarget && other.streams.some((stream) => lockedStreams.has(stream)))
+      await repository.store.delete(notice.name);
   }
 }
 
 /**
- * The restores that run now. `reports`: a listing of all reports. Returns undefined if a notice has gone since, because
- * the listing then lacks what took its place. Throws the store's errors.
+ * The restores that run now. `reports`: a listing of all reports. Returns undefined if a listed notice is gone: the
+ * listing is then stale, and lacks the renewed notice or the restore's record. Throws the store's errors.
  */
 export async function readUnderWay(
   repository: Reports,

@@ -5,7 +5,7 @@ import { isDamage } from "../snapshots/latest-entries.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { backupsBeforeLosses, type StreamRecord } from "../snapshots/stream-record.ts";
 
-/** What matters of a `RestoredStream`. */
+/** The fields of `RestoredStream` that are needed here. */
 interface Restored {
   readonly action: string;
   readonly backups: readonly string[];
@@ -20,43 +20,58 @@ interface Restored {
 }
 
 /**
- * Finds the backups before losses whose messages a restore has brought back, and returns their times. The last backup
- * counts as one, because no run may have noticed the loss yet. Throws the store's errors.
+ * Returns the losses that a restore closes, each as the times of the last backup before it. The stream's latest backup is
+ * a candidate too, because the restore may repair a loss that no backup has detected yet. Throws the store's errors.
  */
 export async function undoneBy(repository: Repository, entry: StreamEntry, restored: Restored): Promise<string[]> {
-  const read = (place: PiecePlace): Promise<StreamRecord | undefined> =>
+  const readUnlessDamaged = (place: PiecePlace): Promise<StreamRecord | undefined> =>
     repository.readRecord(place).catch((error: unknown) => {
       if (isDamage(error)) return undefined;
       throw error;
     });
-  const last = await read(entry.record);
-  if (last === undefined) return [];
+  const latestRecord = await readUnlessDamaged(entry.record);
+  if (latestRecord === undefined) return [];
+
+  const candidates = [{ ...entry, purge: undefined }, ...backupsBeforeLosses(entry, latestRecord)];
   const undone: string[] = [];
-  for (const { takenAt, record: place, purge } of [
-    { ...entry, purge: undefined },
-    ...backupsBeforeLosses(entry, last),
-  ]) {
-    const record = place === entry.record ? last : await read(place);
+  for (const backup of candidates) {
+    const record = backup.record === entry.record ? latestRecord : await readUnlessDamaged(backup.record);
     if (record === undefined) continue;
-    // Runs that find a stream unchanged give its record later times.
-    const isAmong = (times: readonly string[]): boolean =>
-      times.some((time) => (record.takenAt <= time && time <= takenAt) || time === purge?.followedAt);
-    const compared = restored.compared?.find(({ backups }) => isAmong(backups));
-    const isBack = compared ? compared.missing === 0 : isAmong(restored.backups) || hasAllOf(record, restored);
-    if (isBack) undone.push(takenAt, record.takenAt);
+    // Runs reuse the record of an unchanged stream, so every time from the record's to the entry's means this backup.
+    const isTimeOfBackup = (time: string): boolean =>
+      (record.takenAt <= time && time <= backup.takenAt) || time === backup.purge?.followedAt;
+    if (isFullyRestored(record, isTimeOfBackup, restored)) undone.push(backup.takenAt, record.takenAt);
   }
   return [...new Set(undone)];
 }
 
-/** Whether the restored stream spans a backup that it was not compared with, and has enough messages there. */
-function hasAllOf({ live, state }: StreamRecord, { action, after }: Restored): boolean {
+/** Uses the strongest evidence available: a comparison, then the restore's sources, then the stream's counters. */
+function isFullyRestored(record: StreamRecord, isTimeOfBackup: (time: string) => boolean, restored: Restored): boolean {
+  const comparison = restored.compared?.find(({ backups }) => backups.some(isTimeOfBackup));
+  if (comparison) return comparison.missing === 0;
+  return restored.backups.some(isTimeOfBackup) || spansBackup(restored, record);
+}
+
+/** Whether the restored stream covers the backup's sequences and times, and has enough messages in that range. */
+function spansBackup({ action, after }: Restored, { live: backedUp, state }: StreamRecord): boolean {
+  // Republished messages get new sequences, so the counters prove nothing.
+  const isRepublished = action === "keys" || action === "append";
+  if (isRepublished || backedUp.count === 0) return false;
+
   const { firstSequence = Number.POSITIVE_INFINITY, firstTime = "", lastSequence, lastTime, messages } = after;
-  const isInOrder = (one: string, other: string): boolean => {
-    const [earlier, later] = [one, other].map(parseRfc3339);
-    return earlier !== undefined && later !== undefined && earlier <= later;
-  };
-  const isPublished = action === "keys" || action === "append";
-  if (isPublished || live.count === 0 || firstSequence > live.first || lastSequence < live.last) return false;
-  if (!isInOrder(firstTime, state.first_ts) || !isInOrder(state.last_ts, lastTime)) return false;
-  return messages - (live.first - firstSequence) - (lastSequence - live.last) >= live.count;
+  const spansSequences = firstSequence <= backedUp.first && backedUp.last <= lastSequence;
+  if (!spansSequences) return false;
+  const spansTimes = isAtOrBefore(firstTime, state.first_ts) && isAtOrBefore(state.last_ts, lastTime);
+  if (!spansTimes) return false;
+
+  const maxMessagesBefore = backedUp.first - firstSequence;
+  const maxMessagesAfter = lastSequence - backedUp.last;
+  return messages - maxMessagesBefore - maxMessagesAfter >= backedUp.count;
+}
+
+/** False if either time is invalid. */
+function isAtOrBefore(time: string, limit: string): boolean {
+  const timeNs = parseRfc3339(time);
+  const limitNs = parseRfc3339(limit);
+  return timeNs !== undefined && limitNs !== undefined && timeNs <= limitNs;
 }
