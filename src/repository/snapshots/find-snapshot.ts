@@ -20,7 +20,11 @@ export async function findSnapshot(
   const at = timeIn(wanted);
   const latest = wanted === "latest" ? all.at(-1) : undefined;
   const last = at ? snapshotAt(all, at, exactTime) : latest;
-  if (last) return at && last.time >= at ? last : await lastBackupUpTo(catalogue, last, wanted);
+  if (last) {
+    const isNamedByOwnTime = at !== undefined && last.time >= at;
+    return isNamedByOwnTime ? last : await lastBackupUpTo(catalogue, last, wanted);
+  }
+
   const exact = all.filter(({ id }) => id === wanted);
   const matching = exact.length > 0 ? exact : all.filter(({ id }) => id.includes(wanted));
   const [name] = matching;
@@ -31,6 +35,7 @@ export async function findSnapshot(
   throw new RelightError("SNAPSHOT_NOT_FOUND", message, { context: { snapshot: wanted }, hint });
 }
 
+/** Goes back from `last` past safety snapshots, which restores take before they change a stream. */
 async function lastBackupUpTo(catalogue: Snapshots, last: SnapshotName, wanted: string): Promise<SnapshotName> {
   const isSafety = async (name: SnapshotName): Promise<boolean> => {
     // Whoever needs the snapshot reports that it cannot be read.

@@ -1,3 +1,5 @@
+// With per-stream retention, one stream's backup can "expire" from a snapshot that stays for other streams. These
+// functions find the backups that remain. See docs/design/retention.md.
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
 import { keyOf, readUndamaged } from "./latest-entries.ts";
@@ -47,6 +49,7 @@ export interface OlderBackup {
   expiredAt?: string;
 }
 
+/** The time window that is left to search for one stream. It shrinks as snapshots are read, newest first. */
 interface StreamSearch {
   readonly stream: StreamName;
   readonly result: OlderBackup;
@@ -68,7 +71,7 @@ export async function findOlderBackups(
   if (streams.length === 0) return new Map();
   const notAfter = until?.getTime() ?? Number.POSITIVE_INFINITY;
   const searches = streams.map((stream): StreamSearch => ({ stream, result: {}, notAfter, notBefore: undefined }));
-  const names = (await catalogue.snapshots()).toReversed();
+  const newestFirst = (await catalogue.snapshots()).toReversed();
   const searchesIn = ({ time, shard }: SnapshotName): readonly StreamSearch[] =>
     searches.filter(
       ({ stream, notAfter, notBefore = 0 }) => notBefore <= +time && +time <= notAfter && isInShard(stream, shard),
@@ -77,8 +80,9 @@ export async function findOlderBackups(
     const isNeeded = searchesIn(name).some(({ stream }) => !isNotedExpired(catalogue, name, stream));
     return [name, isNeeded ? await readUndamaged(catalogue, name) : undefined];
   };
-  for await (const [name, snapshot] of readAhead(names, 4, read)) {
-    if (searches.every(({ notBefore = 0 }) => +name.time < notBefore)) break;
+  for await (const [name, snapshot] of readAhead(newestFirst, 4, read)) {
+    const areAllFinished = searches.every(({ notBefore = 0 }) => +name.time < notBefore);
+    if (areAllFinished) break;
     const entries = new Map(snapshot?.streams.map((entry) => [keyOf(entry), entry]));
     const expired = new Set(snapshot?.expired?.map(keyOf));
     for (const search of searchesIn(name)) {
@@ -86,11 +90,17 @@ export async function findOlderBackups(
       const entry = entries.get(keyOf(stream));
       if (expired.has(keyOf(stream)) || isNotedExpired(catalogue, name, stream)) {
         if (search.notBefore === undefined) result.expiredAt ??= name.time.toISOString();
-      } else if (entry?.isSafety && !withSafety) search.notAfter = Date.parse(entry.takenAt);
-      else if (snapshot) {
-        search.notBefore ??= Date.parse(snapshot.started);
-        if (entry && entry.takenAt > (result.backup?.entry.takenAt ?? "")) result.backup = { entry, holder: name.id };
+        continue;
       }
+      if (!snapshot) continue;
+      if (entry?.isSafety && !withSafety) {
+        search.notAfter = Date.parse(entry.takenAt);
+        continue;
+      }
+      // The search continues only through the runs that overlapped this one, which may have a newer backup.
+      search.notBefore ??= Date.parse(snapshot.started);
+      const newestSoFar = result.backup?.entry.takenAt ?? "";
+      if (entry && entry.takenAt > newestSoFar) result.backup = { entry, holder: name.id };
     }
   }
   return new Map(searches.map(({ stream, result }) => [keyOf(stream), result]));

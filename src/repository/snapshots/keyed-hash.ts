@@ -34,17 +34,19 @@ export class KeyedHash {
   }
 }
 
-/** How many messages at the end of a stream get a mark. */
+/** How many messages at the end of a stream get a mark: a hash by which the next backup recognizes the stream. */
 export const marked = 4;
 
 /** A keyed hash of one message, with its sequence and time. */
 export function hashMessage({ kernels, rows }: EntryBatch, row: number, hash: KeyedHash): string {
-  const at = rows.offset[row] as number;
-  const [name, headers, payload] = [rows.nameLength, rows.headerLength, rows.payloadLength].map(
-    (column) => column[row] as number,
-  ) as [number, number, number];
-  const head = Buffer.from(`${rows.sequence[row]} ${rows.timestamp[row]} ${name} ${headers} ${payload}\n`);
-  return hash.of(head, kernels.bytes.subarray(at, at + name + headers + payload)).slice(0, 16);
+  const offset = rows.offset[row] as number;
+  const subjectBytes = rows.nameLength[row] as number;
+  const headerBytes = rows.headerLength[row] as number;
+  const payloadBytes = rows.payloadLength[row] as number;
+  const head = Buffer.from(
+    `${rows.sequence[row]} ${rows.timestamp[row]} ${subjectBytes} ${headerBytes} ${payloadBytes}\n`,
+  );
+  return hash.of(head, kernels.bytes.subarray(offset, offset + subjectBytes + headerBytes + payloadBytes)).slice(0, 16);
 }
 
 /** Returns the marks of the last messages in a batch. */

@@ -1,3 +1,6 @@
+// Resolves `latest` for restores. That is usually each stream's newest entry, with two exceptions that need an older one:
+// - The entry is a safety backup. A restore "saved" it before changing the stream, so it may be the broken state.
+// - The entry has expired under per-stream retention.
 import type { Catalogue } from "./catalogue.ts";
 import { retryIfForgotten } from "./find-snapshot.ts";
 import { type ExpiredEntry, findOlderBackups, type StreamName } from "./kept-backups.ts";
@@ -26,10 +29,10 @@ export interface LastBackupSearch extends Pick<RunSearch, "until" | "isExact"> {
 }
 
 /** One state of a stream, and the newest snapshot that lists it. */
-interface Listed {
+interface ListedState {
   readonly entry: StreamEntry;
   readonly holder: string;
-  /** Also if only another snapshot says so: bd56c26f does not repeat that. */
+  /** True if any snapshot flags the state. Release bd56c26f drops the flag when it repeats an entry. */
   readonly isSafety: boolean;
 }
 
@@ -110,7 +113,7 @@ async function skipExpired(
   }
 }
 
-/** A backup that finds the stream gone notes that on its newest entry. */
+/** A deletion is recorded only on the stream's newest entry, so an older one that stands in must inherit it. */
 const withVanishing = (entry: StreamEntry, newest: Pick<StreamEntry, "vanishedAt">): StreamEntry => ({
   ...entry,
   vanishedAt: entry.vanishedAt ?? newest.vanishedAt,
@@ -122,9 +125,9 @@ async function readBack(
   states: StatesOfStreams,
   { until, isExact }: Pick<RunSearch, "until" | "isExact">,
 ): Promise<void> {
-  let wanted = until?.getTime() ?? Number.POSITIVE_INFINITY;
+  let searchUntil = until?.getTime() ?? Number.POSITIVE_INFINITY;
   for (const name of (await catalogue.snapshots()).toReversed()) {
-    if (name.time.getTime() > wanted) continue;
+    if (name.time.getTime() > searchUntil) continue;
     const snapshot = await (isExact ? catalogue.readSnapshot(name) : readUndamaged(catalogue, name));
     if (snapshot === undefined) continue;
     if (isSafetySnapshot(snapshot)) {
@@ -133,15 +136,15 @@ async function readBack(
     }
     states.add(await lastRuns(catalogue, { until: name.time, isExact }));
     // The snapshots in between only repeat what was saved.
-    wanted = states.lastSavedBefore(name.time.getTime());
-    if (wanted === Number.NEGATIVE_INFINITY) return;
+    searchUntil = states.lastSavedBefore(name.time.getTime());
+    if (searchUntil === Number.NEGATIVE_INFINITY) return;
   }
 }
 
 /** The states that snapshots list for some streams. */
 class StatesOfStreams {
   /** By stream, and then by `takenAt`. */
-  readonly #listed: ReadonlyMap<string, Map<string, Listed>>;
+  readonly #listed: ReadonlyMap<string, Map<string, ListedState>>;
 
   constructor(keys: Iterable<string>) {
     this.#listed = new Map(Array.from(keys, (key) => [key, new Map()]));
@@ -151,31 +154,34 @@ class StatesOfStreams {
   add(runs: readonly Snapshot[]): void {
     for (const { id, streams } of runs.toReversed()) {
       for (const entry of streams) {
-        const own = this.#listed.get(keyOf(entry));
-        const known = own?.get(entry.takenAt) ?? { entry, holder: id, isSafety: false };
-        own?.set(entry.takenAt, entry.isSafety ? { ...known, isSafety: true } : known);
+        const byTime = this.#listed.get(keyOf(entry));
+        if (!byTime) continue;
+        const state = byTime.get(entry.takenAt) ?? { entry, holder: id, isSafety: false };
+        byTime.set(entry.takenAt, entry.isSafety ? { ...state, isSafety: true } : state);
       }
     }
   }
 
-  lastBackup(key: string): Listed | undefined {
+  lastBackup(key: string): ListedState | undefined {
     return this.#newestFirst(key).find(({ isSafety }) => !isSafety);
   }
 
-  /** Of the times at which streams were first saved since their last backups, the last one before `time`. All in ms. */
+  /** Where the search continues: the latest start of any stream's series of safety backups before `time`. In ms. */
   lastSavedBefore(time: number): number {
     let last = Number.NEGATIVE_INFINITY;
     for (const key of this.#listed.keys()) {
-      const all = this.#newestFirst(key);
-      const backup = all.findIndex(({ isSafety }) => !isSafety);
-      const first = all[(backup < 0 ? all.length : backup) - 1];
-      const savedAt = Date.parse(first?.entry.takenAt ?? "");
+      const states = this.#newestFirst(key);
+      const backupIndex = states.findIndex(({ isSafety }) => !isSafety);
+      const savedSinceBackup = backupIndex < 0 ? states : states.slice(0, backupIndex);
+      const firstSaved = savedSinceBackup.at(-1);
+      if (!firstSaved) continue;
+      const savedAt = Date.parse(firstSaved.entry.takenAt);
       if (savedAt < time) last = Math.max(last, savedAt);
     }
     return last;
   }
 
-  #newestFirst(key: string): readonly Listed[] {
+  #newestFirst(key: string): readonly ListedState[] {
     return [...(this.#listed.get(key)?.values() ?? [])].sort((a, b) => (a.entry.takenAt < b.entry.takenAt ? 1 : -1));
   }
 }

@@ -4,12 +4,12 @@ import { keyOf, mergeEntries, readableSnapshots } from "./latest-entries.ts";
 import { isInShard } from "./shard.ts";
 import { newestCover } from "./shard-cover.ts";
 
-/** A run that overlaps another one repeats what that has just replaced, so one snapshot alone proves nothing. */
+/** A run can repeat a stale entry that an overlapping run has replaced, so one snapshot alone proves nothing. */
 const overlappingRuns = 2;
 
 /**
  * Snapshots repeat the last backup of a deleted or excluded stream, maybe thousands of times. This finds the index of
- * the last of `names` that says the same of `streams` as the one at `from`, by halving. Throws the store's errors.
+ * the last of `names` with the same backups of `streams` as at `from`, by binary search. Throws the store's errors.
  */
 export async function lastRepeat(
   catalogue: Catalogue,
@@ -19,22 +19,24 @@ export async function lastRepeat(
 ): Promise<number> {
   const keys = new Set(streams.map(keyOf));
   const isOfStreams = ({ shard }: SnapshotName): boolean => streams.some((entry) => isInShard(entry, shard));
-  /** Undefined if a snapshot cannot be read or a backup has expired, because that may have had news. */
-  const backupsAt = async (index: number): Promise<string | undefined> => {
+  /** The backup times of all streams. Undefined if an unreadable snapshot or an expired backup may hide a change. */
+  const fingerprintAt = async (index: number): Promise<string | undefined> => {
     const wanted = newestCover(names.slice(0, index + 1), undefined, overlappingRuns).items.filter(isOfStreams);
     const snapshots = await Array.fromAsync(readableSnapshots(catalogue, wanted));
     if (snapshots.some(({ expired }) => expired?.some((stream) => keys.has(keyOf(stream))))) return undefined;
     const entries = mergeEntries(snapshots);
-    return snapshots.length < wanted.length ? undefined : streams.map((one) => entries.get(keyOf(one))?.takenAt).join();
+    return snapshots.length < wanted.length
+      ? undefined
+      : streams.map((stream) => entries.get(keyOf(stream))?.takenAt).join();
   };
-  const first = await backupsAt(from);
-  if (first === undefined) return from;
-  let same = from;
-  let other = names.length;
+  const initial = await fingerprintAt(from);
+  if (initial === undefined) return from;
+  let lastSame = from;
+  let firstDifferent = names.length;
   // Most such streams never come back, so the last snapshot is tried first.
-  for (let index = other - 1; index > same; index = (same + other) >> 1) {
-    if ((await backupsAt(index)) === first) same = index;
-    else other = index;
+  for (let index = firstDifferent - 1; index > lastSame; index = (lastSame + firstDifferent) >> 1) {
+    if ((await fingerprintAt(index)) === initial) lastSame = index;
+    else firstDifferent = index;
   }
-  return same;
+  return lastSame;
 }

@@ -1,3 +1,5 @@
+// Finds the latest backup of each stream. Every snapshot repeats the entries of the previous one, but the newest snapshot
+// alone is not enough: overlapping runs do not see each other's results. So the last few snapshots are merged.
 import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { isWithheld } from "../store/store.ts";
@@ -30,15 +32,18 @@ async function storedRuns(repository: Catalogue, search: RunSearch): Promise<rea
   const { until = endOfTime, isExact, read = (name: SnapshotName) => readUndamaged(repository, name) } = search;
   return await retryIfForgotten(async () => {
     const listed = await listUpTo(repository, until);
-    const ofShards = (): Promise<readonly Snapshot[]> => lastShardRuns(repository, listed, { ...search, read });
-    const last = listed.slice(-newestRuns);
-    if (last.some(({ shard }) => shard)) return await ofShards();
-    const newest = last.at(-1);
+    const readShardRuns = (): Promise<readonly Snapshot[]> => lastShardRuns(repository, listed, { ...search, read });
+    const recent = listed.slice(-newestRuns);
+    if (recent.some(({ shard }) => shard)) return await readShardRuns();
+    const newest = recent.at(-1);
+    // Unlike `read`, this throws if the snapshot is damaged.
     if (isExact && newest) await repository.readSnapshot(newest);
-    let snapshots = await readRuns(last, read);
-    if (snapshots.length > 0 || last.length < newestRuns) return snapshots;
+    let snapshots = await readRuns(recent, read);
+    if (snapshots.length > 0 || recent.length < newestRuns) return snapshots;
+
+    // All recent snapshots are damaged. Go back in batches until one can be read.
     const names = (await repository.snapshots()).filter(({ time }) => time <= until);
-    if (names.some(({ shard }) => shard)) return await ofShards();
+    if (names.some(({ shard }) => shard)) return await readShardRuns();
     while (names.length > 0 && snapshots.length === 0) snapshots = await readRuns(names.splice(-newestRuns), read);
     return snapshots;
   });
@@ -53,12 +58,12 @@ async function readRuns(
   read: (name: SnapshotName) => Promise<Snapshot | undefined>,
 ): Promise<readonly Snapshot[]> {
   let withheld: RelightError | undefined;
-  const passOver = (error: unknown): undefined => {
+  const skipIfWithheld = (error: unknown): undefined => {
     if (!isWithheld(error)) throw error;
     withheld = error;
   };
-  const found = await Promise.all(names.map((name) => read(name).catch(passOver)));
-  const snapshots = found.filter((one) => one !== undefined);
+  const results = await Promise.all(names.map((name) => read(name).catch(skipIfWithheld)));
+  const snapshots = results.filter((snapshot) => snapshot !== undefined);
   if (withheld && snapshots.length === 0) throw withheld;
   return snapshots;
 }
@@ -82,15 +87,15 @@ export async function exactEntries(repository: Catalogue, until?: Date): Promise
 export function mergeEntries(snapshots: readonly Snapshot[], shard?: Shard): Map<string, StreamEntry> {
   const entries = new Map<string, StreamEntry>();
   for (const [index, snapshot] of snapshots.entries()) {
-    const later = snapshots.slice(index + 1).filter((one) => overlaps(one.shard, snapshot.shard));
+    const later = snapshots.slice(index + 1).filter((run) => overlaps(run.shard, snapshot.shard));
     for (const entry of snapshot.streams) {
       if (!isInShard(entry, shard)) continue;
-      const newest = later.findLast((one) => isInShard(entry, one.shard));
+      const newest = later.findLast((run) => isInShard(entry, run.shard));
       // The newest run of a stream already includes every run that ended before it began.
       if (newest && snapshot.finished < newest.started) continue;
       const key = keyOf(entry);
-      const known = entries.get(key);
-      if (known === undefined || known.takenAt <= entry.takenAt) entries.set(key, entry);
+      const previous = entries.get(key);
+      if (previous === undefined || previous.takenAt <= entry.takenAt) entries.set(key, entry);
     }
   }
   return entries;
@@ -127,8 +132,8 @@ export function readUndamaged(catalogue: Catalogue, name: SnapshotName): Promise
 }
 
 /**
- * Reads snapshots in order. Skips those that are damaged, or were forgotten since they were listed. What only shows
- * snapshots may skip more, with `isSkipped`.
+ * Reads snapshots in order. Skips those that are damaged, or were forgotten since they were listed. Callers that only
+ * display snapshots may skip more, with `isSkipped`.
  */
 export async function* readableSnapshots(
   catalogue: Catalogue,

@@ -1,3 +1,5 @@
+// Repairs the order of snapshots that a wrong clock has dated before the creation of the repository (`past`) or after the
+// present (`future`). Stream sequences serve as a logical clock. See RP-59 in docs/design/repository.md.
 import { systemClock } from "../../system/clock.ts";
 import type { Move, SnapshotName, SnapshotOrder } from "./catalogue.ts";
 import { keyOf } from "./latest-entries.ts";
@@ -6,7 +8,7 @@ import { overlaps, shardKey } from "./shard-cover.ts";
 import type { Snapshot, StreamEntry } from "./snapshot.ts";
 
 /**
- * Finds the place of snapshots with unbelievable times among the `trusted` ones, by how far their streams had got.
+ * Assigns new times to misdated snapshots, by comparing the progress of their streams with the `trusted` snapshots.
  * Without such evidence a snapshot stays where it is, because the clock that doubts it may be the wrong one. All lists
  * are sorted oldest first.
  */
@@ -14,10 +16,10 @@ export async function placeByContent(evidence: SnapshotOrder, names: ByTrust): P
   const moves: Move[] = [];
   // Snapshots without common streams say nothing about each other.
   for (const [key, [first]] of Map.groupBy([...names.past, ...names.future], shardKey)) {
-    const isOwn = (one: SnapshotName): boolean => shardKey(one) === key;
+    const isOfShard = (snapshot: SnapshotName): boolean => shardKey(snapshot) === key;
     const trusted = names.trusted.filter(({ shard }) => overlaps(shard, first?.shard));
-    const own = { past: names.past.filter(isOwn), trusted, future: names.future.filter(isOwn) };
-    moves.push(...(await placeOfOneShard(evidence, own)));
+    const ofShard = { past: names.past.filter(isOfShard), trusted, future: names.future.filter(isOfShard) };
+    moves.push(...(await placeOfOneShard(evidence, ofShard)));
   }
   return moves;
 }
@@ -25,26 +27,30 @@ export async function placeByContent(evidence: SnapshotOrder, names: ByTrust): P
 type ByTrust = Readonly<Record<"past" | "trusted" | "future", readonly SnapshotName[]>>;
 
 async function placeOfOneShard(evidence: SnapshotOrder, { past, trusted, future }: ByTrust): Promise<readonly Move[]> {
-  const isAfter = async (one: SnapshotName | undefined, other: SnapshotName | undefined): Promise<boolean> => {
-    if (one === undefined || other === undefined) return false;
-    const later = await evidence.stored(one);
+  const isAfter = async (snapshot: SnapshotName | undefined, other: SnapshotName | undefined): Promise<boolean> => {
+    if (snapshot === undefined || other === undefined) return false;
+    const later = await evidence.stored(snapshot);
     const earlier = await evidence.stored(other);
     return later !== undefined && earlier !== undefined && continues(later, earlier);
   };
-  const places: { readonly name: SnapshotName; readonly index: number }[] = [];
+  // `index`: the first trusted snapshot that comes after the misdated one.
+  const insertions: { readonly name: SnapshotName; readonly index: number }[] = [];
   for (const name of past.toReversed()) {
     if (!(await isAfter(name, trusted[0]))) break;
-    places.unshift({ name, index: await firstOf(trusted, (one) => isAfter(one, name)) });
+    insertions.unshift({ name, index: await findFirstIndex(trusted, (snapshot) => isAfter(snapshot, name)) });
   }
   for (const name of future) {
     if (!(await isAfter(trusted.at(-1), name))) break;
-    places.push({ name, index: await firstOf(trusted, (one) => isAfter(one, name)) });
+    insertions.push({ name, index: await findFirstIndex(trusted, (snapshot) => isAfter(snapshot, name)) });
   }
   const moves: Move[] = [];
-  for (const [index, group] of Map.groupBy(places, (place) => place.index)) {
+  for (const [index, group] of Map.groupBy(insertions, (insertion) => insertion.index)) {
     const next = trusted[index];
-    const began = next && (await evidence.stored(next))?.started;
-    const before = Math.min(Number(next?.time ?? systemClock.now()), Date.parse(began ?? "") || systemClock.now());
+    const nextStarted = next && (await evidence.stored(next))?.started;
+    const before = Math.min(
+      Number(next?.time ?? systemClock.now()),
+      Date.parse(nextStarted ?? "") || systemClock.now(),
+    );
     const names = group.map(({ name }) => name);
     moves.push(...(await placeBetween(evidence, names, { after: trusted[index - 1]?.time.getTime() ?? 0, before })));
   }
@@ -63,7 +69,10 @@ export async function placeBetween(
   const moves: Move[] = [];
   let last = after;
   for (const [index, name] of names.entries()) {
-    last = Math.max(last + 1, Math.min((await evidence.serverTime(name)) + 1, before - (names.length - index)));
+    const preferred = (await evidence.serverTime(name)) + 1;
+    // Leave a millisecond for each remaining snapshot.
+    const latestAllowed = before - (names.length - index);
+    last = Math.max(last + 1, Math.min(preferred, latestAllowed));
     moves.push({ name, time: new Date(last) });
   }
   return moves;
@@ -73,24 +82,30 @@ export async function placeBetween(
 function continues(later: Snapshot, earlier: Snapshot): boolean {
   // Runs that overlap have no order.
   if (later.started <= earlier.finished && earlier.started <= later.finished) return false;
-  const isOfEarlier = (time: string): boolean => earlier.started <= time && time <= earlier.finished;
+  const isDuringEarlierRun = (time: string): boolean => earlier.started <= time && time <= earlier.finished;
   const timesOf = ({ takenAt, beforeLosses = [] }: StreamEntry): readonly string[] => [takenAt, ...beforeLosses];
-  if (later.streams.some((entry) => timesOf(entry).some(isOfEarlier))) return true;
-  const before = new Map(earlier.streams.map((entry) => [keyOf(entry), entry]));
+  const refersToEarlierRun = later.streams.some((entry) => timesOf(entry).some(isDuringEarlierRun));
+  if (refersToEarlierRun) return true;
+
+  const unmatched = new Map(earlier.streams.map((entry) => [keyOf(entry), entry]));
+  // For each stream: positive if it is new or has advanced, negative if it is behind, and 0 without evidence.
   const steps = later.streams.map((entry) => {
-    const was = before.get(keyOf(entry));
-    before.delete(keyOf(entry));
-    if (was === undefined) return entry.vanishedAt === null && isInShard(entry, earlier.shard) ? 1 : 0;
+    const previous = unmatched.get(keyOf(entry));
+    unmatched.delete(keyOf(entry));
+    if (previous === undefined) return entry.vanishedAt === null && isInShard(entry, earlier.shard) ? 1 : 0;
     // Sequences may begin again after a loss.
-    if (entry.beforeLosses?.[0] !== was.beforeLosses?.[0]) return 0;
-    return entry.lastSequence - was.lastSequence || was.messages - entry.messages;
+    if (entry.beforeLosses?.[0] !== previous.beforeLosses?.[0]) return 0;
+    // At the same last sequence, the message count can only fall.
+    return entry.lastSequence - previous.lastSequence || previous.messages - entry.messages;
   });
-  const lacksStreams = [...before.values()].some((one) => one.vanishedAt === null && isInShard(one, later.shard));
+  const lacksStreams = [...unmatched.values()].some(
+    (entry) => entry.vanishedAt === null && isInShard(entry, later.shard),
+  );
   return !lacksStreams && steps.some((step) => step > 0) && steps.every((step) => step >= 0);
 }
 
 /** A binary search for the first snapshot that passes. Returns the length of the list if none does. */
-async function firstOf(
+async function findFirstIndex(
   names: readonly SnapshotName[],
   passes: (name: SnapshotName) => Promise<boolean>,
 ): Promise<number> {

@@ -5,14 +5,23 @@ import { backupsWithLosses, detectedLosses } from "./record-losses.ts";
 import { isInShard } from "./shard.ts";
 import type { StreamEntry } from "./snapshot.ts";
 
+/** An open loss without a stored record. `backupAt`: the time of the last backup before it. */
+interface UnrecordedLoss {
+  readonly entry: StreamEntry;
+  readonly backupAt: string;
+}
+
 type LossesByStream = ReadonlyMap<string, readonly LossRecord[]>;
 
-/** The first of these has the backup before the loss, and some may be runs over other streams. */
+/** How far to search from the backup before a loss. The next snapshots may be from runs over other streams. */
 const snapshotsPerLoss = 8;
+/** Bounds the reads of one call. */
 const maxSnapshots = 64;
 
 /**
- * Reads the records of open losses. Release 1.2 and earlier store none, and drop those of later releases. Such a record
+ * Reads the records of open losses, which say what happened and when it was detected.
+ *
+ * Release 1.2 and earlier store none, and drop those of later releases. Such a record
  * is rebuilt from the snapshot that detected the loss, as long as retention keeps that.
  */
 export class LossReader {
@@ -24,40 +33,51 @@ export class LossReader {
     this.#catalogue = catalogue;
   }
 
-  /** The entries with their `losses` complete. A loss that a restore has opened has no record. Throws the store's errors. */
+  /** Fills in the `losses` of each entry. A loss that a restore has opened has no record. Throws the store's errors. */
   async complete(entries: readonly StreamEntry[]): Promise<readonly StreamEntry[]> {
-    const records = await this.#read(entries);
+    const records = await this.#readRecords(entries);
     return entries.map((entry) => {
       const losses = records.get(keyOf(entry));
       return losses || entry.losses ? { ...entry, losses } : entry;
     });
   }
 
-  async #read(entries: readonly StreamEntry[]): Promise<LossesByStream> {
+  async #readRecords(entries: readonly StreamEntry[]): Promise<LossesByStream> {
     const records = new Map<string, readonly LossRecord[]>();
-    const unrecorded: { readonly entry: StreamEntry; readonly backupAt: string }[] = [];
+    const unrecorded: UnrecordedLoss[] = [];
     for (const entry of entries) {
-      const open = backupsWithLosses(entry);
-      const stored = entry.losses?.filter(({ backupAt }) => open.includes(backupAt)) ?? [];
+      const openLossTimes = backupsWithLosses(entry);
+      const stored = entry.losses?.filter(({ backupAt }) => openLossTimes.includes(backupAt)) ?? [];
       if (stored.length > 0) records.set(keyOf(entry), stored);
-      for (const backupAt of open)
+      for (const backupAt of openLossTimes)
         if (!stored.some((record) => record.backupAt === backupAt)) unrecorded.push({ entry, backupAt });
     }
-    if (unrecorded.length === 0) return records;
+    if (unrecorded.length > 0) await this.#rebuildInto(records, unrecorded);
+    return records;
+  }
 
-    const names = await this.#catalogue.snapshots();
+  /** Searches for the snapshot that detected each loss. Recent losses go first, in case the read limit is reached. */
+  async #rebuildInto(records: Map<string, readonly LossRecord[]>, losses: readonly UnrecordedLoss[]): Promise<void> {
+    const snapshots = await this.#catalogue.snapshots();
     const searched = new Set<SnapshotName>();
-    for (const { entry, backupAt } of unrecorded.sort((a, b) => b.backupAt.localeCompare(a.backupAt))) {
-      const later = names.filter(({ time, shard }) => Number(time) >= Date.parse(backupAt) && isInShard(entry, shard));
-      for (const name of later.slice(0, snapshotsPerLoss)) {
-        if (!searched.has(name) && searched.add(name).size > maxSnapshots) return records;
-        const record = (await this.#detectedIn(name))?.get(keyOf(entry))?.find((loss) => loss.backupAt === backupAt);
-        if (record) records.set(keyOf(entry), inDetectionOrder([record, ...(records.get(keyOf(entry)) ?? [])]));
-        // A stream that has vanished may be created again, which is a second record of the same loss.
-        if (record && (record.kind !== "vanished" || entry.vanishedAt !== null)) break;
+    const newestFirst = losses.toSorted((a, b) => b.backupAt.localeCompare(a.backupAt));
+    for (const { entry, backupAt } of newestFirst) {
+      const key = keyOf(entry);
+      const sinceBackup = snapshots.filter(
+        ({ time, shard }) => Number(time) >= Date.parse(backupAt) && isInShard(entry, shard),
+      );
+      for (const snapshot of sinceBackup.slice(0, snapshotsPerLoss)) {
+        searched.add(snapshot);
+        if (searched.size > maxSnapshots) return;
+        const detected = await this.#detectedIn(snapshot);
+        const record = detected?.get(key)?.find((loss) => loss.backupAt === backupAt);
+        if (!record) continue;
+        records.set(key, inDetectionOrder([record, ...(records.get(key) ?? [])]));
+        // If a deleted stream exists again, a later snapshot has a second record of the same loss.
+        const wasRecreated = record.kind === "vanished" && entry.vanishedAt === null;
+        if (!wasRecreated) break;
       }
     }
-    return records;
   }
 
   /**
@@ -69,7 +89,7 @@ export class LossReader {
     pinnedAt: string,
   ): Promise<{ readonly notBefore: string; readonly seenAt: string }> {
     const notBefore = last.beforeLosses?.findLast((time) => time >= pinnedAt) ?? pinnedAt;
-    const record = (await this.#read([last])).get(keyOf(last))?.find(({ backupAt }) => backupAt === notBefore);
+    const record = (await this.#readRecords([last])).get(keyOf(last))?.find(({ backupAt }) => backupAt === notBefore);
     return { notBefore, seenAt: record?.seenAt ?? last.takenAt };
   }
 
@@ -77,6 +97,7 @@ export class LossReader {
     const reading = this.#detected.get(name.id) ?? this.#catalogue.readSnapshot(name).then(detectedLosses);
     this.#detected.set(name.id, reading);
     return await reading.catch((error: unknown) => {
+      // Failures are not cached.
       this.#detected.delete(name.id);
       return unlessUnreadable(error);
     });

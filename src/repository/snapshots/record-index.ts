@@ -1,3 +1,4 @@
+// Writes and reads stream records whose segment lists are partly stored in shared index pages. See plan-index.ts.
 import { readAhead } from "../../system/in-parallel.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
 import type { PieceWriter } from "./catalogue.ts";
@@ -27,10 +28,10 @@ export interface WrittenRecord extends Pick<StreamEntry, "record" | "packs"> {
   readonly pages: readonly IndexPage[];
 }
 
-/** A list of this many segments is short. Earlier versions can read a record without pages, so pages must pay. */
-const shortList = 64;
+/** Earlier releases cannot read index pages, so a short list stays in the record. */
+const maxInlineSegments = 64;
 /** A segment takes about 50 bytes in a list, which is little beside this many bytes of new messages. */
-const bytesForSegment = 2048;
+const addedBytesPerInlineSegment = 2048;
 
 /**
  * Adds a record, and the index pages that it needs besides `record.pages`. `addedBytes`: the stored size of the stream's
@@ -42,8 +43,10 @@ export async function storeRecord(
   addedBytes = 0,
 ): Promise<WrittenRecord> {
   const segments = withNeededOutlines(record.segments, record.config);
-  const isShort = segments.length <= shortList + addedBytes / bytesForSegment;
-  const parts: readonly IndexPart[] = isShort ? [{ kind: "own", segments }] : planIndex(segments, record.pages ?? []);
+  const fitsInline = segments.length <= maxInlineSegments + addedBytes / addedBytesPerInlineSegment;
+  const parts: readonly IndexPart[] = fitsInline
+    ? [{ kind: "own", segments }]
+    : planIndex(segments, record.pages ?? []);
   const pages = new Set<IndexPage>();
   const listed: (readonly (Segment | PageSlice)[])[] = [];
   for (const part of parts) {
@@ -78,20 +81,21 @@ const concurrency = 12;
 /** Reads the pages of a record. Throws what `read` throws, if no copy of a page can be read. */
 export async function withSegments(stored: StoredRecord, read: ReadPiece): Promise<StreamRecord> {
   const { listed, ...record } = stored;
-  const keyOf = ({ page: [first] }: PageSlice): string => `${first?.pack} ${first?.offset}`;
-  const wanted = new Map(listed.filter(isSlice).map((slice) => [keyOf(slice), slice.page]));
+  const pageKey = ({ page: [first] }: PageSlice): string => `${first?.pack} ${first?.offset}`;
+  const copiesByPage = new Map(listed.filter(isSlice).map((slice) => [pageKey(slice), slice.page]));
   const reading = readAhead(
-    [...wanted],
+    [...copiesByPage],
     concurrency,
     async ([key, copies]) => [key, await readPage(copies, read)] as const,
   );
   const pages = new Map(await Array.fromAsync(reading));
-  const segments = listed.flatMap((one) =>
-    isSlice(one) ? (pages.get(keyOf(one)) as IndexPage).segments.slice(one.from, one.from + one.count) : one,
+  const segments = listed.flatMap((item) =>
+    isSlice(item) ? (pages.get(pageKey(item)) as IndexPage).segments.slice(item.from, item.from + item.count) : item,
   );
   return { ...record, segments, ...(pages.size > 0 && { pages: [...pages.values()] }) };
 }
 
+/** Falls back to the next copy if one is unreadable. */
 async function readPage(copies: readonly PiecePlace[], read: ReadPiece): Promise<IndexPage> {
   for (let index = 0; ; index++) {
     try {

@@ -7,7 +7,7 @@ import { isWithheld, type StoredObject } from "../store/store.ts";
 import type { Catalogue } from "./catalogue.ts";
 import type { Snapshot, StreamEntry } from "./snapshot.ts";
 
-/** A person no longer needs the backups before the losses of a stream. */
+/** Accepts the losses of a stream, so that retention may delete the backups before them. */
 export interface Release {
   readonly account: string;
   readonly stream: string;
@@ -23,7 +23,7 @@ export interface Release {
 
 const prefix = "snapshots/release-";
 
-/** List the snapshots first: that finds the times which a wrong clock gave. */
+/** List the snapshots first: that loads the clock corrections, which apply to `until`. */
 export async function readReleases(
   catalogue: Pick<Catalogue, "store" | "readNote" | "timeline">,
   writtenSince = new Date(0),
@@ -52,11 +52,12 @@ export async function writeRelease(catalogue: Catalogue, release: Release): Prom
 export const isReleased = (
   releases: readonly Release[],
   { account, stream, takenAt }: Pick<StreamEntry, "account" | "stream" | "takenAt">,
-): boolean => releases.some((one) => one.account === account && one.stream === stream && takenAt <= one.until);
+): boolean =>
+  releases.some((release) => release.account === account && release.stream === stream && takenAt <= release.until);
 
 /**
- * A backup that runs beside a release repeats the losses that it knew at its start. So a release counts whichever
- * snapshot is the last. It asks the store only if a loss is open. Throws the store's errors.
+ * Removes released losses from snapshots. This happens on every read because of a race: a backup that overlaps a release
+ * writes the released losses again. It asks the store only if a loss is open. Throws the store's errors.
  */
 export async function withoutReleased(
   catalogue: Catalogue,
@@ -65,11 +66,11 @@ export async function withoutReleased(
   const hasLoss = ({ vanishedAt, beforeLosses }: StreamEntry): boolean => vanishedAt !== null || !!beforeLosses;
   const releases = snapshots.some(({ streams }) => streams.some(hasLoss)) ? await readReleases(catalogue) : [];
   if (releases.length === 0) return snapshots;
-  const openOf = (entry: StreamEntry): StreamEntry | [] => {
+  const dropReleasedLosses = (entry: StreamEntry): StreamEntry | [] => {
     if (!hasLoss(entry)) return entry;
     if (entry.vanishedAt !== null && isReleased(releases, entry)) return [];
-    const open = entry.beforeLosses?.filter((takenAt) => !isReleased(releases, { ...entry, takenAt }));
-    return { ...entry, beforeLosses: open?.length ? open : undefined };
+    const unreleased = entry.beforeLosses?.filter((takenAt) => !isReleased(releases, { ...entry, takenAt }));
+    return { ...entry, beforeLosses: unreleased?.length ? unreleased : undefined };
   };
-  return snapshots.map((snapshot) => ({ ...snapshot, streams: snapshot.streams.flatMap(openOf) }));
+  return snapshots.map((snapshot) => ({ ...snapshot, streams: snapshot.streams.flatMap(dropReleasedLosses) }));
 }

@@ -1,3 +1,5 @@
+// Shard i/n has the streams whose hash is i modulo n. The number of shards can change between backups, so these functions
+// also compare shards of different counts. A "cover" is a set of shards that together have every stream of another one.
 import { type Shard, shardText } from "./shard.ts";
 
 /** What has the streams of a shard, or all streams if `shard` is undefined: a snapshot, a report or a log object. */
@@ -5,21 +7,21 @@ export interface OfShard {
   readonly shard?: Shard | undefined;
 }
 
-const all: Shard = { index: 0, count: 1 };
+const allStreams: Shard = { index: 0, count: 1 };
 
 const commonDivisor = (a: number, b: number): number => (b === 0 ? a : commonDivisor(b, a % b));
 
 /** Whether a stream can belong to both: 1/2 overlaps 1/4 and 3/4, and every shard of three. Pure. */
-export function overlaps(one: Shard = all, other: Shard = all): boolean {
-  const divisor = commonDivisor(one.count, other.count);
-  return one.index % divisor === other.index % divisor;
+export function overlaps(shard: Shard = allStreams, other: Shard = allStreams): boolean {
+  const divisor = commonDivisor(shard.count, other.count);
+  return shard.index % divisor === other.index % divisor;
 }
 
 /** Whether every stream of `part` belongs to `whole`. Pure. */
-export const isWithin = (part: Shard = all, whole: Shard = all): boolean =>
+export const isWithin = (part: Shard = allStreams, whole: Shard = allStreams): boolean =>
   part.count % whole.count === 0 && overlaps(part, whole);
 
-export const shardKey = ({ shard = all }: OfShard): string => shardText(shard);
+export const shardKey = ({ shard = allStreams }: OfShard): string => shardText(shard);
 
 /** Collects shards until they have every stream of a wanted one between them. */
 export class ShardCover {
@@ -27,17 +29,18 @@ export class ShardCover {
   readonly #byCount = new Map<number, Set<number>>();
   isComplete = false;
 
-  constructor(wanted: Shard = all) {
+  constructor(wanted: Shard = allStreams) {
     this.#wanted = wanted;
   }
 
   /** Returns false for a shard that adds nothing. */
-  add(shard: Shard = all): boolean {
+  add(shard: Shard = allStreams): boolean {
     const { index, count } = shard;
-    const seen = this.#byCount.get(count) ?? new Set();
-    if (this.isComplete || seen.has(index) || !overlaps(shard, this.#wanted)) return false;
-    this.#byCount.set(count, seen.add(index));
-    this.isComplete = seen.size === count / commonDivisor(count, this.#wanted.count);
+    const indexes = this.#byCount.get(count) ?? new Set();
+    if (this.isComplete || indexes.has(index) || !overlaps(shard, this.#wanted)) return false;
+    this.#byCount.set(count, indexes.add(index));
+    const overlappingShards = count / commonDivisor(count, this.#wanted.count);
+    this.isComplete = indexes.size === overlappingShards;
     return true;
   }
 }
@@ -53,10 +56,10 @@ export function newestCover<Item extends OfShard>(
 ): { readonly items: readonly Item[]; readonly isComplete: boolean } {
   const covers = Array.from({ length: times }, () => new ShardCover(wanted));
   const isComplete = (): boolean => covers.every((cover) => cover.isComplete);
-  const found: Item[] = [];
-  for (let at = items.length - 1; at >= 0 && !isComplete(); at--) {
-    const item = items[at] as Item;
-    if (covers.some((cover) => cover.add(item.shard))) found.push(item);
+  const selected: Item[] = [];
+  for (let index = items.length - 1; index >= 0 && !isComplete(); index--) {
+    const item = items[index] as Item;
+    if (covers.some((cover) => cover.add(item.shard))) selected.push(item);
   }
-  return { items: found.reverse(), isComplete: isComplete() };
+  return { items: selected.reverse(), isComplete: isComplete() };
 }

@@ -15,7 +15,7 @@ export interface RunSearch {
   readonly isExact?: boolean | undefined;
   /** Only the snapshots that have streams of this shard. */
   readonly shard?: Shard | undefined;
-  /** Also the last snapshots of shards that add no entry, for what else they say. */
+  /** Include recent snapshots that contribute no entry, for callers that need their other fields. */
   readonly withEarlier?: boolean | undefined;
   /** Returns undefined for a damaged snapshot. Default: it is read from the repository. */
   readonly read?: ((name: SnapshotName) => Promise<Snapshot | undefined>) | undefined;
@@ -33,7 +33,7 @@ export async function listBack(
   isEnough: (names: readonly SnapshotName[]) => boolean,
 ): Promise<readonly SnapshotName[]> {
   if (isEnough(newest)) return newest;
-  const count = newest.reduce((most, { shard }) => Math.max(most, shard?.count ?? 1), 1);
+  const count = newest.reduce((max, { shard }) => Math.max(max, shard?.count ?? 1), 1);
   const longer = await catalogue.snapshots({ newest: true, atLeast: 2 * newestRuns * count });
   return isEnough(longer) ? longer : await catalogue.snapshots();
 }
@@ -44,35 +44,45 @@ export async function lastShardRuns(
   newest: readonly SnapshotName[],
   { until, isExact, shard, withEarlier, read }: RunSearch & { readonly read: NonNullable<RunSearch["read"]> },
 ): Promise<readonly Snapshot[]> {
-  const found = new Map<string, Snapshot | undefined>();
-  let withheld: RelightError | undefined;
+  // Undefined marks a snapshot that could not be read.
+  const snapshotsById = new Map<string, Snapshot | undefined>();
+  let accessError: RelightError | undefined;
   const readAll = (names: readonly SnapshotName[], mustRead = false): Promise<void> =>
     inParallel(
-      names.filter(({ id }) => !found.has(id)),
+      names.filter(({ id }) => !snapshotsById.has(id)),
       concurrency,
       async (name) => {
         const snapshot = await (mustRead ? catalogue.readSnapshot(name) : read(name)).catch((error: unknown) => {
           if (mustRead || !isRelightError(error) || !isWithheld(error)) throw error;
-          withheld = error;
+          accessError = error;
         });
-        found.set(name.id, snapshot ?? undefined);
+        snapshotsById.set(name.id, snapshot ?? undefined);
       },
     );
-  const isUsable = ({ id, time }: SnapshotName): boolean =>
-    !(until && time > until) && (!found.has(id) || found.get(id) !== undefined);
+  const isUsable = ({ id, time }: SnapshotName): boolean => {
+    const isTooNew = until !== undefined && time > until;
+    const isUnreadable = snapshotsById.has(id) && snapshotsById.get(id) === undefined;
+    return !isTooNew && !isUnreadable;
+  };
+  /** The newest usable snapshots that together include every stream `times` times. */
   const cover = (names: readonly SnapshotName[], times: number) => newestCover(names.filter(isUsable), shard, times);
-  for (let names = newest; ; ) {
-    names = await listBack(catalogue, names, (some) => cover(some, newestRuns).isComplete);
-    const last = cover(names, 1);
-    await readAll(last.items, isExact);
-    if (!last.items.every(isUsable)) continue;
+
+  let names = newest;
+  for (;;) {
+    names = await listBack(catalogue, names, (listed) => cover(listed, newestRuns).isComplete);
+    const lastRound = cover(names, 1);
+    await readAll(lastRound.items, isExact);
+    // If one turned out to be unreadable, choose again without it.
+    if (!lastRound.items.every(isUsable)) continue;
     // A backup without any snapshot of a stream would forget its losses.
-    if (withheld && !last.isComplete) throw withheld;
-    const began = Math.min(...last.items.map(({ id }) => Date.parse(found.get(id)?.started ?? "")));
-    const wanted = cover(names, newestRuns).items.filter(
-      (name) => withEarlier || last.items.includes(name) || name.time.getTime() >= began,
+    if (accessError && !lastRound.isComplete) throw accessError;
+
+    // Runs that overlapped the last round may have newer entries.
+    const roundStart = Math.min(...lastRound.items.map(({ id }) => Date.parse(snapshotsById.get(id)?.started ?? "")));
+    const selected = cover(names, newestRuns).items.filter(
+      (name) => withEarlier || lastRound.items.includes(name) || name.time.getTime() >= roundStart,
     );
-    await readAll(wanted);
-    return wanted.flatMap(({ id }) => found.get(id) ?? []);
+    await readAll(selected);
+    return selected.flatMap(({ id }) => snapshotsById.get(id) ?? []);
   }
 }

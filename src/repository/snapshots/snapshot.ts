@@ -63,7 +63,7 @@ export const isLoss = <Note extends Pick<Unexpected, "code">>(note: Note): note 
 export const isUnlisted = ({ code, stream }: Pick<Unexpected, "code" | "stream">): boolean =>
   code === "incomplete" && stream === "*";
 
-export const needsUndo = (one: Pick<Unexpected, "code">): boolean => isLoss(one) || one.code === "consumer-ahead";
+export const needsUndo = (note: Pick<Unexpected, "code">): boolean => isLoss(note) || note.code === "consumer-ahead";
 
 /** The result of one run. It is written last, when all its packs are durable. */
 export interface Snapshot {
@@ -132,7 +132,7 @@ type StoredEntry = readonly [
 
 /** The encoding is compact, because even a run without changes lists every stream. */
 export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot): object {
-  const packs = [...new Set(streams.flatMap((one) => [one.record.pack, ...one.packs]))];
+  const packs = [...new Set(streams.flatMap((entry) => [entry.record.pack, ...entry.packs]))];
   const index = new Map(packs.map((name, at) => [name, at]));
   const at = (pack: string): number => index.get(pack) as number;
   const safety = streams.flatMap(({ isSafety }, index) => (isSafety ? [index] : []));
@@ -149,26 +149,26 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
     safety: safety.length > 0 ? safety : undefined,
     restarted: restarted.length > 0 ? restarted : undefined,
     lossRecords: lossRecords.length > 0 ? Object.fromEntries(lossRecords) : undefined,
-    streams: streams.map((one) => [
-      one.account,
-      one.stream,
-      [at(one.record.pack), one.record.offset, one.record.length],
-      one.packs.map(at),
-      one.messages,
-      one.lastSequence,
-      one.takenAt,
-      one.vanishedAt,
-      ...(one.beforeLosses ?? []),
+    streams: streams.map((entry) => [
+      entry.account,
+      entry.stream,
+      [at(entry.record.pack), entry.record.offset, entry.record.length],
+      entry.packs.map(at),
+      entry.messages,
+      entry.lastSequence,
+      entry.takenAt,
+      entry.vanishedAt,
+      ...(entry.beforeLosses ?? []),
     ]),
   };
-  return shardOfId(id) ? { format: stored.format, formatVersion: 2, streams: stumblingBlock, ofShard: stored } : stored;
+  return shardOfId(id) ? { format: stored.format, formatVersion: 2, streams: poisonEntries, ofShard: stored } : stored;
 }
 
 /**
  * The first release checks no version, and would take a shard's streams for all: its `forget` would thin out the other
  * shards. It fails on this entry before it changes anything, and its error quotes the text.
  */
-const stumblingBlock = [["", "", ["a snapshot of a shard. Upgrade Relight", 0, 0], []]];
+const poisonEntries = [["", "", ["a snapshot of a shard. Upgrade Relight", 0, 0], []]];
 
 export function decodeSnapshot(id: string, stored: unknown): Snapshot {
   const { ofShard = stored as StoredSnapshot } = stored as { readonly ofShard?: StoredSnapshot };
@@ -187,8 +187,10 @@ export function decodeSnapshot(id: string, stored: unknown): Snapshot {
   const shard = shardOfId(id);
   const name = (at: number): string => packs[at] as string;
   const comparedOf = (index: number): Pick<StreamEntry, "compared"> => {
-    const one = compared?.[index];
-    return one ? { compared: { at: one[0], since: one[1], next: one[2] } } : {};
+    const progress = compared?.[index];
+    if (!progress) return {};
+    const [at, since, next] = progress;
+    return { compared: { at, since, next } };
   };
   return {
     id,
@@ -196,13 +198,13 @@ export function decodeSnapshot(id: string, stored: unknown): Snapshot {
     ...rest,
     streams: streams.map(
       (
-        [account, stream, [pack, offset, length], own, messages, lastSequence, takenAt, vanishedAt, ...before],
+        [account, stream, [pack, offset, length], packIndexes, messages, lastSequence, takenAt, vanishedAt, ...before],
         index,
       ) => ({
         account,
         stream,
         record: { pack: name(pack), offset, length },
-        packs: own.map(name),
+        packs: packIndexes.map(name),
         messages,
         lastSequence,
         takenAt,

@@ -4,7 +4,7 @@ import type { Snapshot } from "./snapshot.ts";
 import type { StreamRecord } from "./stream-record.ts";
 import { isInFuture } from "./times.ts";
 
-/** Gives another time to a snapshot that a wrong clock has dated. All times are RFC 3339. */
+/** Overrides the time of a snapshot that a wrong clock has dated, since snapshots are immutable. All times are RFC 3339. */
 export interface TimeCorrection {
   readonly id: string;
   /** The time that counts for the snapshot, and for all that its run stored. */
@@ -26,13 +26,13 @@ export function correctionOf(
 ): TimeCorrection {
   const { id, started, finished, streams } = stored;
   const from = newestTime([started, new Date(Date.parse(finished) - longestRunMs).toISOString()]);
-  const own = streams.filter(({ takenAt }) => takenAt >= from && !isInFuture(takenAt, Date.parse(finished)));
+  const entriesOfRun = streams.filter(({ takenAt }) => takenAt >= from && !isInFuture(takenAt, Date.parse(finished)));
   return {
     id,
     time: time.toISOString(),
     from,
-    to: newestTime([finished, ...own.map(({ takenAt }) => takenAt)]),
-    packs: [...new Set(own.map(({ record }) => record.pack))],
+    to: newestTime([finished, ...entriesOfRun.map(({ takenAt }) => takenAt)]),
+    packs: [...new Set(entriesOfRun.map(({ record }) => record.pack))],
   };
 }
 
@@ -45,7 +45,7 @@ export class TimeCorrections {
 
   /** Of two corrections for one snapshot, the later one in the list counts. */
   constructor(corrections: readonly TimeCorrection[] = []) {
-    this.#byId = new Map(corrections.map((one) => [one.id, one]));
+    this.#byId = new Map(corrections.map((correction) => [correction.id, correction]));
     const pairs = [...this.#byId.values()].flatMap((correction) =>
       correction.packs.map((pack) => ({ pack, correction })),
     );
@@ -60,19 +60,21 @@ export class TimeCorrections {
 
   /** Use it only for a time that is known to be wrong: a right clock reaches the same time one day. */
   ofTime(time: string): string | undefined {
-    return [...this.#byId.values()].find((one) => covers(one, time))?.time;
+    return [...this.#byId.values()].find((correction) => covers(correction, time))?.time;
   }
 
   snapshot(stored: Snapshot): Snapshot {
-    const own = this.#byId.get(stored.id);
-    const finished = own?.time ?? stored.finished;
-    const latest = Date.parse(finished);
+    const correction = this.#byId.get(stored.id);
+    const finished = correction?.time ?? stored.finished;
+    const finishedMs = Date.parse(finished);
     // A snapshot repeats entries of earlier ones. None of their times can be after its own end.
     const correct = (time: string): string => {
-      if (own && covers(own, time)) return finished;
-      if (time <= finished || !(own || isInFuture(time, latest))) return time;
+      if (correction && covers(correction, time)) return finished;
+      if (time <= finished) return time;
+      const isTolerableSkew = !correction && !isInFuture(time, finishedMs);
+      if (isTolerableSkew) return time;
       const corrected = this.ofTime(time) ?? finished;
-      return Date.parse(corrected) < latest ? corrected : finished;
+      return Date.parse(corrected) < finishedMs ? corrected : finished;
     };
     const streams = stored.streams.map((entry) => ({
       ...entry,
@@ -106,7 +108,7 @@ export class TimeCorrections {
     return {
       ...stored,
       takenAt: correct(place, stored.takenAt),
-      before: stored.before.map((one) => ({ ...one, takenAt: correct(one.record, one.takenAt) })),
+      before: stored.before.map((pinned) => ({ ...pinned, takenAt: correct(pinned.record, pinned.takenAt) })),
     };
   }
 }

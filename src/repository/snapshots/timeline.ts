@@ -17,9 +17,10 @@ import { isInFuture } from "./times.ts";
 const prefix = "snapshots/";
 export const correctionPrefix = `${prefix}clock-`;
 
+/** `past`: dated before the repository was created. `future`: dated after now. Both suggest a wrong clock. */
 type ByTrust = Partial<Record<"past" | "trusted" | "future", readonly SnapshotName[]>>;
 
-const noneFound = { key: "", corrections: [] };
+const noneInferred = { key: "", corrections: [] };
 
 interface Objects {
   readonly store: Pick<Store, "list" | "listEnds">;
@@ -37,8 +38,8 @@ export class Timeline implements SnapshotOrder {
   readonly created: Date;
   /** The stored corrections by the name of their object, in the order of writing. */
   #notes = new Map<string, readonly TimeCorrection[]>();
-  /** Corrections that follow from the content of snapshots and are not stored yet, and for which list they hold. */
-  #found: { readonly key: string; readonly corrections: readonly TimeCorrection[] } = noneFound;
+  /** Caches the corrections that were inferred from snapshot contents and are not stored yet. `key` identifies the input. */
+  #inferred: { readonly key: string; readonly corrections: readonly TimeCorrection[] } = noneInferred;
   corrections = new TimeCorrections();
   readonly expiry: ExpiryReader;
 
@@ -55,35 +56,40 @@ export class Timeline implements SnapshotOrder {
 
   /** The end of `list`. It lists all snapshots only if a wrong clock may have put a recent one elsewhere. */
   async newest(atLeast?: number): Promise<readonly SnapshotName[]> {
+    // A partial listing, which is complete from the name `wholeFrom` on.
     const { objects, wholeFrom } = await listOwnEnds(this.#objects.store, prefix, atLeast);
     if (wholeFrom === undefined) return await this.#order(objects);
     await this.expiry.refresh(objects);
-    const noted = await this.#readNotes(objects);
-    const corrections = new TimeCorrections(noted);
-    const names = sorted(namesOf(objects), corrections);
+    const storedCorrections = await this.#readStoredCorrections(objects);
+    const corrections = new TimeCorrections(storedCorrections);
+    const names = sortByCorrectedTime(namesOf(objects), corrections);
     const from = Number(timeOf(wholeFrom.slice(prefix.length)));
     const newest = names.filter(({ time }) => Number(time) >= from);
     const ids = new Set(names.map(({ id }) => id));
-    const { past = [], future = [] } = this.#byTrust(names, objects);
-    const isUnlisted = noted.some(({ id, time }) => Date.parse(time) >= from && !ids.has(id));
-    if (past.length + future.length > 0 || isUnlisted || newest.length < newestRuns) return await this.list();
-    this.#found = noneFound;
+    const { past = [], future = [] } = this.#groupByTrust(names, objects);
+    // A correction can move a snapshot from outside the partial listing into its time range.
+    const missesMovedSnapshot = storedCorrections.some(({ id, time }) => Date.parse(time) >= from && !ids.has(id));
+    const hasMisdated = past.length + future.length > 0;
+    if (hasMisdated || missesMovedSnapshot || newest.length < newestRuns) return await this.list();
+    this.#inferred = noneInferred;
     this.corrections = corrections;
     return newest;
   }
 
   async #order(objects: readonly StoredObject[]): Promise<readonly SnapshotName[]> {
     await this.expiry.refresh(objects);
-    const noted = await this.#readNotes(objects);
+    const storedCorrections = await this.#readStoredCorrections(objects);
     const named = namesOf(objects);
-    const found = await this.#find(this.#byTrust(sorted(named, new TimeCorrections(noted)), objects));
-    this.corrections = new TimeCorrections([...noted, ...found]);
-    return sorted(named, this.corrections);
+    const inferred = await this.#inferCorrections(
+      this.#groupByTrust(sortByCorrectedTime(named, new TimeCorrections(storedCorrections)), objects),
+    );
+    this.corrections = new TimeCorrections([...storedCorrections, ...inferred]);
+    return sortByCorrectedTime(named, this.corrections);
   }
 
-  async #readNotes(objects: readonly StoredObject[]): Promise<readonly TimeCorrection[]> {
+  async #readStoredCorrections(objects: readonly StoredObject[]): Promise<readonly TimeCorrection[]> {
     const notes = new Map<string, readonly TimeCorrection[]>();
-    for (const { name } of objects.filter((one) => one.name.startsWith(correctionPrefix))) {
+    for (const { name } of objects.filter((object) => object.name.startsWith(correctionPrefix))) {
       const content = this.#notes.get(name) ?? (await this.#read<{ corrections: TimeCorrection[] }>(name))?.corrections;
       notes.set(name, content ?? []);
     }
@@ -91,7 +97,7 @@ export class Timeline implements SnapshotOrder {
     return [...notes.values()].flat();
   }
 
-  #byTrust(names: readonly SnapshotName[], objects: readonly StoredObject[]): ByTrust {
+  #groupByTrust(names: readonly SnapshotName[], objects: readonly StoredObject[]): ByTrust {
     // Imports and copies are older than the repository too, but their objects are not.
     const tooOld = new Set(
       objects.filter(({ modified }) => isInFuture(this.created, modified)).map(({ name }) => name),
@@ -104,10 +110,10 @@ export class Timeline implements SnapshotOrder {
   }
 
   async correct(moves: readonly Move[]): Promise<void> {
-    const corrections = [...this.#found.corrections, ...(await this.#correctionsOf(moves))];
+    const corrections = [...this.#inferred.corrections, ...(await this.#correctionsOf(moves))];
     if (corrections.length === 0) return;
-    const last = Number.parseInt([...this.#notes.keys()].at(-1)?.slice(correctionPrefix.length) ?? "0", 10);
-    const name = `${correctionPrefix}${String(last + 1).padStart(8, "0")}-${randomBytes(4).toString("hex")}`;
+    const lastNumber = Number.parseInt([...this.#notes.keys()].at(-1)?.slice(correctionPrefix.length) ?? "0", 10);
+    const name = `${correctionPrefix}${String(lastNumber + 1).padStart(8, "0")}-${randomBytes(4).toString("hex")}`;
     await this.#objects.writeNote(name, { corrections });
     await this.list();
   }
@@ -132,19 +138,19 @@ export class Timeline implements SnapshotOrder {
   }
 
   /** Earlier versions wrote snapshots whatever the clock said, and a reader may not be allowed to store corrections. */
-  async #find({ past = [], trusted = [], future = [] }: ByTrust): Promise<readonly TimeCorrection[]> {
-    const doubted = [...past, ...future].map(({ id }) => id);
-    const key = doubted.length === 0 ? "" : [...doubted, trusted.at(-1)?.id].join();
-    if (key === this.#found.key) return this.#found.corrections;
+  async #inferCorrections({ past = [], trusted = [], future = [] }: ByTrust): Promise<readonly TimeCorrection[]> {
+    const misdatedIds = [...past, ...future].map(({ id }) => id);
+    const key = misdatedIds.length === 0 ? "" : [...misdatedIds, trusted.at(-1)?.id].join();
+    if (key === this.#inferred.key) return this.#inferred.corrections;
     const corrections = await this.#correctionsOf(await placeByContent(this, { past, trusted, future }));
-    this.#found = { key, corrections };
+    this.#inferred = { key, corrections };
     return corrections;
   }
 
   async #correctionsOf(moves: readonly Move[]): Promise<readonly TimeCorrection[]> {
     const corrections: TimeCorrection[] = [];
     for (const { name, time } of moves) {
-      // A damaged snapshot must give way too, or it would stay the latest one.
+      // A damaged snapshot must be moved too, or it would stay the latest one.
       const at = name.time.toISOString();
       const stored = (await this.stored(name)) ?? { id: name.id, started: at, finished: at, streams: [] };
       corrections.push(correctionOf(stored, time));
@@ -174,7 +180,7 @@ const namesOf = (objects: readonly StoredObject[]): readonly SnapshotName[] =>
   });
 
 /** Snapshots of the same time keep the order of their ids. */
-const sorted = (names: readonly SnapshotName[], corrections: TimeCorrections): readonly SnapshotName[] =>
+const sortByCorrectedTime = (names: readonly SnapshotName[], corrections: TimeCorrections): readonly SnapshotName[] =>
   names
     .map((name) => ({ ...name, time: corrections.ofId(name.id) ?? name.time }))
     .sort((a, b) => a.time.getTime() - b.time.getTime());
