@@ -120,6 +120,11 @@ describe("a release", () => {
       plans.map(({ kept }) => kept.length),
       [1, 1, 1, 0, 0],
     );
+    assert.deepEqual(
+      plans.map(({ isGone }) => isGone),
+      [true, true, true, false, false],
+    );
+    assert.deepEqual(plans[1]?.kept, [{ takenAt: hoursAgo(5), messages: 1, reason: "the stream no longer exists" }]);
     assert.deepEqual(await latestKeys(scene.repository), ["APP/X_NEW", "APP/LIVE"]);
   });
 

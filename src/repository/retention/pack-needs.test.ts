@@ -14,6 +14,7 @@ import { changedStore } from "../store/guarded-store.ts";
 import type { Store } from "../store/store.ts";
 import { readPackNeeds } from "./pack-needs.ts";
 import { type PruneOptions, pruneRepository } from "./prune.ts";
+import { trimPacks } from "./trim-packs.ts";
 
 /** One pack with three segments, of which the only backup needs the middle one. */
 async function withSharedPack(context: TestContext) {
@@ -59,6 +60,71 @@ describe("trimming a pack", () => {
     assert.deepEqual(await readable(), [false, true, false]);
   });
 
+  it("stops renewing an object's lock only once a generation has replaced it", async (context) => {
+    const { scene, original, unused, last } = await withSharedPack(context);
+    const trim = (graceMs: number) =>
+      trimPacks(scene.repository, { now: new Date(), graceMs, maxRewriteBytes: 1, dryRun: false });
+    const unusedPart = { packs: 1, bytes: unused.length + last.length };
+    scene.fail("put", trimmedPrefix, "STORE_FAILED");
+    await assert.rejects(trim(1), { code: "STORE_FAILED" });
+    for (const [kind, code] of [
+      ["put", "FILE_SYSTEM"],
+      ["get", "OBJECT_ARCHIVED"],
+    ] as const) {
+      scene.heal();
+      scene.fail(kind, kind === "put" ? trimmedPrefix : original, code);
+      const { result, superseded } = await trim(1);
+      assert.deepEqual([result.deferred, result.writtenBytes, superseded], [unusedPart, 0, []]);
+    }
+    scene.heal();
+    const { result, superseded } = await trim(1);
+    assert.deepEqual([result.pending, superseded], [unusedPart, [original]]);
+    assert.deepEqual((await trim(1)).superseded, [original]);
+    const freedBytes = (await scene.memory.get(original)).length - result.writtenBytes;
+    const { freed, pending } = (await trim(0)).result;
+    assert.deepEqual([freed.bytes, pending.packs], [freedBytes, 0]);
+  });
+
+  it("trims a generation again, but never fills in a piece that it lacks", async (context) => {
+    const { scene, unused, last, prune, generations, readable } = await withSharedPack(context);
+    const needs = async (segment: Segment) =>
+      `snapshots/${await scene.snapshot(6, [await scene.backup("B", 6, { segments: [segment] })])}`;
+    const forgotten = await needs(last);
+    await prune();
+    await scene.memory.delete(forgotten);
+    assert.equal((await prune())?.pending.packs, 1);
+    await needs(unused);
+    assert.equal((await prune())?.deferred.packs, 1);
+    assert.equal((await generations()).length, 2);
+    assert.deepEqual((await readable()).slice(0, 2), [false, true]);
+  });
+
+  it("begins with the emptiest pack, deletes the oldest first, and gives up after eight refusals", async (context) => {
+    const { scene, prune, generations } = await withSharedPack(context);
+    await prune();
+    await prune();
+    const emptiestFirst = await Array.fromAsync([10, 9, 8, 7, 6, 5, 4, 3, 2], async (count) => {
+      const [used] = await scene.pack(9, Array(count).fill(scene.segment(1)));
+      return used ?? assert.fail();
+    });
+    await scene.snapshot(4, [await scene.backup("B", 4, { segments: emptiestFirst })]);
+    await prune({ maxRewriteBytes: 1 });
+    assert.equal((await generations()).length, 2);
+    scene.onRequest = () => scene.advance(1);
+    await prune({});
+    const refused: string[] = [];
+    scene.onRequest = ({ kind, name }) => {
+      if (kind !== "delete") return;
+      refused.push(name);
+      throw new RelightError("DELETION_REFUSED", name);
+    };
+    assert.equal((await prune())?.locked.packs, 9);
+    assert.deepEqual(
+      refused,
+      emptiestFirst.slice(0, 8).map(({ pack }) => `packs/${pack}`),
+    );
+  });
+
   it("needs the format marker, because earlier releases cannot read generations", async (context) => {
     const { scene, prune, generations } = await withSharedPack(context);
     await scene.memory.delete(perStreamMarker);
@@ -90,6 +156,7 @@ describe("trimming a pack", () => {
       );
       await prune();
     }
+    assert.equal((await generations()).length, 3);
     const newest = (await generations()).at(-1) ?? "";
     const wholeObjectIsArchived = (store: Store) =>
       changedStore(store, {
