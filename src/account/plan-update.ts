@@ -73,9 +73,10 @@ export function planUpdate(
   }
   const forGood = fixedStreamFields(after, before, version);
   const changes = [...describeFields(fields, info.config, config), ...consumers.changes];
+  const actionIfAllowed = changes.length > 0 ? "update" : "unchanged";
   return {
     stream: config.name,
-    action: refusals.length > 0 ? "refuse" : changes.length > 0 ? "update" : "unchanged",
+    action: refusals.length > 0 ? "refuse" : actionIfAllowed,
     config,
     changesStream: fields.length > 0,
     consumers: consumers.updates,

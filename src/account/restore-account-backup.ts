@@ -87,9 +87,10 @@ export async function restoreAccountBackup(
       onResult,
       onLossReport: (report) => reports.push(report),
     });
-    const others = restored.flatMap(({ stream, status }) =>
-      status === "failed" ? failedReport(stream) : status === "skipped" ? uncheckedReport(stream) : [],
-    );
+    const others = restored.flatMap(({ stream, status }) => {
+      if (status === "failed") return failedReport(stream);
+      return status === "skipped" ? uncheckedReport(stream) : [];
+    });
     const lossReport = reports.length > 0 ? joinReports([...reports, ...others]) : undefined;
     return { layout: "configuration", unreadable: [], configured: [...updated, ...restored], results: [], lossReport };
   }

@@ -134,7 +134,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       for (const name of await session.api.streamNames()) await session.api.deleteStream(name);
       const order: string[] = [];
       const results = await restore(story.store, {
-        priority: ({ stream }) => (stream === "COPY" ? 2 : stream === "S7" ? 1 : 0),
+        priority: ({ stream }) => ({ COPY: 2, S7: 1 })[stream] ?? 0,
         onResult: ({ stream }) => order.push(stream),
       });
       assert.deepEqual(order.slice(0, 3), ["Z_ORIGIN", "COPY", "S7"]);

@@ -95,15 +95,15 @@ async function edit(
   return { result, source: stored.stream, salvage };
 }
 
+function newestPerSubject({ kvCompact, lastPerSubject }: Flags): EditSpec["newest"] {
+  if (kvCompact) return { count: 1, dropRemovedKeys: true };
+  return lastPerSubject === undefined ? undefined : { count: lastPerSubject };
+}
+
 function specOf(flags: Flags): EditSpec {
-  const newest = flags.kvCompact
-    ? { count: 1, dropRemovedKeys: true }
-    : flags.lastPerSubject === undefined
-      ? undefined
-      : { count: flags.lastPerSubject };
   return {
     select: selectionFromFlags(flags),
-    newest,
+    newest: newestPerSubject(flags),
     renumber: flags.renumber,
     subjectRules: flags.subjectMap,
     consumers: flags.consumers,

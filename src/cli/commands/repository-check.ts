@@ -99,7 +99,8 @@ export function registerRepositoryCheck(parent: Command): void {
 
 const renderer: Renderer<Checked, SetupCheck> = {
   eventText({ name, text, warning, error }) {
-    printText(`${error ? "FAILED" : warning ? "NOTE  " : "ok    "}  ${name}: ${text}\n`);
+    const passedLabel = warning ? "NOTE  " : "ok    ";
+    printText(`${error ? "FAILED" : passedLabel}  ${name}: ${text}\n`);
     if (error || warning) printText(`        ${error ? suggest(hintOf(error)) : warning}\n`);
   },
   text({ checks, report }) {

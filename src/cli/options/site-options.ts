@@ -59,7 +59,8 @@ export function usesSite(command: Command): boolean {
 export function checkSiteFlags(command: Command, { isWhole = false } = {}): void {
   if (!usesSite(command)) return;
   const { allAccounts, signingKeys } = siteFlags(command);
-  const flag = allAccounts ? Flag.allAccounts : signingKeys ? Flag.signingKeys : Flag.credentialsCommand;
+  const credentialsFlag = signingKeys ? Flag.signingKeys : Flag.credentialsCommand;
+  const flag = allAccounts ? Flag.allAccounts : credentialsFlag;
   if (isWhole && !allAccounts) throw new RelightError("USAGE", `${flag} requires ${Flag.allAccounts}`);
   if (Object.values(systemFlags(command)).some(Boolean)) return;
   throw new RelightError("USAGE", `${flag} requires system account credentials`, {

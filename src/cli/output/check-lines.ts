@@ -17,7 +17,8 @@ export function checkLabel(what: string): string {
 }
 
 export function printTried({ what, text, warning, error }: Tried): void {
-  printText(`${error ? "FAILED" : warning ? "NOTE  " : "ok    "}  ${checkLabel(what)}: ${text}\n`);
+  const passedLabel = warning ? "NOTE  " : "ok    ";
+  printText(`${error ? "FAILED" : passedLabel}  ${checkLabel(what)}: ${text}\n`);
   if (error ?? warning) printText(`${(error?.hint ?? warning)?.replace(/^/gm, "        ")}\n`);
 }
 

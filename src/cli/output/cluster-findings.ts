@@ -12,17 +12,15 @@ const shownLines = 12;
 const marks: Readonly<Record<Severity, string>> = { critical: "CRITICAL", warning: "WARNING", info: "INFO" };
 const colors = { critical: "red", warning: "yellow", info: "cyan" } as const;
 
+const severityNouns = { critical: "critical finding", warning: "warning", info: "informational finding" };
+
 /** The findings as text, the worst first; what could not be checked comes last. */
 export function renderFindings(examination: Examination, notSeen: readonly BlindSpot[], color: boolean): string {
   const { findings, passed, skipped } = examination;
   const lines = findings.flatMap((finding) => [...renderFinding(finding, color), ""]);
   const counts = (["critical", "warning", "info"] as const).map((severity) => {
     const count = findings.filter((finding) => finding.severity === severity).length;
-    return count === 0
-      ? ""
-      : severity === "info"
-        ? countText(count, "informational finding")
-        : countText(count, severity === "critical" ? "critical finding" : "warning");
+    return count === 0 ? "" : countText(count, severityNouns[severity]);
   });
   const passedIds = passed.length === 0 ? "" : ` (${passed.map(({ id }) => id).join(", ")})`;
   const found = counts.filter((part) => part !== "").join(", ") || "No problems found";

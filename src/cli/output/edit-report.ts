@@ -182,8 +182,7 @@ function renderExtractedCount(streams: readonly ExtractedStream[], dryRun: boole
   const errors = resultErrors(streams);
   const good = streams.length - errors.length;
   const failed = errors.length > 0 ? `, ${errors.length} FAILED` : "";
-  return (
-    `${good} of ${countText(streams.length, "stream")} ${dryRun ? "would be extracted" : "extracted"}${failed}\n` +
-    (dryRun ? "Nothing was changed.\n" : good > 0 ? "The server will load the streams on startup.\n" : "")
-  );
+  const count = `${good} of ${countText(streams.length, "stream")}`;
+  if (dryRun) return `${count} would be extracted${failed}\nNothing was changed.\n`;
+  return `${count} extracted${failed}\n${good > 0 ? "The server will load the streams on startup.\n" : ""}`;
 }

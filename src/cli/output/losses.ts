@@ -48,13 +48,7 @@ export function printUndoCommands(lost: readonly Named[], goneAccounts: readonly
   const left = lost.filter(({ account }) => !goneAccounts.includes(account));
   const commands = [...Map.groupBy(left, ({ account }) => account)].flatMap(([account, own]) => {
     const keys = [...new Set(own.map(keyOf))];
-    const wanted =
-      keys.length > maxShown
-        ? [suggested`relight restore latest ${account}/* --lost --if-exists merge`]
-        : keys.length > maxUndone
-          ? [suggested`relight restore latest ${keys} --if-exists merge`]
-          : keys.map((key) => suggested`relight undo ${key}`);
-    return wanted.map((command) => suggest(hintWith`  ${command}\n`));
+    return recoveryCommands(account, keys).map((command) => suggest(hintWith`  ${command}\n`));
   });
   if (commands.length > 0) printText(`To restore the lost data and keep newer messages:\n${commands.join("")}`);
 }
@@ -110,4 +104,11 @@ export function printRestores(restores: readonly RestoreRecord[]): void {
     const safety = one.safety ? `. Safety backup: ${one.safety}` : "";
     printText(`RESTORE ${keyOf(one)} at ${timeText(one.at)}: ${restoreText(one)}${safety}\n`);
   }
+}
+
+/** A few streams get an undo each, and many get one merge. */
+function recoveryCommands(account: string, keys: readonly string[]): ReturnType<typeof suggested>[] {
+  if (keys.length > maxShown) return [suggested`relight restore latest ${account}/* --lost --if-exists merge`];
+  if (keys.length > maxUndone) return [suggested`relight restore latest ${keys} --if-exists merge`];
+  return keys.map((key) => suggested`relight undo ${key}`);
 }

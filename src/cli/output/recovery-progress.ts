@@ -12,7 +12,7 @@ import { printText, terminalText, terminalWidth } from "./print-text.ts";
 import { remarkLines, type StreamNote } from "./restore-remarks.ts";
 import { shownNames } from "./shown-names.ts";
 import { situationLine } from "./situation-line.ts";
-import { stepName } from "./step-names.ts";
+import { stepName, stepOutcomeText } from "./step-names.ts";
 
 const shownSteps = 8;
 /** Elections after a step take less than this, and are not worth a line in a log. */
@@ -78,9 +78,7 @@ export class RecoveryProgress implements Disposable {
         this.#warn(event);
         return;
       case "step-ended": {
-        const { state, seconds, error } = event.step;
-        const end = state === "done" ? "done" : state === "failed" ? `FAILED: ${error?.message}` : "cancelled";
-        this.#line(`${stepName(event.step)}: ${end} (${formatSeconds(seconds)})`);
+        this.#line(`${stepName(event.step)}: ${stepOutcomeText(event.step)} (${formatSeconds(event.step.seconds)})`);
         return;
       }
       case "planned": {

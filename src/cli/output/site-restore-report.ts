@@ -41,8 +41,10 @@ export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhol
       plan.streams.flatMap((stream) => pick(stream).map((remark) => ({ stream: stream.name, remark }))),
     );
   const warnings = plan.accounts.flatMap(({ name, warnings }) => warnings.map((text) => ({ about: [name], text })));
+  const exceptions = refusals.length > 0 ? " except those rejected below" : "";
+  const verdict = plan.fits ? `can host all streams${exceptions}` : "cannot host all streams";
   return [
-    `The target site ${!plan.fits ? "cannot host all streams" : refusals.length > 0 ? "can host all streams except those rejected below" : "can host all streams"}.\n${plan.room.map((one) => roomText(one, plan.room.length > 1)).join("")}`,
+    `The target site ${verdict}.\n${plan.room.map((domain) => roomText(domain, plan.room.length > 1)).join("")}`,
     siteLines(plan),
     listText("Insufficient resources:", findings(refusals.filter(isLackOfRoom))),
     `${accountsText(plan)}${streamsText(plan)}`,
@@ -90,7 +92,8 @@ function roomText({ domain, servers, file, memory }: DomainRoom, isNamed: boolea
   const space = ({ needed, free }: DomainRoom["file"], where: string): string =>
     `${formatBytes(needed)} of ${where} (${formatBytes(free)} available)`;
   const needs = [space(file, "file storage"), ...(memory.needed > 0 ? [space(memory, "memory")] : [])].join(" and ");
-  const where = domain === null ? (isNamed ? "No domain: " : "") : `Domain ${domain}: `;
+  const noDomainLabel = isNamed ? "No domain: " : "";
+  const where = domain === null ? noDomainLabel : `Domain ${domain}: `;
   return `  ${where}${servers.length === 0 ? "no servers" : `The restore requires ${needs} on ${countText(servers.length, "server")}`}\n`;
 }
 

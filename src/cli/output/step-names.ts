@@ -52,3 +52,13 @@ export function decisionLines(codes: ReadonlySet<string>): readonly string[] {
   const lines = flags.map(([flag, effect]) => `    ${flag.padEnd(width)}  ${effect}`);
   return lines.length === 0 ? [] : ["  Options:", ...lines];
 }
+
+interface EndedStep {
+  readonly state: string;
+  readonly error?: { readonly message: string } | null | undefined;
+}
+
+export function stepOutcomeText({ state, error }: EndedStep): string {
+  if (state === "done") return "done";
+  return state === "failed" ? `FAILED: ${error?.message}` : "cancelled";
+}

@@ -24,7 +24,8 @@ export function storeReportText({ store, versions, trials, folder, left }: Store
     left === 0
       ? `Test objects were deleted${versions ? ", but remain as noncurrent versions" : ""}.`
       : `${left === null ? "Test objects may be" : countText(left, "test object")} left in ${folder}/ until a later prune.`;
-  const kind = `Store: ${store}${versions === undefined ? "" : versions ? ", versioning enabled" : ", versioning disabled"}`;
+  const versioning = `, versioning ${versions ? "enabled" : "disabled"}`;
+  const kind = `Store: ${store}${versions === undefined ? "" : versioning}`;
   const heading = "Safe to paste into a bug report (contains no bucket, host or user names):";
   return ["", heading, "", "```", reportTool(), kind, ...lines, cleaned, "```", ""].join("\n");
 }

@@ -20,11 +20,8 @@ export function renderStreamInfo(info: StreamInfo): string {
       ["Name", cluster.name ?? ""],
       ["Leader", cluster.leader ?? "none"],
       ...(cluster.replicas ?? []).map((replica): Row => {
-        const state = replica.offline
-          ? "offline"
-          : replica.current
-            ? "current"
-            : `outdated, ${replica.lag ?? 0} operations behind`;
+        if (replica.offline) return ["Replica", `${replica.name}, offline`];
+        const state = replica.current ? "current" : `outdated, ${replica.lag ?? 0} operations behind`;
         return ["Replica", `${replica.name}, ${state}`];
       }),
     ];

@@ -10,7 +10,7 @@ import { countText, readableTimes } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { lightMarks } from "./cluster-status.ts";
 import { type ProposalView, proposalLines } from "./proposal-lines.ts";
-import { stepName } from "./step-names.ts";
+import { stepName, stepOutcomeText } from "./step-names.ts";
 
 /** Steps can take long; their progress is reported this often. */
 const progressEveryMs = 10_000;
@@ -88,9 +88,7 @@ export class WatchLines {
         this.#lastProgress = this.#clock.monotonic();
         return [`      ${stepName(event.step)} ...`];
       case "step-ended": {
-        const { state, seconds, error } = event.step;
-        const end = state === "done" ? "done" : state === "failed" ? `FAILED: ${error?.message}` : "cancelled";
-        return [`      ${stepName(event.step)}: ${end} (${formatSeconds(seconds)})`];
+        return [`      ${stepName(event.step)}: ${stepOutcomeText(event.step)} (${formatSeconds(event.step.seconds)})`];
       }
       case "progress":
         if (this.#clock.monotonic() - this.#lastProgress < progressEveryMs) return [];

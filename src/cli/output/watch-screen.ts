@@ -73,11 +73,9 @@ export class WatchScreen implements Disposable {
     const state = renderClusterStatus(status, clusterState, { all: false, color, width }).trimEnd().split("\n");
     const { system, standalone } = clusterState.later.sight;
     const lines = proposal === null ? [] : proposalLines(proposal, view);
-    const none = !isKnown(system)
-      ? "No plan available (requires system account credentials)."
-      : proposal === null && !standalone
-        ? "No plan yet (waiting 12 s for a second probe)."
-        : "No actions proposed.";
+    let none = "No actions proposed.";
+    if (!isKnown(system)) none = "No plan available (requires system account credentials).";
+    else if (proposal === null && !standalone) none = "No plan yet (waiting 12 s for a second probe).";
     const proposed = [
       ...(lines.length === 0 ? [none] : ["Proposed:", ...lines.map((line) => `  ${line}`)]),
       "Refreshing every " +

@@ -49,8 +49,10 @@ export interface Wishes {
   readonly webUser?: string | undefined;
 }
 
-export const contextKey = (context: string | false | undefined): string | undefined =>
-  context ? (/\.json$/i.test(context) ? absolute(context) : context) : undefined;
+export function contextKey(context: string | false | undefined): string | undefined {
+  if (!context) return undefined;
+  return /\.json$/i.test(context) ? absolute(context) : context;
+}
 
 export const moreKeys = (wishes: Wishes): Keys => ({
   system_context: contextKey(wishes.systemContext),

@@ -22,7 +22,8 @@ export function consumerAccidents(
   return Array.from(
     Map.groupBy(former.filter((one) => !hasConsumerExpired(one)).toReversed(), ({ name }) => name),
     ([consumer, own]) => {
-      const [last, first] = [own[0], own.at(-1)] as [FormerConsumer, FormerConsumer];
+      const last = own[0] as FormerConsumer;
+      const first = own.at(-1) as FormerConsumer;
       return {
         account,
         stream,

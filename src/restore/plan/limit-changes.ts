@@ -12,5 +12,6 @@ export const limitChanges = (config: StreamConfig, limits: Limits = {}): string[
 function limitText(name: keyof Limits, settings: Limits | StreamConfig): string {
   const limit = limitOf(settings[name]);
   if (!Number.isFinite(limit)) return "unlimited";
-  return name === "max_age" ? spanText(limit / 1e6) : name === "max_bytes" ? formatBytes(limit) : groupDigits(limit);
+  if (name === "max_age") return spanText(limit / 1e6);
+  return name === "max_bytes" ? formatBytes(limit) : groupDigits(limit);
 }

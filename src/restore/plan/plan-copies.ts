@@ -124,15 +124,9 @@ function hasEarlierHistory({ info, last }: LiveCopy, { existing, lastTime }: Cop
 
 /** What a copy will hold. `last`: the last sequence that the backup gives the origin. Pure. */
 export function copyText(copy: PlannedCopy, origin: string, last: number): string {
-  const { stream, kind, seen, isExact, continuesAt, startSequence } = copy;
+  const { stream, kind, continuesAt, startSequence } = copy;
   const who = kind === "mirror" ? `mirror "${stream}"` : `stream "${stream}" (sourcing from "${origin}")`;
-  const keeps = isExact
-    ? seen > last && copy.getsAgain === undefined
-      ? `will keep its messages up to sequence ${seen}, although the restored stream ends at ${last}`
-      : seen === 0
-        ? "has not copied any messages yet"
-        : `will keep its messages up to sequence ${seen}`
-    : `has probably copied up to sequence ${seen} (exact position unknown)`;
+  const keeps = keptMessagesText(copy, last);
   const start = startSequence === undefined ? "" : `. Its source will be set to opt_start_seq ${startSequence}`;
   return `${who} ${keeps}. It will resume at sequence ${continuesAt}${duplicatesText(copy, last)}${start}`;
 }
@@ -141,4 +135,11 @@ function duplicatesText({ getsAgain, continuesAt, seen, isExact }: PlannedCopy, 
   if (getsAgain) return " and store some messages twice, because their sequence numbers change";
   if (continuesAt <= Math.min(seen, last)) return " and receive some messages again";
   return isExact ? "" : ", so duplicates are possible";
+}
+
+function keptMessagesText({ seen, isExact, getsAgain }: PlannedCopy, last: number): string {
+  if (!isExact) return `has probably copied up to sequence ${seen} (exact position unknown)`;
+  if (seen > last && getsAgain === undefined)
+    return `will keep its messages up to sequence ${seen}, although the restored stream ends at ${last}`;
+  return seen === 0 ? "has not copied any messages yet" : `will keep its messages up to sequence ${seen}`;
 }

@@ -89,9 +89,11 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
     consumers: [...consumers.warnings, ...lifetimes.warnings],
   });
   const { refusals } = found;
+  const isSkipped = outcome === "skip" && !halfMade;
+  const isRefused = outcome === "fail" || (refusals.length > 0 && !isSkipped);
   const plan: RestorePlan = {
     stream,
-    action: outcome === "skip" && !halfMade ? "skip" : outcome === "fail" || refusals.length > 0 ? "refuse" : outcome,
+    action: isRefused ? "refuse" : outcome,
     config,
     format: facts.format,
     route,

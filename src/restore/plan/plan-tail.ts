@@ -84,12 +84,9 @@ export function tailLines(tail: TailPlan | undefined, isDone = false): readonly 
       ? [`Full restore, because ${wholeText(tail)}${isDone ? "" : ` (${timed(restored)})`}.`]
       : [];
   }
-  const why =
-    reason === "consumer"
-      ? `the oldest message that consumer "${name}" may still need`
-      : reason === "chosen"
-        ? "as requested"
-        : "to include the duplicate window and all messages that consumers still need";
+  let why = "to include the duplicate window and all messages that consumers still need";
+  if (reason === "consumer") why = `the oldest message that consumer "${name}" may still need`;
+  else if (reason === "chosen") why = "as requested";
   const start = `The restore starts at sequence ${groupDigits(firstSequence)}, ${why}.`;
   return isDone ? [start] : [start, `To restore: ${timed(restored)}.`, `Left in the backup: ${timed(history)}.`];
 }

@@ -38,7 +38,7 @@ export async function replicasBehind(
 ): Promise<string | undefined> {
   const clock = clockOf(context);
   // After a wait, check twice: a replica receives an entry shortly before it applies it.
-  for (let [waited, right] = [false, 0]; ; waited = true) {
+  for (let waited = false, right = 0; ; waited = true) {
     const started = clock.monotonic();
     const info = await retryUntilFound(api, () => api.streamInfo(stream), context);
     if ((info.cluster?.replicas ?? []).length === 0) return undefined;

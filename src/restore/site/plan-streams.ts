@@ -106,10 +106,11 @@ export async function planStreams(
       if (one.unreadable) throw one.unreadable;
       if (notLoaded?.streams.has(one.stream)) throw failedToLoad({ ...notLoaded.location, stream: one.stream });
       const isThere = run.live.get(identity)?.includes(one.stream);
-      const anew = run.choices.ifExists === "merge" || run.isMerging(one) ? "merge" : isThere ? "back" : "create";
+      const unmergedAction = isThere ? "back" : "create";
+      const offlineAction = run.choices.ifExists === "merge" || run.isMerging(one) ? "merge" : unmergedAction;
       const decision: Decision = session
         ? await decideStream(session, seen, run.backedUp(session, one), state).catch(unlessUnsettled)
-        : { action: anew };
+        : { action: offlineAction };
       const { planned, demand } = await planStream(run, one, decision, target);
       all.set(one, { planned, demand });
       const existing = targetStreams(seen).byName.get(one.stream);
@@ -187,11 +188,12 @@ async function planStream(
     0,
     bytes - (existing && existing.state.first_seq <= backup.facts.firstSequence ? existing.state.bytes : 0),
   );
+  const actionIfAllowed = existing || run.isMerging(one) ? "merge" : "create";
   return {
     planned: {
       ...planned,
       ...withRemarkCodes(told, codedRemarks(plan)),
-      action: refusals.length > 0 ? "refuse" : existing || run.isMerging(one) ? "merge" : "create",
+      action: refusals.length > 0 ? "refuse" : actionIfAllowed,
     },
     demand:
       refusals.length > 0

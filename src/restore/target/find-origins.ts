@@ -92,6 +92,9 @@ function exported({ subject = "", local_subject: local, to }: AccountImport, ask
     else if (token !== value) return undefined;
   }
   if (rest === "" && tokens.length !== given.length) return undefined;
-  const fill = (token: string): string => (token === ">" ? rest : token === "*" ? (wildcards.shift() ?? token) : token);
+  const fill = (token: string): string => {
+    if (token === ">") return rest;
+    return token === "*" ? (wildcards.shift() ?? token) : token;
+  };
   return remote.split(".").map(fill).join(".");
 }

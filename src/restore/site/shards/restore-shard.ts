@@ -176,7 +176,8 @@ export class RestoreShard<Facts> implements AsyncDisposable {
     const end = { ...this.#request.shard, exitCode, plannedAt: this.plan.since };
     if (this.#writer === undefined) return { ...end, unfinished: [] };
     using writer = this.#writer;
-    await writer.flush(passing ? "stopped" : errors.length > 0 ? "failed" : "done");
+    const finalState = errors.length > 0 ? "failed" : "done";
+    await writer.flush(passing ? "stopped" : finalState);
     this.#writer = undefined;
     const unfinished = await this.#others();
     if (unfinished) return { ...end, unfinished };
