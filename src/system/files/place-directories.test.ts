@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import fs, { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { failFileSystem } from "../../../test/support/failing-file-system.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { placeDirectories, type SmallDirectory } from "./place-directories.ts";
 
@@ -43,4 +44,24 @@ describe("many small directories", () => {
       assert.equal(readFileSync(join(parent, "backup", "one"), "utf8"), "new one");
       assert.deepEqual(readdirSync(join(parent, "photos")), ["beach"]);
     }));
+});
+
+describe("an existing directory survives", () => {
+  const failures: Record<string, (parent: string) => Disposable> = {
+    "a failed read-back": () => failFileSystem(fs, "readFileSync", (path) => path.endsWith("two")),
+    "a failed flush of the new one": () => failFileSystem(fs.promises, "open", (path) => path.endsWith(".partial")),
+    "a failed rename of the new one": () => failFileSystem(fs, "renameSync", (path) => path.endsWith(".partial")),
+    "a failed flush of the parent": (parent) => failFileSystem(fs.promises, "open", (path) => path === parent),
+  };
+  for (const [name, fail] of Object.entries(failures)) {
+    it(name, () =>
+      inTemporaryDirectory(async (parent) => {
+        await placeDirectories(parent, [small("backup", "old")]);
+        using _failure = fail(parent);
+        assert.deepEqual(await placeDirectories(parent, [small("backup", "new")], { replaceWith: ["one"] }), []);
+        assert.deepEqual(readdirSync(parent), ["backup"]);
+        assert.equal(readFileSync(join(parent, "backup", "one"), "utf8"), "old one");
+      }),
+    );
+  }
 });
