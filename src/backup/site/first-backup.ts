@@ -1,3 +1,5 @@
+// Notices for the operator when a backup starts a new site, or finds that a site has moved to other servers.
+
 import { RelightError } from "../../errors.ts";
 import { type Hint, hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
@@ -19,39 +21,43 @@ export interface NewSite {
   readonly formerSite: string | undefined;
 }
 
-/** Servers, and the site that they are. */
-interface Found {
+/** The result of `identifySite`. */
+interface IdentifiedSite {
   readonly site: KnownSite;
   readonly servers: readonly SeenServer[];
   readonly sites: readonly KnownSite[];
   readonly refuted: readonly KnownSite[];
 }
 
-/** Undefined unless the next backup is the first of a further site. Throws the store's errors. */
-export async function newSiteOf(repository: Repository, found: Found): Promise<NewSite | undefined> {
-  const { site, sites, servers } = found;
+/** Undefined unless the next backup is the first of an additional site. Throws the store's errors. */
+export async function newSiteOf(repository: Repository, identified: IdentifiedSite): Promise<NewSite | undefined> {
+  const { site, sites, servers } = identified;
   const rest = sites.filter(({ number }) => number !== site.number);
   if (rest.length === 0 || (await hasBackups(repository, site))) return undefined;
   const others = (await sitesWithBackups(repository, rest)).filter(({ ended, stays }) => !ended && stays.length > 0);
   if (others.length === 0) return undefined;
-  const mayBe = await Array.fromAsync(others, (other) => mayHaveMoved(repository, other, found));
-  const possible = others.filter((other, at) => mayBe[at] && isInService(other, sites));
+  const couldHaveMoved = await Array.fromAsync(others, (other) => mayHaveMoved(repository, other, identified));
+  const possible = others.filter((other, index) => couldHaveMoved[index] && isInService(other, sites));
   const restored = possible.filter(({ number }) => site.restoredFrom?.includes(number));
-  // Whoever names a new site knows that it is one.
-  const [former, second] = site.isNamed ? [] : restored.length > 0 ? restored : possible;
+  const candidates = restored.length > 0 ? restored : possible;
+  // An operator who names a new site knows that it is new, and needs no hint about a move.
+  const suggestsMove = !site.isNamed && candidates.length === 1;
   return {
     name: site.name,
     servers: serversText(servers),
     others: others.map(({ name }) => name),
-    formerSite: second ? undefined : former?.name,
+    formerSite: suggestsMove ? candidates[0]?.name : undefined,
   };
 }
 
-/** False if the servers had other streams than a site, or if that was backed up while they were known as another. */
+/**
+ * Whether `other` may have moved to the servers of `site`. That is ruled out if its backups contradict their streams,
+ * or if it was still backed up after `site` was first seen.
+ */
 export async function mayHaveMoved(
   repository: Repository,
   other: KnownSite,
-  { site, refuted }: Pick<Found, "site" | "refuted">,
+  { site, refuted }: Pick<IdentifiedSite, "site" | "refuted">,
 ): Promise<boolean> {
   if (refuted.some(({ number }) => number === other.number)) return false;
   const entries = await latestEntries(repository.ofSite(other));
@@ -67,23 +73,23 @@ export const newSiteHint = ({ formerSite }: NewSite): Hint | undefined =>
     ? undefined
     : hintWith`If these servers have replaced site ${formerSite}, record the move: ${suggested`relight site move ${formerSite}`}`;
 
-/** Set if the servers have taken a site over at another address. Its `latest` is theirs from now on. Pure. */
+/** The notice that servers at another address have taken over the site, if they have. Pure. */
 export function movedText({
   site,
   servers,
   before,
-}: Found & { readonly before: KnownSite | undefined }): string | undefined {
+}: IdentifiedSite & { readonly before: KnownSite | undefined }): string | undefined {
   if (before === undefined || before.movedAt === site.movedAt) return undefined;
   const former = currentServers(before);
   return `Site ${site.name} has moved to ${serversText(servers)}.\nPrevious location: ${serversText(former)}.\nIf the previous servers are still in use, back them up now. If both sets of servers claim to be site ${site.name}, Relight will ask you to choose`;
 }
 
 /** For a command that needs backups of the servers. */
-export const noBackupsOf = (news: NewSite): RelightError =>
+export const noBackupsOf = (newSite: NewSite): RelightError =>
   new RelightError(
     "SITE_MISMATCH",
-    `no backups found for ${news.servers}. The repository only contains backups of ${shortNameList(news.others)}`,
+    `no backups found for ${newSite.servers}. The repository only contains backups of ${shortNameList(newSite.others)}`,
     {
-      hint: hintWith`Check the server URL and the repository location.${news.formerSite ? " " : ""}${newSiteHint(news) ?? ""}`,
+      hint: hintWith`Check the server URL and the repository location.${newSite.formerSite ? " " : ""}${newSiteHint(newSite) ?? ""}`,
     },
   );

@@ -1,3 +1,8 @@
+// The entry point of site detection. A site is one NATS installation, and has its own backup history in a repository.
+//
+// `placeServers` chooses the site. This file then updates that site's note: its stays (the server processes that it has
+// run on), and any question that the operator has to answer, such as which of two clusters is the real one.
+
 import { isRelightError, RelightError } from "../../errors.ts";
 import { type SeenServer, shareAddress } from "../../jetstream/seen-server.ts";
 import {
@@ -16,20 +21,19 @@ import { newSite, noteGuessedSites, withSites, writeSite } from "../../repositor
 import { type Context, currentDate, unlessCancelled } from "../../system/context.ts";
 import { newSiteOf } from "./first-backup.ts";
 import { LiveSite, type SiteServers } from "./live-site.ts";
-import { SiteMatcher } from "./match-site.ts";
+import { SiteMatcher, sharesMessages } from "./match-site.ts";
 import { type Placement, placeServers, type Search } from "./place-servers.ts";
-import { isRelated } from "./site-lineage.ts";
 import { hasOtherServers, withStay } from "./stays.ts";
 import { takeServers } from "./take-servers.ts";
 
 export interface SiteRequest {
-  /** What a person calls the servers. */
+  /** The site name that the operator has specified. */
   readonly name?: string | undefined;
-  /** The number of the site that counts if nothing tells several apart. */
+  /** The number of the site that wins a tie. */
   readonly preferred?: number | undefined;
   /**
-   * Default: a backup. A restore makes no claim to a site. Nobody reads an agent's log, so an agent leaves a question
-   * where a backup prints a notice or fails for its name.
+   * Default: a backup. A restore never claims a site. An agent runs unattended, so it records a question where a backup
+   * would print a notice or fail because of a wrong site name.
    */
   readonly purpose?: Search["purpose"] | undefined;
   /** The number of the site whose backups the restore takes. */
@@ -43,7 +47,7 @@ export interface FoundSite {
   readonly servers: readonly SeenServer[];
   /** All sites as they are now, also those that have ended. */
   readonly sites: readonly KnownSite[];
-  /** The sites that the servers had other streams than, or that have left them. */
+  /** The sites that were ruled out: their backups contradict the live streams, or they have moved away. */
   readonly refuted: readonly KnownSite[];
   /** The site as it was stored before. Undefined if it is new. */
   readonly before: KnownSite | undefined;
@@ -66,129 +70,160 @@ export async function identifySite(
   const { servers } = live;
   if (servers.length === 0) throw new RelightError("CONNECTION_LOST", "lost the connection to the NATS server");
   const { name, preferred, purpose = "backup" } = request;
-  const found = withSites(repository, async (sites) => {
+  const identification = withSites(repository, async (sites) => {
     const matcher = new SiteMatcher(context, repository, live);
     const search = { repository, sites, servers, matcher, name, preferred, purpose };
     try {
-      return await settle(search, await placeServers(search), request);
+      return await applyPlacement(search, await placeServers(search), request);
     } catch (error) {
       if (purpose !== "agent" || !isRelightError(error, "SITE_MISMATCH")) throw error;
-      return await settle(search, await placeServers({ ...search, name: undefined }), request, name);
+      return await applyPlacement(search, await placeServers({ ...search, name: undefined }), request, name);
     }
   });
-  return await unlessCancelled(context, found);
+  return await unlessCancelled(context, identification);
 }
 
-/** Adds the servers to their site, and stores that if it is news. `wrongName`: what an agent's file calls them. */
-async function settle(
+/** Adds the servers to their site, and saves it if it has changed. `wrongName`: an agent's rejected site name. */
+async function applyPlacement(
   search: Search,
   placement: Placement,
   request: SiteRequest,
   wrongName?: string,
 ): Promise<FoundSite> {
   const { repository, sites, servers, matcher } = search;
+  const { assigned, claim, replaced } = placement;
   const isRestore = search.purpose === "restore";
-  const { own, name, replaced } = placement;
-  const { restoredFrom, dryRun = false } = request;
-  // Only the streams could have told, but a restore must not wait for servers that are not well yet.
-  const failure = isRestore ? undefined : matcher.failure;
-  if (failure && (!own || placement.claim)) throw failure;
-  const before = own?.site;
-  const base = before ?? (await blankSite(search, name));
+  // A new site or a claim needs the streams as evidence. But a restore must not wait for unhealthy servers.
+  const listFailure = isRestore ? undefined : matcher.failure;
+  if (listFailure && (!assigned || claim)) throw listFailure;
+
+  const before = assigned?.site;
+  const resultFor = (site: KnownSite): FoundSite => {
+    const others = sites.filter(({ number }) => number !== site.number && number !== replaced?.number);
+    const allSites = [...others, site].sort((a, b) => a.number - b.number);
+    return { site, servers, sites: allSites, refuted: matcher.refuted, before };
+  };
+  let site = await siteWithServers(search, placement, request);
+  // A restore onto new servers claims nothing, but one onto the site's displaced servers has found a conflict.
+  if (!isRestore || claim?.displacedAt) {
+    site = { ...site, question: await decideQuestion(repository, resultFor(site), placement, request, wrongName) };
+  }
+  const hasChanged = JSON.stringify(site) !== JSON.stringify(before) || site.version === 0;
+  if (!hasChanged || request.dryRun || listFailure) return resultFor(site);
+
+  const save = async (): Promise<void> => {
+    await noteGuessedSites(repository, sites, site);
+    if (replaced) await takeServers(repository, site, replaced);
+    site = await writeSite(repository, site);
+    await removePlaceholders(search, site);
+    if (before === undefined) await dropIdleSites(repository, sites);
+  };
+  // An additional site exists only through its note. Any other can be backed up even if the note cannot be written.
+  const isAdditionalSite = before === undefined && site.number > 1;
+  await (isAdditionalSite ? save() : ifWritable(save()));
+  return resultFor(site);
+}
+
+/** The assigned site or a new one, with the connected servers as its latest stay. */
+async function siteWithServers(
+  search: Search,
+  { assigned, name, replaced }: Placement,
+  { restoredFrom, dryRun }: SiteRequest,
+): Promise<KnownSite> {
+  const { repository, servers } = search;
+  const isRestore = search.purpose === "restore";
+  const base = assigned?.site ?? (await blankSite(search, name));
   const since = isStillThere(base, servers) ? "" : await timeOfStay(repository, base, dryRun);
-  const isRestored = replaced !== undefined || (isRestore && !(own?.kinship && isRelated(own.kinship)));
+  const hasSiteData = assigned !== undefined && sharesMessages(assigned);
+  const isRestored = replaced !== undefined || (isRestore && !hasSiteData);
   const stay: Stay = { since, servers, isRestored: isRestored || undefined };
   const isCopy = restoredFrom !== undefined && restoredFrom !== base.number;
-  let site: KnownSite = {
+  const site: KnownSite = {
     ...base,
     name: name ?? base.name,
     isNamed: name === undefined ? base.isNamed : true,
     isDormant: isRestore ? base.isDormant : undefined,
-    stays: withStay(base.stays, stay, own?.kinship),
+    stays: withStay(base.stays, stay, assigned?.kinship),
     restoredFrom: isCopy ? [...new Set([...(base.restoredFrom ?? []), restoredFrom])] : base.restoredFrom,
   };
-  if (before && hasOtherServers(before, site)) site = { ...site, movedAt: since };
-  const found = (): FoundSite => {
-    const rest = sites.filter(({ number }) => number !== site.number && number !== replaced?.number);
-    const all = [...rest, site].sort((a, b) => a.number - b.number);
-    return { site, servers, sites: all, refuted: matcher.refuted, before };
-  };
-  // A restore onto new servers claims nothing. One that meets the site's earlier servers has found two claims.
-  if (!isRestore || placement.claim?.displacedAt)
-    site = { ...site, question: await questionOf(repository, found(), placement, request, wrongName) };
-  const isNews = JSON.stringify(site) !== JSON.stringify(before) || site.version === 0;
-  if (!isNews || dryRun || failure) return found();
-  const store = async (): Promise<void> => {
-    await noteGuessedSites(repository, sites, site);
-    if (replaced) await takeServers(repository, site, replaced);
-    site = await writeSite(repository, site);
-    await dropUnseen(search, site);
-    if (before === undefined) await dropIdleSites(repository, sites);
-  };
-  // A site that has its place is backed up even if it cannot be noted.
-  await (before === undefined && site.number > 1 ? store() : ifWritable(store()));
-  return found();
+  return assigned && hasOtherServers(assigned.site, site) ? { ...site, movedAt: since } : site;
 }
 
-/** What a person has to say about the servers. A claim outweighs the other questions, and only a person ends it. */
-async function questionOf(
+/** The site's open question for the operator. In order of priority: a claim, a wrong name, an unexpected new site. */
+async function decideQuestion(
   repository: Repository,
-  found: FoundSite,
+  identified: FoundSite,
   { claim, name, lookalike }: Placement,
   { purpose, preferred }: SiteRequest,
   wrongName: string | undefined,
 ): Promise<Question | undefined> {
-  const { site, sites, servers, before } = found;
   const since = currentDate().toISOString();
   if (claim) {
     const { displacedAt, hasRunAllAlong } = claim;
     return { kind: "claim", since, site: claim.site.id, displacedAt, hasRunAllAlong };
   }
-  const { question } = site;
-  // To give servers a name of their own says that they are a site of their own.
-  const isAnswered = name !== undefined && name !== before?.name && !question?.displacedAt;
+
+  const { question } = identified.site;
+  // By giving the servers a new name, the operator confirms that they are a separate site.
+  const isAnswered = name !== undefined && name !== identified.before?.name && !question?.displacedAt;
   if (question?.kind === "claim" && !isAnswered) return question;
   if (wrongName !== undefined)
     return question?.name === wrongName ? question : { kind: "name", since, name: wrongName };
-  const open = isAnswered || (question?.kind === "name" && purpose === "agent") ? undefined : question;
-  if (open || purpose !== "agent") return open;
+  const isNameCorrected = question?.kind === "name" && purpose === "agent";
+  if (question && !isAnswered && !isNameCorrected) return question;
+
+  if (purpose !== "agent") return undefined;
   if (lookalike) return { kind: "new", since, site: lookalike.id };
   if (name !== undefined) return undefined;
-  // The agent has protected another site so far, or its address has led to one.
+  const previousSite = findPreviousSite(identified, preferred);
+  if (previousSite) return { kind: "new", since, site: previousSite.id };
+
+  const addedSite = identified.site.isConfirmed ? undefined : await newSiteOf(repository, identified);
+  if (!addedSite) return undefined;
+  const formerSite = identified.sites.find((site) => site.name === addedSite.formerSite && !site.ended);
+  return { kind: "new", since, site: formerSite?.id };
+}
+
+/** Another site that the agent has backed up so far, or that its server address used to lead to. */
+function findPreviousSite(
+  { site, sites, servers, before }: FoundSite,
+  preferred: number | undefined,
+): KnownSite | undefined {
   const isNewAddress = before !== undefined && !shareAddress(serversOf(before), servers);
-  const former = sites
-    .filter((one) => one.id !== site.id && !one.ended && !isUnseen(one))
-    .find((one) => one.number === preferred || (isNewAddress && shareAddress(currentServers(one), servers)));
-  if (former) return { kind: "new", since, site: former.id };
-  const news = site.isConfirmed ? undefined : await newSiteOf(repository, found);
-  return news && { kind: "new", since, site: sites.find((one) => one.name === news.formerSite && !one.ended)?.id };
+  return sites
+    .filter((other) => other.id !== site.id && !other.ended && !isUnseen(other))
+    .find((other) => other.number === preferred || (isNewAddress && shareAddress(currentServers(other), servers)));
 }
 
-/** A site for new servers. An agent that began while they were down may have made it already. */
+/** Builds the site for new servers. It reuses the placeholder of an agent that started while they were down. */
 async function blankSite({ repository, sites, servers }: Search, name: string | undefined): Promise<KnownSite> {
-  const [first] = servers;
-  const unseen = sites.filter((site) => isUnseen(site) && !site.ended && (!site.isNamed || site.name === name));
-  const waiting = unseen.find((site) => site.name === name || shareAddress(serversOf(site), servers));
-  const { number, version, id } = waiting ?? (sites.length === 1 ? unseen[0] : undefined) ?? {};
-  const others = sites.filter((site) => site.number !== number);
-  const fresh = await newSite(repository, others, name ?? first?.cluster ?? first?.name, number);
-  return { ...fresh, version: version ?? fresh.version, id: id ?? fresh.id };
+  const placeholders = sites.filter((site) => isUnseen(site) && !site.ended && (!site.isNamed || site.name === name));
+  const placeholder =
+    sites.length === 1
+      ? placeholders[0]
+      : placeholders.find((site) => site.name === name || shareAddress(serversOf(site), servers));
+  const others = sites.filter((site) => site.number !== placeholder?.number);
+  const defaultName = servers[0]?.cluster ?? servers[0]?.name;
+  const created = await newSite(repository, others, name ?? defaultName, placeholder?.number);
+  return { ...created, version: placeholder?.version ?? created.version, id: placeholder?.id ?? created.id };
 }
 
-/** Ends the site that an agent has made for these servers while they were down. */
-async function dropUnseen({ repository, sites, servers }: Search, site: KnownSite): Promise<void> {
-  for (const other of sites.filter((one) => isUnseen(one) && !one.ended && one.number !== site.number)) {
-    const isMeant = other.isNamed ? other.name === site.name : shareAddress(serversOf(other), servers);
-    if (isMeant) await writeSite(repository, { ...other, ended: "removed" });
+/** Removes the placeholders that an agent has created for these servers while they were down. */
+async function removePlaceholders({ repository, sites, servers }: Search, site: KnownSite): Promise<void> {
+  for (const other of sites.filter(
+    (candidate) => isUnseen(candidate) && !candidate.ended && candidate.number !== site.number,
+  )) {
+    const isForTheseServers = other.isNamed ? other.name === site.name : shareAddress(serversOf(other), servers);
+    if (isForTheseServers) await writeSite(repository, { ...other, ended: "removed" });
   }
 }
 
-/** By the store's clock, and after every snapshot of the site, as a run's time is. Throws the store's errors. */
+/** The start of a new stay: the store's time, but after every snapshot of the site. Throws the store's errors. */
 export async function timeOfStay(repository: Repository, site: KnownSite, dryRun = false): Promise<string> {
   let now = currentDate();
   if (dryRun) return now.toISOString();
-  const own = repository.ofSite(site);
-  await ifWritable(own.store.now().then((time) => (now = time)));
-  const last = (await own.snapshots({ newest: true })).at(-1)?.time.getTime() ?? 0;
-  return new Date(Math.max(now.getTime(), last + 1)).toISOString();
+  const siteRepository = repository.ofSite(site);
+  await ifWritable(siteRepository.store.now().then((time) => (now = time)));
+  const lastSnapshotMs = (await siteRepository.snapshots({ newest: true })).at(-1)?.time.getTime() ?? 0;
+  return new Date(Math.max(now.getTime(), lastSnapshotMs + 1)).toISOString();
 }

@@ -12,66 +12,67 @@ import type { Context } from "../../system/context.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import type { AccountSource } from "../repository/accounts-of-run.ts";
 
-/** The way to some servers. A bare connection tells only what they are called. */
+/** Access to the servers. A bare connection provides their names and ids, but no streams. */
 export type SiteServers = AccountSource | { readonly connection: NatsConnection };
 
 export interface LiveAccount {
   readonly account: string;
   readonly session: Session;
   readonly streams: readonly StreamInfo[];
-  /** Also those that do not answer. */
+  /** All stream names, including those of streams that do not respond. */
   readonly names: ReadonlySet<string>;
   /** Set if the account could not be listed, so that only known streams were requested. */
   readonly listError?: RelightError | undefined;
 }
 
-/** A few accounts tell as much as hundreds. */
+/** A small sample of accounts is enough to identify a site. */
 const maxAccounts = 3;
 
-/** The servers that a command is connected to. It asks them nothing until their streams are needed, and then once. */
+/** The servers that a command is connected to. Their streams are listed lazily, and cached. */
 export class LiveSite implements AsyncDisposable {
   readonly servers: readonly SeenServer[];
   readonly #context: Context;
   readonly #source: SiteServers;
   readonly #opened = new ResourceStack();
   readonly #listed = new Map<string, Promise<LiveAccount>>();
-  #ways: Promise<ReadonlyMap<string, () => Promise<Session>>> | undefined;
+  #sessionOpeners: Promise<ReadonlyMap<string, () => Promise<Session>>> | undefined;
 
   constructor(context: Context, source: SiteServers) {
     this.#context = context;
     this.#source = source;
-    const seen = connectionsOf(source).flatMap((connection) => seenServer(connection) ?? []);
-    this.servers = [...new Map(seen.map((server) => [server.id, server])).values()];
+    const connected = connectionsOf(source).flatMap((connection) => seenServer(connection) ?? []);
+    this.servers = [...new Map(connected.map((server) => [server.id, server])).values()];
   }
 
   /**
-   * Some accounts with their streams, those in `preferred` first. It has the known streams of each account. Throws if no
-   * account responds.
+   * Lists a sample of accounts. Those in `preferred`, which maps accounts to their backed-up streams, come first.
+   * Throws if no account responds.
    */
   async accounts(
     preferred: ReadonlyMap<string, readonly { readonly stream: string }[]>,
   ): Promise<readonly LiveAccount[]> {
-    this.#ways ??= this.#findWays();
-    const ways = await this.#ways;
-    const ordered = [...ways].sort(([a], [b]) => Number(preferred.has(b)) - Number(preferred.has(a)));
-    const found: LiveAccount[] = [];
+    this.#sessionOpeners ??= this.#findSessionOpeners();
+    const openers = await this.#sessionOpeners;
+    const ordered = [...openers].sort(([a], [b]) => Number(preferred.has(b)) - Number(preferred.has(a)));
+    const sample: LiveAccount[] = [];
     let failure: RelightError | undefined;
     for (const [account, open] of ordered.slice(0, 2 * maxAccounts)) {
       const knownStreams = (preferred.get(account) ?? []).map(({ stream }) => stream);
-      if (!this.#listed.has(account)) this.#listed.set(account, list(account, open, knownStreams));
+      if (!this.#listed.has(account)) this.#listed.set(account, listAccount(account, open, knownStreams));
       try {
         const live = await (this.#listed.get(account) as Promise<LiveAccount>);
-        // The result then depends on the known streams, and the next site has other ones.
+        // Do not cache a partial list. It has only the requested streams, which differ from site to site.
         if (live.listError) this.#listed.delete(account);
-        if (found.push(live) === maxAccounts) break;
+        sample.push(live);
+        if (sample.length === maxAccounts) break;
       } catch (error) {
         this.#context.signal?.throwIfAborted();
         if (isRelightError(error, "STREAM_OFFLINE")) this.#listed.delete(account);
         failure ??= asRelightError(error);
       }
     }
-    if (failure && found.length === 0) throw failure;
-    return found;
+    if (failure && sample.length === 0) throw failure;
+    return sample;
   }
 
   /** See `runningServers`. The system account asks if there is one: a site may have no account with a stream. */
@@ -82,19 +83,20 @@ export class LiveSite implements AsyncDisposable {
     return await runningServers(this.#context, connection, "survey" in source ? "system" : "account", awaited);
   }
 
-  async #findWays(): Promise<ReadonlyMap<string, () => Promise<Session>>> {
+  async #findSessionOpeners(): Promise<ReadonlyMap<string, () => Promise<Session>>> {
     const source = this.#source;
     const { signal } = this.#context;
     if ("connection" in source) return new Map();
     if ("survey" in source) {
       const open = async (account: string): Promise<Session> =>
         this.#opened.use(await source.open(account, { purpose: "backup", signal }));
-      return new Map([...streamsOfSite(await source.survey(signal)).keys()].map((one) => [one, () => open(one)]));
+      const accounts = [...streamsOfSite(await source.survey(signal)).keys()];
+      return new Map(accounts.map((account) => [account, () => open(account)]));
     }
-    const named = [source]
+    const openers = [source]
       .flat()
       .map(async (session) => [await accountName(session.api), async () => session] as const);
-    return new Map(await Promise.all(named));
+    return new Map(await Promise.all(openers));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -107,7 +109,11 @@ function connectionsOf(source: SiteServers): readonly NatsConnection[] {
   return "survey" in source ? [source.system] : [source].flat().map(({ api }) => api.connection);
 }
 
-async function list(account: string, open: () => Promise<Session>, expected: readonly string[]): Promise<LiveAccount> {
+async function listAccount(
+  account: string,
+  open: () => Promise<Session>,
+  expected: readonly string[],
+): Promise<LiveAccount> {
   const session = await open();
   const { streams, missing, listError } = await listReachableStreams(session.api, { expected });
   return {

@@ -1,3 +1,6 @@
+// Finds the site that best matches the connected servers. `classify-site.ts` evaluates each site on its own, and this
+// file ranks the results. A match's kinship says how the live streams relate to that site's backups.
+
 import { isRelightError, type RelightError } from "../../errors.ts";
 import {
   compareNames,
@@ -15,13 +18,16 @@ import { classifySite, type Testimony, type Verdict } from "./classify-site.ts";
 import type { LiveSite } from "./live-site.ts";
 import { hadLastMessages, isContrary, isRelated, type Kinship, siteLineage } from "./site-lineage.ts";
 
-/** A site, and what the servers are to it. */
+/** A site, and how the connected servers relate to it. */
 export interface Match extends Verdict {
   readonly site: KnownSite;
 }
 
 /** False for the first site of an empty repository, and for one whose servers nobody has reached yet. Pure. */
 export const isKnownSite = (site: KnownSite): boolean => (site.stays.length > 0 || site.version > 0) && !isUnseen(site);
+
+/** Sorts after every RFC 3339 time. */
+const endOfTime = "~";
 
 /** Compares some servers with the sites of a repository. It writes nothing. Its methods throw the store's errors. */
 export class SiteMatcher {
@@ -31,7 +37,7 @@ export class SiteMatcher {
   readonly #kinships = new Map<string, Promise<Kinship>>();
   /** Set if the streams could not be listed. Their messages then count as unknown. */
   failure: RelightError | undefined;
-  /** The sites that the servers had other streams than, or that have left them. */
+  /** The sites that were ruled out: their backups contradict the live streams, or they have moved away. */
   readonly refuted: KnownSite[] = [];
 
   constructor(context: Context, repository: Repository, live: LiveSite) {
@@ -41,70 +47,53 @@ export class SiteMatcher {
   }
 
   async judge(site: KnownSite, testimony?: Testimony): Promise<Match> {
-    const own = this.#repository.ofSite(site);
-    const hasSnapshots = async (from: string, until = "~"): Promise<boolean> =>
-      (await own.snapshots()).some(({ time }) => from <= time.toISOString() && time.toISOString() < until);
-    const evidence = { hasSnapshots, kinship: (before?: string) => this.#kinship(own, before) };
+    const siteRepository = this.#repository.ofSite(site);
+    const hasSnapshots = async (from: string, until = endOfTime): Promise<boolean> =>
+      (await siteRepository.snapshots()).some(({ time }) => from <= time.toISOString() && time.toISOString() < until);
+    const evidence = { hasSnapshots, kinship: (before?: string) => this.#kinship(siteRepository, before) };
     const verdict = await classifySite(site, this.#live.servers, evidence, testimony);
     if (verdict.kind === "left" || (verdict.kinship && isContrary(verdict.kinship))) this.refuted.push(site);
     return { ...verdict, site };
   }
 
   /**
-   * The site that the servers are or claim to be. None: they are a new one. Several: nothing tells those apart, and
-   * none has the number `preferred`.
+   * Returns the site that the servers are or claim to be, or none for a new site. Several results are a tie that the
+   * site number `preferred` could not break.
    */
   async best(sites: readonly KnownSite[], preferred?: number): Promise<readonly Match[]> {
     const { servers } = this.#live;
-    const open = sites.filter((site) => isKnownSite(site) && !site.ended);
-    const sinceOf = ({ stays }: KnownSite): string => stays.at(-1)?.since ?? "";
-    const there = open.filter((site) => isStillThere(site, servers));
-    const [latest] = there.sort((a, b) => sinceOf(b).localeCompare(sinceOf(a)));
-    if (latest) return [{ site: latest, kind: "site" }];
-    const judged = await Array.fromAsync(open, (site) => this.judge(site));
-    // An old host may hold a few streams of another site. That does not make the host that site.
-    const isOldHost = judged.some(({ kind }) => kind === "left");
-    const isFar = ({ site }: Match): boolean => !hasSameNames(site, servers) && !shareAddress(serversOf(site), servers);
-    const fitting = judged.filter(
-      (one) =>
-        (one.kind === "site" && !(isOldHost && isFar(one) && one.kinship?.kind === "lost")) || one.kind === "claim",
+    const activeSites = sites.filter((site) => isKnownSite(site) && !site.ended);
+    const runningSite = findRunningSite(activeSites, servers);
+    if (runningSite) return [{ site: runningSite, kind: "site" }];
+
+    const matches = await Array.fromAsync(activeSites, (site) => this.judge(site));
+    const candidates = strongestMatches(plausibleMatches(matches, servers), servers);
+    const finalists = withHighestScore(candidates, dataScore);
+    const preferredMatch = candidates.find(
+      (match) => match.site.number === preferred && (finalists.includes(match) || sharesMessages(match)),
     );
-    // A site that was seeded from another one shares only old messages with that one's servers.
-    const likeliest = heaviestOf(
-      heaviestOf(fitting, (match) => weightOf(match, servers)),
-      ({ kinship }) => kinship?.sharedUntil ?? 0,
-    );
-    // A restore explains why these servers have the site's messages, also after a restart or on another cluster node.
-    const isRestoredHere = ({ number }: KnownSite): boolean =>
-      likeliest.some(({ site, kinship }) => {
-        const isAtAddress = kinship?.kind === "no-backups" && shareAddress(serversOf(site), servers);
-        return site.restoredFrom?.includes(number) && (isAtAddress || sharePeer(serversOf(site), servers));
-      });
-    // Addresses are used again. So a site whose last messages the servers have had stays a candidate.
-    const rivals = likeliest.some(
-      (one) => hadLastMessages(one.kinship) || one.kinship?.isSameCluster || one.displacedAt,
-    )
-      ? []
-      : fitting.filter((one) => one.kind === "site" && hadLastMessages(one.kinship) && hasSameNames(one.site, servers));
-    const heaviest = [...likeliest, ...rivals.filter(({ site }) => !isRestoredHere(site))];
-    const top = heaviestOf(heaviest, likenessOf);
-    const chosen = heaviest.find(
-      (one) => one.site.number === preferred && (top.includes(one) || (one.kinship && isRelated(one.kinship))),
-    );
-    if (top.length < 2 || chosen) return chosen ? [chosen] : top;
-    const areInUse = await Array.fromAsync(
-      top,
-      async ({ site }) => !site.isDormant && site.question?.kind !== "claim" && hasBackups(this.#repository, site),
-    );
-    return areInUse.includes(true) ? top.filter((_, at) => areInUse[at]) : top.slice(0, 1);
+    if (preferredMatch) return [preferredMatch];
+    return finalists.length < 2 ? finalists : await this.#preferSitesInUse(finalists);
   }
 
-  #kinship(own: Repository, before: string | undefined): Promise<Kinship> {
-    const key = `${own.site?.number} ${before}`;
+  /** Only a tie between sites in use needs the operator's decision. */
+  async #preferSitesInUse(tied: readonly Match[]): Promise<readonly Match[]> {
+    const inUse: Match[] = [];
+    for (const match of tied) {
+      const { site } = match;
+      if (site.isDormant || site.question?.kind === "claim") continue;
+      if (await hasBackups(this.#repository, site)) inUse.push(match);
+    }
+    return inUse.length > 0 ? inUse : tied.slice(0, 1);
+  }
+
+  /** Cached, because each comparison sends requests to the servers and the store. */
+  #kinship(siteRepository: Repository, before: string | undefined): Promise<Kinship> {
+    const key = `${siteRepository.site?.number} ${before}`;
     const until = before === undefined ? undefined : new Date(Date.parse(before) - 1);
     const kinship =
       this.#kinships.get(key) ??
-      siteLineage(this.#context, own, this.#live, until).catch((error: unknown): Kinship => {
+      siteLineage(this.#context, siteRepository, this.#live, until).catch((error: unknown): Kinship => {
         if (!isRelightError(error) || this.#context.signal?.aborted || error.code === "WRONG_KEY") throw error;
         this.failure = error;
         return { kind: "nothing" };
@@ -117,27 +106,77 @@ export class SiteMatcher {
 export const hasSameNames = (site: KnownSite, live: readonly SeenServer[]): boolean =>
   compareNames(serversOf(site), live) === "same";
 
-/** Orders the sites that fit: by a process, then by names, then by an address, and last by messages. Pure. */
-function weightOf({ site, kind, kinship, displacedAt }: Match, live: readonly SeenServer[]): number {
-  if (kinship && isContrary(kinship) && !displacedAt && !shareProcess(serversOf(site), live)) return 0;
-  const known = serversOf(site);
-  const isAtAddress = sharePlace(known, live);
-  const hasMessages = kinship !== undefined && isRelated(kinship);
-  const signs = [
-    shareProcess(known, live) || kinship?.isSameCluster === true,
-    hasSameNames(site, live),
-    isAtAddress,
-    kind === "site" && (isAtAddress || hasMessages),
-    hasMessages,
-  ];
-  return signs.reduce((weight, isThere) => 2 * weight + Number(isThere), 0);
+/** Whether the site's backups and the live streams were compared, and have messages in common. Pure. */
+export const sharesMessages = ({ kinship }: Match): boolean => kinship !== undefined && isRelated(kinship);
+
+/** The site that was most recently seen on these very processes. */
+function findRunningSite(sites: readonly KnownSite[], live: readonly SeenServer[]): KnownSite | undefined {
+  const runningSince = ({ stays }: KnownSite): string => stays.at(-1)?.since ?? "";
+  const running = sites.filter((site) => isStillThere(site, live));
+  return running.sort((a, b) => runningSince(b).localeCompare(runningSince(a)))[0];
 }
 
-/** A site without backups must not take servers that may be another one after a total loss. Pure. */
-const likenessOf = ({ kinship }: Match): number =>
-  kinship?.kind === "continues" ? 2 : Number(kinship?.kind !== "no-backups");
+function plausibleMatches(matches: readonly Match[], live: readonly SeenServer[]): readonly Match[] {
+  const isOldHost = matches.some(({ kind }) => kind === "left");
+  return matches.filter(({ kind, site, kinship }) => {
+    if (kind !== "site") return kind === "claim";
+    // An old host may hold a few streams of another site. That does not make the host that site.
+    const sharesNameOrAddress = hasSameNames(site, live) || shareAddress(serversOf(site), live);
+    const hasOnlyLeftovers = isOldHost && !sharesNameOrAddress && kinship?.kind === "lost";
+    return !hasOnlyLeftovers;
+  });
+}
 
-function heaviestOf(matches: readonly Match[], weigh: (match: Match) => number): readonly Match[] {
-  const most = Math.max(...matches.map(weigh));
-  return matches.filter((match) => weigh(match) === most);
+function strongestMatches(matches: readonly Match[], live: readonly SeenServer[]): readonly Match[] {
+  const bestByIdentity = withHighestScore(matches, (match) => identityScore(match, live));
+  // A site that was seeded from another one shares only old messages with that one's servers.
+  const strongest = withHighestScore(bestByIdentity, ({ kinship }) => kinship?.sharedUntil ?? 0);
+  const isConclusive = strongest.some(
+    ({ kinship, displacedAt }) => hadLastMessages(kinship) || kinship?.isSameCluster || displacedAt,
+  );
+  if (isConclusive) return strongest;
+
+  // Addresses get reused, so a site whose latest messages the servers have had stays a candidate.
+  const rivals = matches.filter(
+    ({ kind, site, kinship }) => kind === "site" && hadLastMessages(kinship) && hasSameNames(site, live),
+  );
+  const unexplained = rivals.filter((rival) => !strongest.some((match) => isRestoredCopy(match, rival.site, live)));
+  return [...strongest, ...unexplained];
+}
+
+/** A restore explains why the servers have the origin's messages, also after a restart or on another cluster node. */
+function isRestoredCopy({ site, kinship }: Match, origin: KnownSite, live: readonly SeenServer[]): boolean {
+  if (!site.restoredFrom?.includes(origin.number)) return false;
+  const isAtAddress = kinship?.kind === "no-backups" && shareAddress(serversOf(site), live);
+  return isAtAddress || sharePeer(serversOf(site), live);
+}
+
+/** Ranks by process, then by name, then by address, and last by messages. */
+function identityScore(match: Match, live: readonly SeenServer[]): number {
+  const { site, kind, kinship, displacedAt } = match;
+  const isSameProcess = shareProcess(serversOf(site), live);
+  const isContradicted = kinship !== undefined && isContrary(kinship);
+  if (isContradicted && !displacedAt && !isSameProcess) return 0;
+
+  const isAtAddress = sharePlace(serversOf(site), live);
+  const criteria = [
+    isSameProcess || kinship?.isSameCluster === true,
+    hasSameNames(site, live),
+    isAtAddress,
+    kind === "site" && (isAtAddress || sharesMessages(match)),
+    sharesMessages(match),
+  ];
+  // Each criterion is one bit, so it outweighs all that follow.
+  return criteria.reduce((score, isMet) => 2 * score + Number(isMet), 0);
+}
+
+/** A site without backups ranks last, because empty servers may be another site after a total loss. */
+function dataScore({ kinship }: Match): number {
+  if (kinship?.kind === "no-backups") return 0;
+  return kinship?.kind === "continues" ? 2 : 1;
+}
+
+function withHighestScore(matches: readonly Match[], score: (match: Match) => number): readonly Match[] {
+  const highest = Math.max(...matches.map(score));
+  return matches.filter((match) => score(match) === highest);
 }

@@ -1,3 +1,6 @@
+// Compares a sample of the live streams with a site's backups. The result, the kinship, identifies a site by its data
+// when server ids, names and addresses are inconclusive. `stream-lineage.ts` compares a single stream.
+
 import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { SeenServer } from "../../jetstream/seen-server.ts";
@@ -7,21 +10,21 @@ import { readRestores, restoresSince } from "../../repository/restores/restore-r
 import { hasExpiredFrom } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf, lastRuns, mergeEntries } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
-import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
+import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isInFuture } from "../../repository/snapshots/times.ts";
 import { type Context, currentDate } from "../../system/context.ts";
 import type { LiveAccount, LiveSite } from "./live-site.ts";
-import { type Relation, relationOf } from "./stream-lineage.ts";
+import { type KinshipContext, type Relation, relationOf } from "./stream-lineage.ts";
 
-/** What the live streams have to do with the backups of a site. */
+/** How the live streams relate to the backups of a site. */
 export interface Kinship {
   /** `no-backups`: the site has no stream to compare with. */
   readonly kind: Exclude<Relation, "earlier"> | "no-backups";
-  /** Shown by a Raft group, which no restore keeps, or by a known server that still runs. Undefined without either. */
+  /** Proven by a shared Raft group, which no restore keeps, or by a known process. Undefined without evidence. */
   readonly isSameCluster?: boolean | undefined;
-  /** They have those Raft groups, but the site has left the cluster since that backup. */
+  /** It is the cluster of the last backup, but the site has moved away from it since. */
   readonly isLeftCluster?: boolean | undefined;
-  /** A stream is in the cluster that had it at the backup. Through a gateway, that is not the connected one. */
+  /** A stream is still in the cluster that had it at the backup, possibly behind a gateway. */
   readonly isInPlace?: boolean | undefined;
   /** The time of the newest backed-up message that the streams have had too, in ms. */
   readonly sharedUntil?: number | undefined;
@@ -37,7 +40,35 @@ export const hadLastMessages = (kinship: Kinship | undefined): boolean =>
 /** Whether the streams had other messages while the site was backed up. Pure. */
 export const isContrary = ({ kind }: Kinship): boolean => kind === "fork" || kind === "foreign";
 
-/** Streams of one account that are compared with their backups. */
+type ClusterIdentity = Pick<Kinship, "isSameCluster" | "isLeftCluster">;
+
+/** Converts the time of a backup to the server's clock, in ms. */
+type ToServerTime = (time: string) => number;
+
+/** The repository's side of the comparison. Streams are keyed by "ACCOUNT/STREAM". */
+interface SiteBackups {
+  readonly repository: Repository;
+  readonly runs: readonly Snapshot[];
+  readonly entries: ReadonlyMap<string, StreamEntry>;
+  readonly entriesByAccount: ReadonlyMap<string, readonly StreamEntry[]>;
+  readonly restoresAfter: ReturnType<typeof restoresSince>;
+  readonly restoredStreams: ReadonlySet<string>;
+}
+
+interface StreamComparison {
+  readonly relation: Relation;
+  readonly sharedUntil: number;
+  readonly isInPlace: boolean;
+}
+
+interface AccountComparison {
+  readonly streams: readonly StreamComparison[];
+  readonly isInPlace: boolean;
+  readonly hasMissingStreams: boolean;
+  readonly hasUnknownStreams: boolean;
+}
+
+/** The sample size per account. */
 const maxStreams = 8;
 
 /**
@@ -52,81 +83,138 @@ export async function siteLineage(
 ): Promise<Kinship> {
   const runs = await lastRuns(repository, { until });
   const entries = mergeEntries(runs);
-  // A restore has made the site, and its next run may reach another server of the cluster.
-  if (entries.size === 0) return { kind: "no-backups", ...(!until && (await byProcesses(repository, live))) };
-  const byAccount = Map.groupBy(entries.values(), ({ account }) => account);
-  const accounts = await live.accounts(byAccount);
-  const restores = until ? [] : await readRestores(repository, { after: [...entries.values()] });
-  const since = restoresSince(restores);
-  const restored = new Set(restores.map(keyOf));
-  const relations: Relation[] = [];
-  let hasStrangers = false;
-  let lacksSome = false;
-  let isInPlace = false;
-  let sharedUntil = 0;
-  const clusters = new Set(repository.site?.stays.at(-1)?.servers.map(({ cluster }) => cluster));
-  for (const one of accounts) {
-    const { account, session, streams, names } = one;
-    const onServer = await serverClock(repository, one);
-    const pairs = streams.map((info) => ({ info, entry: entries.get(keyOf({ account, stream: info.config.name })) }));
-    const backedUp = pairs.flatMap(({ info, entry }) => (entry ? [{ info, entry }] : []));
-    for (const { info, entry } of backedUp.sort(maxTellingFirst).slice(0, maxStreams)) {
-      // A stream that cannot be read tells nothing.
-      const record = await repository.readRecord(entry.record).catch(ignoring());
-      const looking = record && relationOf({ ...context, repository, session }, record, info, onServer(entry.takenAt));
-      const { relation = "nothing", sharedUntil: shared } = (await looking?.catch(ignoring())) ?? {};
-      context.signal?.throwIfAborted();
-      isInPlace ||= record?.cluster !== undefined && record.cluster === info.cluster?.name;
-      sharedUntil = Math.max(sharedUntil, shared || 0);
-      // A restore explains whatever its stream now holds, also one that was killed after its safety snapshot.
-      const isExplained = entry.isSafety || since(entry).length > 0;
-      relations.push(isExplained && ["fork", "foreign", "earlier"].includes(relation) ? "nothing" : relation);
-    }
-    // Also a new stream shows that the site's cluster lies behind a gateway.
-    const isKnownCluster = (name: string | undefined): boolean =>
-      name !== undefined && name !== session.api.connection.info?.cluster && clusters.has(name);
-    isInPlace ||= streams.some(({ cluster }) => isKnownCluster(cluster?.name));
-    lacksSome ||= (byAccount.get(account) ?? []).some(({ stream, vanishedAt }) => !vanishedAt && !names.has(stream));
-    const isKnown = byAccount.has(account);
-    hasStrangers ||= pairs.some(({ info: { config, state }, entry }) => {
-      const named = { account, stream: config.name };
-      if (entry || restored.has(keyOf(named)) || state.messages === 0 || config.mirror) return false;
-      if (runs.some((run) => hasExpiredFrom(run, named))) return false;
-      const wouldList = (run: Snapshot): boolean =>
-        isInShard(named, run.shard) && (run.whole?.some((name) => name === account || name === "*") ?? isKnown);
-      return runs.some((run) => isBackup(run) && wouldList(run) && Date.parse(state.first_ts) < onServer(run.started));
-    });
+  const isLatest = until === undefined;
+  if (entries.size === 0) {
+    // A restore has created the site, and its next run may reach another server of the cluster.
+    const cluster = isLatest ? await identifyByProcesses(repository, live) : {};
+    return { kind: "no-backups", ...cluster };
   }
-  const { raftGroups = {}, serverIds = [] } = runs.findLast(isBackup) ?? {};
-  const areSame = accounts.flatMap(({ account, streams }) =>
-    streams.flatMap(({ config, cluster }) => {
-      const group = raftGroups[keyOf({ account, stream: config.name })];
-      return group && cluster?.raft_group ? group === cluster.raft_group : [];
-    }),
-  );
-  const isSame = areSame.length > 0 ? areSame.includes(true) : undefined;
-  const isOfLeftServers = repository.site?.left?.some(({ id }) => serverIds.includes(id));
-  const byGroups = isOfLeftServers ? { isLeftCluster: isSame } : { isSameCluster: isSame };
-  // A stream that was created again has another Raft group in the same cluster.
-  const isAsked = !isSame && !until && !live.servers[0]?.peers;
-  const cluster = { ...byGroups, ...(isAsked && (await byProcesses(repository, live))) };
-  const kinship = { kind: sumUp(relations, { hasStrangers, lacksSome }), ...cluster, isInPlace, sharedUntil };
+
+  const entriesByAccount = Map.groupBy(entries.values(), ({ account }) => account);
+  const accounts = await live.accounts(entriesByAccount);
+  const restores = isLatest ? await readRestores(repository, { after: [...entries.values()] }) : [];
+  const backups: SiteBackups = {
+    repository,
+    runs,
+    entries,
+    entriesByAccount,
+    restoresAfter: restoresSince(restores),
+    restoredStreams: new Set(restores.map(keyOf)),
+  };
+  const comparisons = await Array.fromAsync(accounts, (account) => compareAccount(context, backups, account));
+
+  let cluster = identifyByRaftGroups(backups, accounts);
+  const sharesRaftGroup = cluster.isSameCluster || cluster.isLeftCluster;
+  // A recreated stream gets a new Raft group in the same cluster, so different groups are not conclusive.
+  if (!sharesRaftGroup && isLatest && !live.servers[0]?.peers) {
+    cluster = { ...cluster, ...(await identifyByProcesses(repository, live)) };
+  }
+
+  const sharedTimes = comparisons.flatMap(({ streams }) => streams.map(({ sharedUntil }) => sharedUntil));
+  const kinship = {
+    kind: overallRelation(comparisons),
+    ...cluster,
+    isInPlace: comparisons.some(({ isInPlace }) => isInPlace),
+    sharedUntil: Math.max(0, ...sharedTimes),
+  };
   // A partial list can confirm a site, but cannot rule it out.
-  const listError = accounts.find((one) => one.listError)?.listError;
+  const listError = accounts.find((account) => account.listError)?.listError;
   if (listError && !isRelated(kinship) && !kinship.isSameCluster) throw listError;
   return kinship;
 }
 
-/** With no Raft group in common, the processes that run beside the connected one can still show a known cluster. */
-async function byProcesses(
-  { site }: Repository,
-  live: LiveSite,
-): Promise<Pick<Kinship, "isSameCluster" | "isLeftCluster">> {
-  const [own] = live.servers;
-  if (!site || !own?.cluster) return {};
+async function compareAccount(context: Context, backups: SiteBackups, live: LiveAccount): Promise<AccountComparison> {
+  const { repository } = backups;
+  const { account, session } = live;
+  const toServerTime = await measureClockSkew(repository, live);
+  const backedUp = live.streams.flatMap((info) => {
+    const entry = backups.entries.get(keyOf({ account, stream: info.config.name }));
+    return entry ? [{ info, entry }] : [];
+  });
+  const sample = backedUp.sort(mostRecentlyWrittenFirst).slice(0, maxStreams);
+  const streams = await Array.fromAsync(sample, (stream) =>
+    compareWithRecord({ ...context, repository, session }, backups, stream, toServerTime),
+  );
+  const entries = backups.entriesByAccount.get(account) ?? [];
+  return {
+    streams,
+    isInPlace: streams.some(({ isInPlace }) => isInPlace) || seesSiteThroughGateway(repository, live),
+    hasMissingStreams: entries.some(({ stream, vanishedAt }) => !vanishedAt && !live.names.has(stream)),
+    hasUnknownStreams: live.streams.some((info) => isUnknownStream(backups, account, info, toServerTime)),
+  };
+}
+
+async function compareWithRecord(
+  context: KinshipContext,
+  backups: SiteBackups,
+  { info, entry }: { readonly info: StreamInfo; readonly entry: StreamEntry },
+  toServerTime: ToServerTime,
+): Promise<StreamComparison> {
+  // An unreadable record or stream is no evidence either way.
+  const record = await context.repository.readRecord(entry.record).catch(ignoring());
+  const result = record && (await relationOf(context, record, info, toServerTime(entry.takenAt)).catch(ignoring()));
+  context.signal?.throwIfAborted();
+
+  const relation = result?.relation ?? "nothing";
+  const isMismatch = relation === "fork" || relation === "foreign" || relation === "earlier";
+  // A restore explains any mismatch, even if it was killed after its safety snapshot.
+  const wasRestored = entry.isSafety || backups.restoresAfter(entry).length > 0;
+  return {
+    relation: isMismatch && wasRestored ? "nothing" : relation,
+    sharedUntil: result?.sharedUntil || 0,
+    isInPlace: record?.cluster !== undefined && record.cluster === info.cluster?.name,
+  };
+}
+
+/** Whether any stream, even a new one, is in the site's cluster while the client is connected to another cluster. */
+function seesSiteThroughGateway({ site }: Repository, { session, streams }: LiveAccount): boolean {
+  const siteClusters = new Set(site?.stays.at(-1)?.servers.map(({ cluster }) => cluster));
+  const connectedCluster = session.api.connection.info?.cluster;
+  const streamClusters = streams.flatMap(({ cluster }) => cluster?.name ?? []);
+  return streamClusters.some((name) => name !== connectedCluster && siteClusters.has(name));
+}
+
+/** Whether the stream already had messages when a complete backup of its account did not see it. */
+function isUnknownStream(
+  backups: SiteBackups,
+  account: string,
+  { config, state }: StreamInfo,
+  toServerTime: ToServerTime,
+): boolean {
+  const stream = { account, stream: config.name };
+  if (backups.entries.has(keyOf(stream)) || backups.restoredStreams.has(keyOf(stream))) return false;
+  if (state.messages === 0 || config.mirror) return false;
+  if (backups.runs.some((run) => hasExpiredFrom(run, stream))) return false;
+
+  return backups.runs.filter(isBackup).some((run) => {
+    const coversAccount =
+      run.whole?.some((name) => name === account || name === "*") ?? backups.entriesByAccount.has(account);
+    const existedBeforeRun = Date.parse(state.first_ts) < toServerTime(run.started);
+    return coversAccount && isInShard(stream, run.shard) && existedBeforeRun;
+  });
+}
+
+function identifyByRaftGroups({ repository, runs }: SiteBackups, accounts: readonly LiveAccount[]): ClusterIdentity {
+  const { raftGroups = {}, serverIds = [] } = runs.findLast(isBackup) ?? {};
+  // It stays undefined if no stream has both a recorded and a live group.
+  let sharesGroup: boolean | undefined;
+  for (const { account, streams } of accounts) {
+    for (const { config, cluster } of streams) {
+      const recordedGroup = raftGroups[keyOf({ account, stream: config.name })];
+      if (recordedGroup && cluster?.raft_group) sharesGroup ||= recordedGroup === cluster.raft_group;
+    }
+  }
+  const isBackupOfFormerServers = repository.site?.left?.some(({ id }) => serverIds.includes(id));
+  return isBackupOfFormerServers ? { isLeftCluster: sharesGroup } : { isSameCluster: sharesGroup };
+}
+
+/** Recognizes a cluster by the ids of the connected server's running peers. */
+async function identifyByProcesses({ site }: Repository, live: LiveSite): Promise<ClusterIdentity> {
+  const [connected] = live.servers;
+  if (!site || !connected?.cluster) return {};
   // Leaf nodes and clusters behind gateways answer too, and may be sites of their own.
   const idsIn = (servers: readonly SeenServer[]): readonly string[] =>
-    servers.filter(({ cluster }) => cluster === own.cluster).map(({ id }) => id);
+    servers.filter(({ cluster }) => cluster === connected.cluster).map(({ id }) => id);
   const current = idsIn(currentServers(site));
   const left = idsIn(site.left ?? []);
   const running = current.length + left.length > 0 ? await live.runningServers(current) : [];
@@ -134,8 +222,8 @@ async function byProcesses(
   return running.some((id) => left.includes(id)) ? { isLeftCluster: true } : {};
 }
 
-/** An empty stream tells little. A copy of a site differs from it in the streams that somebody writes to. */
-const maxTellingFirst = (a: { readonly info: StreamInfo }, b: { readonly info: StreamInfo }): number =>
+/** Empty streams come last. A clone differs from its original only in the streams that are written to. */
+const mostRecentlyWrittenFirst = (a: { readonly info: StreamInfo }, b: { readonly info: StreamInfo }): number =>
   Math.sign(b.info.state.messages) - Math.sign(a.info.state.messages) ||
   Date.parse(b.info.state.last_ts) - Date.parse(a.info.state.last_ts);
 
@@ -143,38 +231,36 @@ const maxTellingFirst = (a: { readonly info: StreamInfo }, b: { readonly info: S
 const isBackup = ({ server, site, blocked }: Snapshot): boolean =>
   blocked !== undefined || (site === undefined && server !== "");
 
-/** Pure. */
-function sumUp(
-  relations: readonly Relation[],
-  { hasStrangers, lacksSome }: { readonly hasStrangers: boolean; readonly lacksSome: boolean },
-): Kinship["kind"] {
-  const { continues = [], lost = [], behind = [], fork = [], foreign = [] } = Object.groupBy(relations, (one) => one);
-  const related = continues.length + lost.length + behind.length;
-  if (fork.length > 0) return "fork";
-  // Somebody may have replaced single streams by hand.
-  if (foreign.length > related || (related === 0 && hasStrangers)) return "foreign";
-  if (related === 0) return "nothing";
-  if (behind.length > 0 || relations.includes("earlier")) return "behind";
-  return continues.length > 0 && foreign.length === 0 && !lacksSome ? "continues" : "lost";
+function overallRelation(accounts: readonly AccountComparison[]): Kinship["kind"] {
+  const streams = accounts.flatMap((account) => account.streams);
+  const count = (relation: Relation): number => streams.filter((stream) => stream.relation === relation).length;
+  if (count("fork") > 0) return "fork";
+
+  const related = count("continues") + count("lost") + count("behind");
+  // It takes a majority, because the operator may have replaced single streams by hand.
+  if (count("foreign") > related) return "foreign";
+  if (related === 0) return accounts.some(({ hasUnknownStreams }) => hasUnknownStreams) ? "foreign" : "nothing";
+  if (count("behind") + count("earlier") > 0) return "behind";
+
+  const hasAllStreams = count("foreign") === 0 && !accounts.some(({ hasMissingStreams }) => hasMissingStreams);
+  return hasAllStreams && count("continues") > 0 ? "continues" : "lost";
 }
 
-/** Some stores tell whole seconds, and a file system's clock lags by a tick. */
+/** Some stores report whole seconds, and a file system's clock lags by a tick. */
 const marginMs = { usual: 20, wholeSeconds: 1_000 };
 
 /**
  * Compares the server's clock with the store's, which dates backups. It errs towards earlier times: a message counts as
- * older than a backup only if that is certain. Servers before 2.10 tell no time, so this host's stands in.
+ * older than a backup only if that is certain. Servers before 2.10 report no time, so the local clock is used.
  */
-async function serverClock(
-  repository: Repository,
-  { session, streams }: LiveAccount,
-): Promise<(time: string) => number> {
+async function measureClockSkew(repository: Repository, { session, streams }: LiveAccount): Promise<ToServerTime> {
   const [first] = streams;
   if (first === undefined) return () => 0;
-  const told = (await session.api.findStream(first.config.name).catch(ignoring()))?.ts;
-  const server = Date.parse(String(told)) || currentDate().getTime();
-  const store = (await repository.store.now().catch(ignoring())) ?? currentDate();
-  const aheadMs = server - store.getTime() - (store.getMilliseconds() === 0 ? marginMs.wholeSeconds : marginMs.usual);
+  const reportedTime = (await session.api.findStream(first.config.name).catch(ignoring()))?.ts;
+  const serverMs = Date.parse(String(reportedTime)) || currentDate().getTime();
+  const storeTime = (await repository.store.now().catch(ignoring())) ?? currentDate();
+  const aheadMs =
+    serverMs - storeTime.getTime() - (storeTime.getMilliseconds() === 0 ? marginMs.wholeSeconds : marginMs.usual);
   // A backup from the future has a wrong time, which proves nothing.
-  return (time) => (isInFuture(time, store) ? 0 : Date.parse(time) + aheadMs);
+  return (time) => (isInFuture(time, storeTime) ? 0 : Date.parse(time) + aheadMs);
 }

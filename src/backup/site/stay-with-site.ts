@@ -7,8 +7,9 @@ import type { AccountSource } from "../repository/accounts-of-run.ts";
 import { identifySite, type SiteRequest } from "./identify-site.ts";
 
 /**
- * For work that lasts: an address may come to lead to other servers. Throws SITE_CHANGED if the repository has to be
- * opened anew for them, and what `identifySite` throws. A repository without a site takes any servers.
+ * Checks that a long-running task is still connected to its site, because an address can be redirected to other
+ * servers. Throws SITE_CHANGED if the repository has to be reopened, and what `identifySite` throws. A repository
+ * without a site accepts any servers.
  */
 export async function stayWithSite(
   context: Context,
@@ -16,13 +17,14 @@ export async function stayWithSite(
   source: AccountSource,
   request: Pick<SiteRequest, "name" | "purpose" | "dryRun">,
 ): Promise<void> {
-  const { site: own } = repository;
-  if (own === undefined || [source].flat().length === 0) return;
-  const { site, servers } = await identifySite(context, repository, source, { ...request, preferred: own.number });
-  if (site.number === own.number && !hasMovedSince(own, site)) return;
+  const { site: expected } = repository;
+  if (expected === undefined || [source].flat().length === 0) return;
+  const { site, servers } = await identifySite(context, repository, source, { ...request, preferred: expected.number });
+  if (site.number === expected.number && !hasMovedSince(expected, site)) return;
+  const expectedName = site.name === expected.name ? "the earlier site with the same name" : expected.name;
   const message =
-    site.number === own.number
-      ? `site ${own.name} has moved to ${serversText(servers)}`
-      : `${serversText(servers)} belongs to site ${site.name}, not ${site.name === own.name ? "the earlier site with the same name" : own.name}`;
+    site.number === expected.number
+      ? `site ${expected.name} has moved to ${serversText(servers)}`
+      : `${serversText(servers)} belongs to site ${site.name}, not ${expectedName}`;
   throw new RelightError("SITE_CHANGED", message, { context: { site: site.name } });
 }

@@ -1,68 +1,77 @@
+// Maintains a site's list of stays, oldest first. A stay is a period in which the site ran on one set of server
+// processes. A restart or a failover begins a new stay, while another node of the same cluster joins the current one.
+
 import { compareNames, type SeenServer, shareAddress, sharePlace, shareProcess } from "../../jetstream/seen-server.ts";
 import { currentServers, isUnseen, type KnownSite, type Stay, serversOf } from "../../repository/known-site.ts";
 import { isRelated, type Kinship } from "./site-lineage.ts";
 
 type Servers = readonly SeenServer[];
 
-/** A site remembers this many stays, this many servers and addresses of each, and this many servers that it has left. */
-const most = { stays: 8, servers: 16, addresses: 8, left: 32 };
+/** Bounds the size of a site's note: stays, servers per stay, addresses per server, and former servers. */
+const limits = { stays: 8, servers: 16, addresses: 8, left: 32 };
 
-/** The stays of a site that is found on these servers now. Pure. */
-export function withStay(stays: readonly Stay[], now: Stay, kinship: Kinship | undefined): readonly Stay[] {
+/** Extends the last stay with the connected servers, or appends a new stay. Pure. */
+export function withStay(stays: readonly Stay[], current: Stay, kinship: Kinship | undefined): readonly Stay[] {
   const last = stays.at(-1);
-  const isBehindGateway = kinship?.isInPlace && compareNames(last?.servers ?? [], now.servers) === "different";
-  const goesOn = last && (shareProcess(last.servers, now.servers) || kinship?.isSameCluster || isBehindGateway);
-  // The first servers that continue old snapshots have made them.
-  if (last?.isGuessed && (goesOn || (kinship && isRelated(kinship)))) {
-    return [...stays.slice(0, -1), { ...now, since: last.since }];
+  const isBehindGateway = kinship?.isInPlace && compareNames(last?.servers ?? [], current.servers) === "different";
+  const isSameStay = last && (shareProcess(last.servers, current.servers) || kinship?.isSameCluster || isBehindGateway);
+  // A guessed stay was derived from snapshots of an older release. The first servers that match them replace it.
+  if (last?.isGuessed && (isSameStay || (kinship && isRelated(kinship)))) {
+    return [...stays.slice(0, -1), { ...current, since: last.since }];
   }
-  if (last && goesOn) return [...stays.slice(0, -1), { ...last, servers: joinServers(last.servers, now.servers) }];
-  return fewer([...stays.filter((stay) => !isUnseen({ stays: [stay] })), now]);
+  if (last && isSameStay)
+    return [...stays.slice(0, -1), { ...last, servers: joinServers(last.servers, current.servers) }];
+  const withoutPlaceholders = stays.filter((stay) => !isUnseen({ stays: [stay] }));
+  return trimStays([...withoutPlaceholders, current]);
 }
 
 /** Whether a site's last stay is a new one, at another address and with no sign of the same cluster. Pure. */
-export function hasOtherServers(before: KnownSite, now: KnownSite): boolean {
+export function hasOtherServers(before: KnownSite, after: KnownSite): boolean {
   const former = currentServers(before);
-  const present = currentServers(now);
+  const present = currentServers(after);
   const isUnknown = former.every(({ addresses }) => addresses.length === 0);
   const isNearby = shareProcess(former, present) || sharePlace(former, present);
   return !isUnknown && !isNearby && former[0]?.domain === present[0]?.domain;
 }
 
-/** Restarts are forgotten first, so that a site remembers an old host however often the new one is restarted. */
-function fewer(stays: readonly Stay[]): readonly Stay[] {
-  if (stays.length <= most.stays) return stays;
-  const at = stays.findIndex(({ servers }, index) => {
+/** Merges restarts before it drops the oldest stay, so that frequent restarts do not evict an old host. */
+function trimStays(stays: readonly Stay[]): readonly Stay[] {
+  if (stays.length <= limits.stays) return stays;
+  const restartIndex = stays.findIndex(({ servers }, index) => {
     const next = stays[index + 1]?.servers ?? [];
     return shareAddress(servers, next) && compareNames(servers, next) !== "different";
   });
-  const before = stays[at];
-  const after = stays[at + 1];
-  return before && after ? stays.toSpliced(at, 2, { ...after, since: before.since }) : stays.slice(1);
+  const before = stays[restartIndex];
+  const after = stays[restartIndex + 1];
+  return before && after ? stays.toSpliced(restartIndex, 2, { ...after, since: before.since }) : stays.slice(1);
 }
 
-function joinServers(known: Servers, live: Servers): Servers {
-  const joined = new Map(known.map((server) => [server.id, server]));
+function joinServers(recorded: Servers, live: Servers): Servers {
+  const joined = new Map(recorded.map((server) => [server.id, server]));
   for (const server of live) {
-    // Its peers come and go, and that is not worth a note.
-    const first = joined.get(server.id) ?? server;
-    const addresses = [...new Set([...first.addresses, ...server.addresses])];
-    joined.set(server.id, { ...first, addresses: addresses.slice(-most.addresses) });
+    // Keep the recorded peers. They change often, and each change would rewrite the site's note.
+    const existing = joined.get(server.id) ?? server;
+    const addresses = [...new Set([...existing.addresses, ...server.addresses])];
+    joined.set(server.id, { ...existing, addresses: addresses.slice(-limits.addresses) });
   }
-  return [...joined.values()].slice(-most.servers);
+  return [...joined.values()].slice(-limits.servers);
 }
 
 /**
- * A site that is on the servers of `now`, and has left all others. `own`: its stays that those servers may have had.
- * The other members of their cluster and their leaf nodes stay with the site. Pure.
+ * Moves a site to the servers of `current`, and records all others as left. Their cluster peers and leaf nodes remain
+ * part of the site, as far as `targetStays`, the earlier stays of those servers, list them. Pure.
  */
-export function leavingOthers(site: KnownSite, now: Stay, own: readonly Stay[]): KnownSite {
-  const isMember = (server: SeenServer): boolean =>
-    now.servers.every(({ domain }) => domain !== server.domain) ||
-    (server.cluster !== undefined && compareNames([server], now.servers) === "same");
-  const last = own.at(-1)?.servers.filter(({ id }) => id !== "") ?? [];
-  const members = [...serversOf({ stays: own }).toReversed().filter(isMember), ...last];
-  const servers = joinServers(members, now.servers);
-  const left = [...(site.left ?? []), ...serversOf(site).toReversed()].filter((one) => !shareProcess([one], servers));
-  return { ...site, stays: [{ ...now, servers }], left: left.slice(-most.left) };
+export function leavingOthers(site: KnownSite, current: Stay, targetStays: readonly Stay[]): KnownSite {
+  const isMember = (server: SeenServer): boolean => {
+    const isInOtherDomain = current.servers.every(({ domain }) => domain !== server.domain);
+    const isInSameCluster = server.cluster !== undefined && compareNames([server], current.servers) === "same";
+    return isInOtherDomain || isInSameCluster;
+  };
+  const last = targetStays.at(-1)?.servers.filter(({ id }) => id !== "") ?? [];
+  const members = [...serversOf({ stays: targetStays }).toReversed().filter(isMember), ...last];
+  const servers = joinServers(members, current.servers);
+  const left = [...(site.left ?? []), ...serversOf(site).toReversed()].filter(
+    (server) => !shareProcess([server], servers),
+  );
+  return { ...site, stays: [{ ...current, servers }], left: left.slice(-limits.left) };
 }

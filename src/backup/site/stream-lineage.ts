@@ -1,3 +1,6 @@
+// Determines whether a live stream and a backup of the same name share a history. If the backup's last messages are
+// gone, it takes the newest live message that predates the backup, and checks whether the backup has that one too.
+
 import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
@@ -10,8 +13,8 @@ import type { Context } from "../../system/context.ts";
 import { compareEnd } from "../repository/continue-stream.ts";
 
 /**
- * What a live stream has to do with a backup of its name. Another time of creation is no evidence:
- * servers before 2.14 change it at a restart.
+ * How a live stream relates to a backup. A different creation time is no evidence, because servers before 2.14 change
+ * it at a restart.
  */
 export type Relation =
   /** It has the last messages of the backup. */
@@ -22,9 +25,11 @@ export type Relation =
   | "behind"
   /** It ended before the backup, which no longer tells whether it had the same messages. */
   | "earlier"
-  /** At the time of the backup it had messages that the backed-up stream never had. `fork`: both began as one. */
+  /** Both began as one stream, but had different messages at the time of the backup. */
   | "fork"
+  /** It had different messages at the time of the backup, and a different first message. */
   | "foreign"
+  /** There is no evidence either way. */
   | "nothing";
 
 export interface StreamKinship {
@@ -56,25 +61,28 @@ export async function relationOf(
 ): Promise<StreamKinship> {
   const isEmpty = info.state.messages === 0;
   if (!isEmpty && record.live.count > 0) {
+    // Without a creation time, only matching messages can confirm the stream.
     const end = await compareEnd({ signal: undefined, ...context }, { ...record, created: "" }, info);
     if (end.other === undefined) return { relation: "continues", sharedUntil: Date.parse(record.state.last_ts) };
   }
   // A mirror gets messages with old times whenever it catches up.
   const message = info.config.mirror ? undefined : await lastMessageBy(context, info, backedUpMs);
-  const isKnown = message && (await hasMessage(context.repository, record, message));
+  const isInBackup = message && (await hasMessage(context.repository, record, message));
   const lacksEnd = message !== undefined && (await lacksEndOf(context, record, info, message));
-  if (isKnown) {
-    const relation = lacksEnd ? "behind" : record.live.count === 0 ? "continues" : "lost";
-    return { relation, sharedUntil: message.timeMs };
+  if (isInBackup) {
+    const sharedUntil = message.timeMs;
+    if (lacksEnd) return { relation: "behind", sharedUntil };
+    return { relation: record.live.count === 0 ? "continues" : "lost", sharedUntil };
   }
-  // After a restart, an empty stream may tell any time for its last message.
-  if (isKnown === undefined || isEmpty) {
-    if (lacksEnd) return { relation: "earlier" };
-    // All its messages have come and gone, but no other stream was created in that very nanosecond.
-    const hasGoneOn = info.created === record.created && info.state.last_seq >= record.state.last_seq;
-    return { relation: hasGoneOn && record.state.last_seq > 0 ? "lost" : "nothing" };
-  }
-  return { relation: beginAlike(record, info) ? "fork" : "foreign" };
+
+  // After a restart, an empty stream may report any time for its last message.
+  const contradictsBackup = isInBackup === false && !isEmpty;
+  if (contradictsBackup) return { relation: haveSameFirstMessage(record, info) ? "fork" : "foreign" };
+  if (lacksEnd) return { relation: "earlier" };
+
+  // No message is left to compare, but no other stream was created in the same nanosecond.
+  const isSameStream = info.created === record.created && info.state.last_seq >= record.state.last_seq;
+  return { relation: isSameStream && record.state.last_seq > 0 ? "lost" : "nothing" };
 }
 
 /** Whether the stream never had the backup's last message: it ends before that, or has a later one in its place. */
@@ -85,21 +93,21 @@ async function lacksEndOf({ session }: KinshipContext, { state }: StreamRecord, 
   return next !== undefined && next.seq <= state.last_seq && next.timeMs > Date.parse(state.last_ts);
 }
 
-const beginAlike = ({ state }: StreamRecord, { state: live }: StreamInfo): boolean =>
+const haveSameFirstMessage = ({ state }: StreamRecord, { state: live }: StreamInfo): boolean =>
   state.messages > 0 && live.messages > 0 && state.first_ts === live.first_ts;
 
-/** The state tells of the last message even if that is deleted, as in a work queue. */
+/** The newest message before a time. The state describes the last message even if it is deleted, as in a queue. */
 async function lastMessageBy({ session }: KinshipContext, info: StreamInfo, ms: number): Promise<Point | undefined> {
   const last = { seq: info.state.last_seq, timeMs: Date.parse(info.state.last_ts) };
   if (last.seq > 0 && last.timeMs > 0 && last.timeMs < ms) return last;
   const seq = await lastStoredBy(session.api, info, ms - 1);
-  const found = seq > 0 ? await findMessage(session.api, info, { seq }) : undefined;
-  return found && found.timeMs < ms ? found : undefined;
+  const message = seq > 0 ? await findMessage(session.api, info, { seq }) : undefined;
+  return message && message.timeMs < ms ? message : undefined;
 }
 
-/** Whether the backed-up stream had this message, which is older than the backup. Undefined if nothing tells. */
+/** Whether the backed-up stream had this message, which is older than the backup. Undefined if unknown. */
 async function hasMessage(repository: Repository, record: StreamRecord, message: Point): Promise<boolean | undefined> {
-  const { state, segments, live, through } = record;
+  const { state, segments, through } = record;
   const { seq, timeMs } = message;
   if (seq > Math.max(through, state.last_seq)) return false;
   const ends = [
@@ -107,13 +115,25 @@ async function hasMessage(repository: Repository, record: StreamRecord, message:
     { seq: state.last_seq, timeMs: Date.parse(state.last_ts) },
   ].filter((end) => end.seq > 0 && end.timeMs > 0);
   if (ends.some((end) => end.seq === seq && end.timeMs === timeMs)) return true;
-  const isOutOfOrder = (known: Point, spanMs: number): boolean =>
-    (seq <= known.seq && timeMs > known.timeMs + spanMs) || (seq >= known.seq && timeMs < known.timeMs);
+
+  // Within one stream, times never decrease as sequences grow. A segment records its time in whole seconds.
+  const isOutOfOrder = (reference: Point, spanMs: number): boolean =>
+    (seq <= reference.seq && timeMs > reference.timeMs + spanMs) || (seq >= reference.seq && timeMs < reference.timeMs);
   if (ends.some((end) => isOutOfOrder(end, 0))) return false;
   if (segments.some(({ first, firstTime }) => isOutOfOrder({ seq: first, timeMs: firstTime * 1_000 }, 999)))
     return false;
-  const segment = live.has(seq) && segments.find(({ first, last }) => first <= seq && seq <= last);
-  const content = segment && repository.readsMessages && (await repository.readPiece(segment).catch(ignoring()));
+  return await hasStoredTime(repository, record, message);
+}
+
+/** Whether the stored message with this sequence has the same time. Undefined if it cannot be read. */
+async function hasStoredTime(
+  repository: Repository,
+  { live, segments }: StreamRecord,
+  { seq, timeMs }: Point,
+): Promise<boolean | undefined> {
+  const segment = segments.find(({ first, last }) => first <= seq && seq <= last);
+  if (!segment || !live.has(seq) || !repository.readsMessages) return undefined;
+  const content = await repository.readPiece(segment).catch(ignoring());
   if (!content) return undefined;
   let isSame: boolean | undefined;
   new SegmentReader().read(content, ({ rows, count }) => {

@@ -4,7 +4,7 @@ import { type RestoredStream, readRestores, recordRestore } from "../../reposito
 import { hasBackups, writeSite } from "../../repository/sites/site-list.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 
-/** What was restored from a site's backups onto the servers of another one, oldest first. Throws the store's errors. */
+/** The restores of `site`'s backups onto the servers of `holder`, oldest first. Throws the store's errors. */
 export async function restoresFrom(repository: Repository, site: KnownSite, holder: KnownSite) {
   return (await readRestores(repository.ofSite(holder))).flatMap(({ fromSite, ...restore }) =>
     fromSite?.id === site.id ? { ...restore, backups: fromSite.backups, compared: fromSite.compared } : [],
@@ -12,11 +12,11 @@ export async function restoresFrom(repository: Repository, site: KnownSite, hold
 }
 
 /**
- * Ends the site that some servers were taken for, and gives `site` the records of what was restored there. The ended
- * site keeps its backups. Throws what `writeSite` throws.
+ * Transfers servers from `holder`, the site that they were assigned to so far, to `site`. It copies their restore
+ * records, and marks `holder` as ended. That site keeps its backups. Throws what `writeSite` throws.
  */
 export async function takeServers(repository: Repository, site: KnownSite, holder: KnownSite): Promise<void> {
-  // Of a stream's restores, the one with the latest time counts.
+  // The latest record of a stream wins, so its restores must be recorded one after another.
   for (const round of inRounds(await restoresFrom(repository, site, holder))) {
     await recordRestore(repository.ofSite(site), round);
   }
@@ -27,6 +27,6 @@ export async function takeServers(repository: Repository, site: KnownSite, holde
 /** The first restore of each stream, then the second, and so on. */
 function inRounds(restores: readonly RestoredStream[]): readonly (readonly RestoredStream[])[] {
   const byStream = [...Map.groupBy(restores, keyOf).values()];
-  const length = byStream.reduce((most, own) => Math.max(most, own.length), 0);
-  return Array.from({ length }, (_, at) => byStream.flatMap((own) => own[at] ?? []));
+  const length = byStream.reduce((longest, streamRestores) => Math.max(longest, streamRestores.length), 0);
+  return Array.from({ length }, (_, round) => byStream.flatMap((streamRestores) => streamRestores[round] ?? []));
 }
