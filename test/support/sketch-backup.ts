@@ -1,5 +1,5 @@
 // The backups and states of a stream APP/S, for tests of the decisions of a backup run.
-import type { FirstLook } from "../../src/backup/repository/decide-reading.ts";
+import type { StreamInspection } from "../../src/backup/repository/decide-reading.ts";
 import { SequenceRanges } from "../../src/formats/sequence-ranges.ts";
 import type { StreamConfig, StreamInfo } from "../../src/jetstream/api-types.ts";
 import type { RestoreRecord } from "../../src/repository/restores/restore-records.ts";
@@ -67,11 +67,11 @@ export const sketchRestore = (more: Partial<RestoreRecord> = {}): RestoreRecord 
 export const round = { at: hour(2), since: hour(3), next: 40 };
 
 /** The run of hour 12 finds that nothing has changed. */
-export const sketchLook = (more: Partial<FirstLook> = {}): FirstLook => ({
-  before: sketchEntry(),
+export const sketchLook = (more: Partial<StreamInspection> = {}): StreamInspection => ({
+  lastEntry: sketchEntry(),
   intact: { record: sketchRecord(), isWhole: true },
   loss: undefined,
-  seen: { info: sketchInfo(), takenAt: hour(12) },
+  observed: { info: sketchInfo(), takenAt: hour(12) },
   beforeConsumers: sketchInfo(),
   consumers: [],
   missing: [],

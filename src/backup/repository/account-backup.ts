@@ -27,15 +27,16 @@ export interface AccountInRun
   extends Pick<AccountStreams, "present" | "vanished" | "witnesses" | "isLoadChecked" | "blocked" | "unlisted"> {
   readonly account: string;
   readonly results: readonly StreamInRun[];
-  /** Of a few streams, by "ACCOUNT/STREAM". */
+  /** The Raft groups of a few streams, by "ACCOUNT/STREAM". */
   readonly raftGroups: readonly (readonly [key: string, group: string])[];
 }
 
+/** Streams are grouped by size, and each group has its own concurrency limit. */
 type Lane = "heavy" | "large" | "small";
 
 export interface AccountOptions extends BackupSelection {
   readonly followed: FollowedLosses;
-  /** Shared by all accounts, so that memory does not grow with their number. */
+  /** One semaphore per lane. All accounts share them, so that memory does not grow with their number. */
   readonly turns: Readonly<Record<Lane, Turns>>;
   readonly onResult?: ((result: StreamInRun) => void) | undefined;
 }
@@ -54,7 +55,10 @@ export const newTurns = (): AccountOptions["turns"] => ({
   small: inTurns(concurrency.small),
 });
 
-/** One account's part of a run. It holds no session, so the account need not stay open between two phases. */
+/**
+ * One account's part of a run. `begin` lists the streams and reads their consumers, and `store` is then called once
+ * for each phase of `readOrder`. It holds no session, so the account's connection can be closed between phases.
+ */
 export class AccountBackup {
   readonly account: string;
   readonly present: AccountStreams["present"];
@@ -83,11 +87,11 @@ export class AccountBackup {
   static async begin(context: StoreContext, options: AccountOptions): Promise<AccountBackup> {
     const listing = await accountStreams(context, context.run.known, options);
     const backup = new AccountBackup(context.account, listing, options);
-    for (const failure of listing.silent) backup.#settle(failure);
+    for (const failure of listing.silent) backup.#addResult(failure);
     context.progress.expect(listing.streams.reduce((sum, info) => sum + newBytes(context, info), 0));
     const withConsumers = listing.streams.filter(({ state }) => state.consumer_count > 0);
     await inParallel(withConsumers, concurrency.small, (info) =>
-      options.turns.small(() => backup.#attempt(context, info.config.name, () => notePositions(context, info))),
+      options.turns.small(() => backup.#attempt(context, info.config.name, () => recordPositions(context, info))),
     );
     return backup;
   }
@@ -102,14 +106,14 @@ export class AccountBackup {
    */
   async store(context: StoreContext, phase: ReadPhase, isListOutdated: boolean): Promise<void> {
     const current = isListOutdated ? await this.#refresh(context, phase) : undefined;
-    const stateOf = async (info: StreamInfo): Promise<SeenStream> => {
+    const currentState = async (info: StreamInfo): Promise<SeenStream> => {
       if (!current) return { info, takenAt: context.started };
       return (
         current.get(info.config.name) ?? (await seeStream(context.session, info.config.name, context.now, context))
       );
     };
     const storeOne = (info: StreamInfo): Promise<void> =>
-      this.#attempt(context, info.config.name, async () => this.#storeStream(context, await stateOf(info)));
+      this.#attempt(context, info.config.name, async () => this.#storeStream(context, await currentState(info)));
     const lanes = Map.groupBy(this.#streamsOf(phase), (info) => laneOf(context, info));
     await Promise.all(
       Array.from(lanes, ([lane, streams]) =>
@@ -118,7 +122,7 @@ export class AccountBackup {
     );
   }
 
-  /** The account could not be opened again. */
+  /** Fails all streams without a result, because the account could not be reopened. */
   failRemaining(error: RelightError): void {
     for (const stream of [...this.#remaining.keys()]) this.#fail(stream, error);
   }
@@ -150,9 +154,9 @@ export class AccountBackup {
   async #refresh(context: StoreContext, phase: ReadPhase): Promise<ReadonlyMap<string, SeenStream>> {
     const { listed, shard } = this.#options;
     const mayList = listed === undefined && this.unlisted === undefined;
-    const isMost = this.#streamsOf(phase).length > maxShareByName * this.present.length;
+    const isListCheaper = this.#streamsOf(phase).length > maxShareByName * this.present.length;
     // The first list after the positions also finds the streams that workers have created for their results.
-    if (!mayList || (this.#isRelisted && !isMost)) return new Map();
+    if (!mayList || (this.#isRelisted && !isListCheaper)) return new Map();
     const takenAt = context.now();
     const list = await context.session.api.streams(inShard(this.account, shard)).catch(ignoring());
     if (list === undefined) return new Map();
@@ -164,12 +168,12 @@ export class AccountBackup {
   }
 
   #addNewStreams({ streams }: StreamList, currentPhase: ReadPhase): void {
-    const { present, vanished, isMeant } = this.#listing;
-    const known = new Set([...present, ...vanished].map(({ stream }) => stream));
-    for (const info of streams.filter(({ config }) => !known.has(config.name) && isMeant(config.name))) {
-      const ownPhase = readPhaseOf(info.config);
-      const hasPassed = readOrder.indexOf(ownPhase) < readOrder.indexOf(currentPhase);
-      this.#remaining.set(info.config.name, { info, phase: hasPassed ? currentPhase : ownPhase });
+    const { present, vanished, isWanted } = this.#listing;
+    const listedNames = new Set([...present, ...vanished].map(({ stream }) => stream));
+    for (const info of streams.filter(({ config }) => !listedNames.has(config.name) && isWanted(config.name))) {
+      const usualPhase = readPhaseOf(info.config);
+      const hasPassed = readOrder.indexOf(usualPhase) < readOrder.indexOf(currentPhase);
+      this.#remaining.set(info.config.name, { info, phase: hasPassed ? currentPhase : usualPhase });
       this.newStreams.push({ account: this.account, stream: info.config.name });
     }
   }
@@ -183,8 +187,9 @@ export class AccountBackup {
     const last = entry && (await this.#options.followed.lastBackup(context, isSafety ? undefined : info, entry));
     const stored = await storeStream(context, listed, last);
     this.#remaining.delete(stream);
-    if (stored) this.#settle({ account, stream, status: "stored", ...stored });
-    // The notice of a killed restore postpones its stream for a while.
+    if (stored) this.#addResult({ account, stream, status: "stored", ...stored });
+
+    // A killed restore may have left consumers on hold. It also postpones its stream, so check those too.
     const mayBeHeld = !isSafety && (stored?.isHeld ?? true);
     const unfinished = mayBeHeld && (await unfinishedWithConsumers(context.session.api, info));
     if (unfinished && unfinished.kind === "held") this.#held.push({ account, stream, run: unfinished.run });
@@ -197,7 +202,7 @@ export class AccountBackup {
       await work();
     } catch (error) {
       signal?.throwIfAborted();
-      // A restore may have deleted the stream while it was read. If the store fails too, the first error says more.
+      // A restore may have deleted the stream while it was read. If the refresh fails too, report the original error.
       await restores.refresh().catch(() => {});
       if (restores.postpones({ account: this.account, stream })) this.#remaining.delete(stream);
       else this.#fail(stream, asRelightError(error));
@@ -206,21 +211,23 @@ export class AccountBackup {
 
   #fail(stream: string, error: RelightError): void {
     this.#remaining.delete(stream);
-    this.#settle({ account: this.account, stream, status: "failed", error });
+    this.#addResult({ account: this.account, stream, status: "failed", error });
   }
 
-  #settle(result: StreamInRun): void {
+  #addResult(result: StreamInRun): void {
     this.#results.push(result);
     this.#options.onResult?.(result);
   }
 }
 
-async function notePositions(context: StoreContext, info: StreamInfo): Promise<void> {
+async function recordPositions(context: StoreContext, info: StreamInfo): Promise<void> {
   const key = keyOf({ account: context.account, stream: info.config.name });
   const entry = context.run.known.get(key);
   let stored: readonly StoredConsumer[] | undefined;
   const readStored = async (): Promise<readonly StoredConsumer[]> => {
-    stored ??= (entry && (await readIntact(context.repository, entry.record, context.damaged)))?.record.consumers ?? [];
+    if (stored) return stored;
+    const intact = entry && (await readIntact(context.repository, entry.record, context.damaged));
+    stored = intact?.record.consumers ?? [];
     return stored;
   };
   context.positions.set(key, await readPositions(context, info, readStored));

@@ -1,3 +1,6 @@
+// Lists the streams of one account, and sorts them into those to back up, those that do not respond, and those that
+// have vanished since their last backup. A stream counts as vanished only if a complete list lacks it.
+
 import { ignoring, type RelightError } from "../../errors.ts";
 import { failedToLoad, findLoadFailures } from "../../jetstream/accounts/load-failures.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
@@ -50,14 +53,17 @@ export interface AccountStreams {
   /** The largest first. */
   readonly streams: readonly StreamInfo[];
   /** Whether a stream of this name is selected. */
-  readonly isMeant: (stream: string) => boolean;
+  readonly isWanted: (stream: string) => boolean;
   /** Streams that do not answer, and those that failed to load, selected or not. */
   readonly silent: readonly FailedStream[];
   /** All streams of the account, selected or not. */
   readonly present: readonly Pick<StreamEntry, "account" | "stream">[];
   /** Last backups of streams that the account no longer has, and that are not excluded. */
   readonly vanished: readonly StreamEntry[];
-  /** The listed streams, selected or not, if some have vanished. Undefined if a wiped server explains one of those. */
+  /**
+   * All listed streams, as evidence that a cluster has kept its metadata. Set only if a stream has vanished, and there
+   * is no sign of a wiped server.
+   */
   readonly witnesses?: readonly StreamInfo[] | undefined;
   /** The server has confirmed that none of `vanished` merely failed to load. */
   readonly isLoadChecked?: boolean | undefined;
@@ -68,13 +74,13 @@ export interface AccountStreams {
 }
 
 export const isSelected = (
-  one: Pick<StreamEntry, "account" | "stream">,
+  stream: Pick<StreamEntry, "account" | "stream">,
   { streams, exclude, shard }: BackupSelection,
 ): boolean =>
-  isInShard(one, shard) &&
-  !isTemporary(one) &&
-  (streams?.some((name) => matchesStreamName(one, name)) ?? true) &&
-  !exclude?.some((name) => matchesStreamName(one, name));
+  isInShard(stream, shard) &&
+  !isTemporary(stream) &&
+  (streams?.some((name) => matchesStreamName(stream, name)) ?? true) &&
+  !exclude?.some((name) => matchesStreamName(stream, name));
 
 const largestFirst = (a: StreamInfo, b: StreamInfo): number => b.state.bytes - a.state.bytes;
 
@@ -85,7 +91,7 @@ export function selectedLosses(
   { restores, ...selection }: BackupSelection & { readonly restores: readonly RestoreRecord[] },
 ): readonly UnreleasedLoss[] {
   const names = new Set(accounts.map(({ account }) => account));
-  return unreleasedLosses(entries, restores).filter((one) => names.has(one.account) && isSelected(one, selection));
+  return unreleasedLosses(entries, restores).filter((loss) => names.has(loss.account) && isSelected(loss, selection));
 }
 
 interface ListContext extends Context {
@@ -94,76 +100,82 @@ interface ListContext extends Context {
   readonly repository: Pick<Repository, "readRecord">;
 }
 
-/** Lists the streams. `known`: the last backups. Throws NO_STREAMS, and what listing the streams throws. */
+/** Lists the streams. Throws NO_STREAMS, and what listing the streams throws. */
 export async function accountStreams(
   context: ListContext,
-  known: ReadonlyMap<string, StreamEntry>,
+  lastEntries: ReadonlyMap<string, StreamEntry>,
   selection: BackupSelection,
 ): Promise<AccountStreams> {
-  const { streams: wanted, exclude = [], allowEmpty = false, listed, shard, isCovered = () => true } = selection;
+  const { streams: wanted, exclude = [], listed, shard, isCovered = () => true } = selection;
   if (listed)
     return {
       streams: listed.toSorted(largestFirst),
-      isMeant: () => false,
+      isWanted: () => false,
       silent: [],
       present: [],
       vanished: [],
       blocked: [],
     };
   const { session, account } = context;
-  const before = [...known.values()].filter((entry) => entry.account === account);
-  const knownStreams = knownStreamsOf(account, before, selection);
-  let list = await listReachableStreams(session.api, knownStreams, inShard(account, shard));
-  // Names come in pages, and a deletion between two of them hides another stream.
-  if (list.others && !list.listError && lacksOneOf(before, list))
-    list = await listReachableStreams(session.api, knownStreams);
+  const accountEntries = [...lastEntries.values()].filter((entry) => entry.account === account);
+  const list = await listStreams(context, accountEntries, selection);
   const { streams, offline, others = [], notFound = [], listError } = list;
-  const bare = await bareNames(
-    context,
-    before.filter(({ stream }) => notFound.includes(stream)),
-  );
-  const missing = list.missing.filter((stream) => !bare.has(stream));
-  // If the last backup had streams, the run reports them as lost.
-  const areLost = before.some(({ vanishedAt }) => vanishedAt === null);
-  // Of several shards, the first one speaks for an empty account.
-  const mayBeEmpty = areLost || allowEmpty || Boolean(shard?.index);
-  if (streams.length + missing.length + others.length === 0 && !mayBeEmpty) throw await noStreams(session.api);
+  const notFoundEntries = accountEntries.filter(({ stream }) => notFound.includes(stream));
+  const orphanedNames = await findOrphanedNames(context, notFoundEntries);
+  const missing = list.missing.filter((stream) => !orphanedNames.has(stream));
+  const isEmpty = streams.length + missing.length + others.length === 0;
+  if (isEmpty && !mayBeEmpty(accountEntries, selection)) throw await noStreams(session.api);
+
   const present = new Set([...streams.map(({ config }) => config.name), ...missing, ...others]);
+  const isAbsent = (entry: StreamEntry): boolean =>
+    !present.has(entry.stream) && isInShard(entry, shard) && !exclude.some((name) => matchesStreamName(entry, name));
   // Only a complete list proves that a stream is gone.
-  const absent = (listError ? [] : before).filter(
-    (one) => !present.has(one.stream) && isInShard(one, shard) && !exclude.some((name) => matchesStreamName(one, name)),
-  );
-  const notLoaded = await findLoadFailures(
-    context,
-    session,
-    absent.map(({ stream }) => stream),
-  );
+  const absent = listError ? [] : accountEntries.filter(isAbsent);
+  const absentNames = absent.map(({ stream }) => stream);
+  const notLoaded = await findLoadFailures(context, session, absentNames);
   for (const stream of notLoaded.streams) present.add(stream);
-  const named = wanted?.map((name) =>
-    streamMeant(
-      name,
-      [...present].map((stream) => ({ stream })),
-    ),
-  );
-  const isMeant = (stream: string): boolean =>
-    isCovered({ account, stream }) && isSelected({ account, stream }, { streams: named, exclude, shard });
+
+  // The user may have specified a bucket without its "KV_" or "OBJ_" prefix.
+  const candidates = [...present].map((stream) => ({ stream }));
+  const resolvedNames = wanted?.map((name) => streamMeant(name, candidates));
+  const isWanted = (stream: string): boolean =>
+    isCovered({ account, stream }) && isSelected({ account, stream }, { streams: resolvedNames, exclude, shard });
   const failure = (stream: string, error: RelightError): FailedStream => ({ account, stream, status: "failed", error });
   return {
-    streams: streams.filter(({ config }) => isMeant(config.name)).sort(largestFirst),
-    isMeant,
+    streams: streams.filter(({ config }) => isWanted(config.name)).sort(largestFirst),
+    isWanted,
     silent: [
-      ...missing.filter(isMeant).map((stream) => failure(stream, silentStream(stream, offline[stream]))),
+      ...missing.filter(isWanted).map((stream) => failure(stream, silentStream(stream, offline[stream]))),
       ...Array.from(notLoaded.streams, (stream) => failure(stream, failedToLoad({ ...notLoaded.location, stream }))),
     ],
     present: [...present].map((stream) => ({ account, stream })),
     vanished: absent.filter(({ stream }) => !notLoaded.streams.has(stream)),
-    witnesses: absent.length > 0 && bare.size === 0 ? streams : undefined,
+    witnesses: absent.length > 0 && orphanedNames.size === 0 ? streams : undefined,
     isLoadChecked: notLoaded.isComplete,
     unlisted: listError && unlistedNote(account, listError),
     blocked: (await unfinishedRestores(session.api, streams))
       .flatMap(({ name, kind, run }) => (kind === "blocked" ? [{ account, stream: name, run }] : []))
-      .filter((one) => isInShard(one, shard)),
+      .filter((stream) => isInShard(stream, shard)),
   };
+}
+
+async function listStreams(
+  { session, account }: ListContext,
+  entries: readonly StreamEntry[],
+  selection: BackupSelection,
+) {
+  const knownStreams = knownStreamsOf(account, entries, selection);
+  const list = await listReachableStreams(session.api, knownStreams, inShard(account, selection.shard));
+  // Race: a shard reads the names in pages, and a deletion between two pages hides another stream.
+  const mayHaveSkipped = list.others && !list.listError && lacksOneOf(entries, list);
+  return mayHaveSkipped ? await listReachableStreams(session.api, knownStreams) : list;
+}
+
+/** An empty account is normally an error, because it suggests the wrong credentials. */
+function mayBeEmpty(entries: readonly StreamEntry[], { allowEmpty = false, shard }: BackupSelection): boolean {
+  const hasLossToReport = entries.some(({ vanishedAt }) => vanishedAt === null);
+  const isLeftToFirstShard = shard !== undefined && shard.index > 0;
+  return allowEmpty || hasLossToReport || isLeftToFirstShard;
 }
 
 /** The names to request if the account cannot be listed. `entries`: its last backups. Pure. */
@@ -175,14 +187,14 @@ export function knownStreamsOf(
   const { existing = [], vanished = [] } = Object.groupBy(entries, ({ vanishedAt }) =>
     vanishedAt === null ? "existing" : "vanished",
   );
-  const named = wanted
+  const resolvedNames = wanted
     .map((name) => ({ name, stream: name.slice(name.lastIndexOf("/") + 1) }))
     .filter(({ name, stream }) => !/[*>.\s]/.test(stream) && matchesStreamName({ account, stream }, name))
     // The name may be that of a bucket.
     .flatMap(({ stream }) => [stream, `KV_${stream}`, `OBJ_${stream}`]);
   return {
     expected: [...existing.map(({ stream }) => stream), ...(knownStreams?.(account) ?? [])],
-    possible: [...vanished.map(({ stream }) => stream), ...named],
+    possible: [...vanished.map(({ stream }) => stream), ...resolvedNames],
   };
 }
 
@@ -197,17 +209,20 @@ function unlistedNote(account: string, error: RelightError): Unexpected {
 }
 
 /**
- * The streams of which the cluster has only the name, so they are lost. A server of 2.15 that returns with an empty disk
- * leaves a stream like that if it was restored lately. With several replicas, the others may just be down.
+ * Finds lost streams whose names the cluster still lists. That happens on 2.15 if a recently restored stream's server
+ * returns with an empty disk. Replicated streams do not count, because their other replicas may only be down.
  */
-async function bareNames({ session, repository }: ListContext, entries: readonly StreamEntry[]): Promise<Set<string>> {
-  const bare = new Set<string>();
+async function findOrphanedNames(
+  { session, repository }: ListContext,
+  entries: readonly StreamEntry[],
+): Promise<Set<string>> {
+  const orphanedNames = new Set<string>();
   await inParallel(entries, 256, async ({ stream, record }) => {
     const last = await repository.readRecord(record).catch(ignoring());
-    const isSingle = last !== undefined && (last.config.num_replicas ?? 1) <= 1;
-    if (isSingle && (await isUnusedName(session.api, stream).catch(ignoring()))) bare.add(stream);
+    const hasOneReplica = last !== undefined && (last.config.num_replicas ?? 1) <= 1;
+    if (hasOneReplica && (await isUnusedName(session.api, stream).catch(ignoring()))) orphanedNames.add(stream);
   });
-  return bare;
+  return orphanedNames;
 }
 
 function lacksOneOf(entries: readonly StreamEntry[], { streams, missing }: StreamList): boolean {

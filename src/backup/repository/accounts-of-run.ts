@@ -20,51 +20,61 @@ interface Options extends Context, BackupSelection {
  * Finds the accounts of a run, and returns its options with keys in the place of the accounts' names. Throws USAGE,
  * and what a survey throws.
  */
-export async function accountsOfRun<Given extends Options>(
+export async function accountsOfRun<RunOptions extends Options>(
   repository: Repository,
   source: AccountSource,
-  given: Given,
-): Promise<readonly [AccountsOfRun, Given]> {
+  options: RunOptions,
+): Promise<readonly [AccountsOfRun, RunOptions]> {
   if ("survey" in source) {
-    const site = await SiteAccounts.find(repository, source, given.signal);
+    const site = await SiteAccounts.find(repository, source, options.signal);
     // One empty account is no sign of a wrong user here.
-    return [site, { ...resolvePatternAccounts(given, site.names), allowEmpty: true, knownStreams: site.streamsOf }];
+    return [site, { ...resolvePatternAccounts(options, site.names), allowEmpty: true, knownStreams: site.streamsOf }];
   }
   const accounts = await nameAccounts([source].flat());
-  const typed = [given.streams, given.exclude, given.expectPurges, given.expectDeletions].flatMap(
+  const patterns = [options.streams, options.exclude, options.expectPurges, options.expectDeletions].flatMap(
     (names) => names ?? [],
   );
-  const names = typed.some((name) => name.includes("/")) ? await readAccountNames(repository) : AccountNames.none;
+  const names = patterns.some((name) => name.includes("/")) ? await readAccountNames(repository) : AccountNames.none;
   const api = accounts[0]?.session.api;
-  const ofSessions: AccountsOfRun = {
+  const sessionAccounts: AccountsOfRun = {
     names,
     connection: api?.connection,
     serverTime: async () => api && (await serverTime(api)),
     record: async () => undefined,
     async visit(_known, _selection, work) {
-      const { done, failed } = await inEachAccount(given, { accounts, concurrency: 1 }, work);
+      const { done, failed } = await inEachAccount(options, { accounts, concurrency: 1 }, work);
       const failedAccounts = [
-        ...(given.unreachable ?? []),
+        ...(options.unreachable ?? []),
         ...failed.map(({ account: { account }, error }) => ({ account, error })),
       ];
       // The failure of the only account is that of the run.
       if (failed[0] && done.length + failedAccounts.length === 1) throw failed[0].error;
-      return { done, failedAccounts, accounts, present: done.flatMap((one) => one.present), vanished: [], failed: [] };
+      return {
+        done,
+        failedAccounts,
+        accounts,
+        present: done.flatMap((result) => result.present),
+        vanished: [],
+        failed: [],
+      };
     },
     async revisit(names, work) {
       const wanted = accounts.filter(({ account }) => names.includes(account));
-      const { failed } = await inEachAccount(given, { accounts: wanted, concurrency: 1 }, work);
+      const { failed } = await inEachAccount(options, { accounts: wanted, concurrency: 1 }, work);
       return failed.map(({ account: { account }, error }) => ({ account, error }));
     },
   };
-  return [ofSessions, resolvePatternAccounts(given, names)];
+  return [sessionAccounts, resolvePatternAccounts(options, names)];
 }
 
 /** Puts keys in the place of the accounts' names in a selection. Throws USAGE for a name of several accounts. */
-export const resolvePatternAccounts = <Given extends BackupSelection>(given: Given, names: AccountNames): Given => ({
-  ...given,
-  streams: given.streams && names.streamsOf(given.streams),
-  exclude: given.exclude && names.streamsOf(given.exclude),
-  expectPurges: given.expectPurges && names.streamsOf(given.expectPurges),
-  expectDeletions: given.expectDeletions && names.streamsOf(given.expectDeletions),
+export const resolvePatternAccounts = <RunOptions extends BackupSelection>(
+  options: RunOptions,
+  names: AccountNames,
+): RunOptions => ({
+  ...options,
+  streams: options.streams && names.streamsOf(options.streams),
+  exclude: options.exclude && names.streamsOf(options.exclude),
+  expectPurges: options.expectPurges && names.streamsOf(options.expectPurges),
+  expectDeletions: options.expectDeletions && names.streamsOf(options.expectDeletions),
 });

@@ -1,3 +1,6 @@
+// One backup run: load the repository's state, store each stream, classify the streams that are missing, repack, and
+// commit a snapshot. The backup becomes visible only with that commit. README.md in this folder defines the terms.
+
 import { tmpdir } from "node:os";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
@@ -9,15 +12,12 @@ import type { Repository } from "../../repository/repository.ts";
 import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { writeRelease } from "../../repository/snapshots/releases.ts";
-import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
-import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
+import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { damagedPacks } from "../../repository/verify/verify-repository.ts";
 import { matchesStreamName } from "../../source/select-streams.ts";
 import { type Context, clockOf } from "../../system/context.ts";
-import { inParallel } from "../../system/in-parallel.ts";
 import { countText } from "../../text/text.ts";
-import { possibleLoadFailures } from "../loss/possible-load-failures.ts";
+import type { AccountInRun } from "./account-backup.ts";
 import { newTurns, type StreamInRun } from "./account-backup.ts";
 import { AccountServers } from "./account-servers.ts";
 import {
@@ -33,23 +33,16 @@ import { ExpectedDeletions } from "./expected-deletions.ts";
 import { FollowedLosses } from "./followed-losses.ts";
 import { type KeptProgress, keptProgress } from "./kept-progress.ts";
 import { MergeBudget } from "./merge-levels.ts";
-import {
-  type AccountsOfRun,
-  type AccountWork,
-  type FailedAccount,
-  missingStreamFailures,
-  type NamedSession,
-  type Visited,
-  vanishedSince,
-} from "./named-accounts.ts";
+import { classifyMissingStreams, releaseDeletedStreams } from "./missing-streams.ts";
+import { type AccountsOfRun, type FailedAccount, missingStreamFailures, type Visited } from "./named-accounts.ts";
 import { PackUsage } from "./pack-usage.ts";
 import { ProgressNotes, type ProgressOptions } from "./progress-notes.ts";
 import { repackInRun } from "./repack-in-run.ts";
 import type { Repack } from "./repack-streams.ts";
 import { RestoreWatch } from "./restore-watch.ts";
+import { buildSnapshotEntries, collectRunFindings, fullyCoveredAccounts } from "./snapshot-content.ts";
 import { storeAccounts } from "./store-accounts.ts";
-import type { StoreContext } from "./store-context.ts";
-import { vanishedAtRestart } from "./vanished-at-restart.ts";
+import type { RunContext } from "./store-context.ts";
 
 export type { StreamInRun } from "./account-backup.ts";
 export type { FailedAccount } from "./named-accounts.ts";
@@ -68,13 +61,13 @@ export interface RepositoryBackupOptions extends Context, BackupSelection, Progr
   readonly refuseUnknown?: boolean | undefined;
   /** Every stored message is compared with the server once in this time. Default: a week. 0: in this run. */
   readonly compareWithinMs?: number | undefined;
-  /** Write again at once what shares a pack with deleted messages. Otherwise that happens within `compareWithinMs`. */
+  /** Rewrite all packs that contain deleted messages now. Otherwise that happens within `compareWithinMs`. */
   readonly repack?: boolean | undefined;
   /** Directory for snapshots of large streams. Default: the system's temporary directory. */
   readonly scratch?: string | undefined;
   readonly onResult?: ((result: StreamInRun) => void) | undefined;
   /** Called at the end of a run that has failed, in whole or in part, if the next one has something to continue. */
-  readonly onKept?: ((kept: KeptProgress) => void) | undefined;
+  readonly onKept?: ((savedProgress: KeptProgress) => void) | undefined;
 }
 
 export interface RepositoryBackup {
@@ -97,9 +90,9 @@ export interface RepositoryBackup {
   readonly present: AccountStreams["present"];
   /** Accounts with backups that the system account no longer sees. */
   readonly goneAccounts?: readonly string[] | undefined;
-  /** They have turned the names in the selection into keys. */
+  /** Maps the account names in the selection to account keys. */
   readonly names: AccountsOfRun["names"];
-  /** What is wrong with the clocks, for people. */
+  /** Set if the clocks disagree. */
   readonly clockWarning?: string | undefined;
   /** Set if the last backups had packs in an archive tier. */
   readonly archiveWarning?: string | undefined;
@@ -115,260 +108,197 @@ export interface RepositoryBackup {
 export async function backupToRepository(
   repository: Repository,
   source: AccountSource,
-  given: RepositoryBackupOptions,
+  rawOptions: RepositoryBackupOptions,
 ): Promise<RepositoryBackup> {
-  const [ofRun, options] = await accountsOfRun(repository, source, given);
-  const { connection } = ofRun;
+  const [accounts, options] = await accountsOfRun(repository, source, rawOptions);
+  const { connection } = accounts;
   const firstServer = connection?.info?.server_id;
   const isSameServer = (): boolean => !connection?.info || connection.info.server_id === firstServer;
-  await using run = await Run.begin(repository, () => ofRun.serverTime(), options.shard);
+  await using run = await Run.begin(repository, () => accounts.serverTime(), options.shard);
   const progress = new ProgressNotes(run, options, isSameServer);
   let backup: RepositoryBackup | undefined;
   try {
-    backup = await storeAndCommit(repository, { ofRun, run, progress, isSameServer }, options);
+    backup = await storeAndCommit(repository, { accounts, run, progress, isSameServer }, options);
     return backup;
   } finally {
     await progress.end();
-    const kept = keptProgress(run, backup, options);
-    if (kept) options.onKept?.(kept);
+    const savedProgress = keptProgress(run, backup, options);
+    if (savedProgress) options.onKept?.(savedProgress);
   }
 }
 
-interface BegunRun {
-  readonly ofRun: AccountsOfRun;
+interface ActiveRun {
+  readonly accounts: AccountsOfRun;
   readonly run: Run;
   readonly progress: ProgressNotes;
   /** False once the client has reconnected to another server. */
   readonly isSameServer: () => boolean;
 }
 
+type StreamName = Pick<StreamEntry, "account" | "stream">;
+
+/** A snapshot records a sample of Raft groups, by which later runs recognize the cluster. */
+const maxRaftGroups = 30;
+
 async function storeAndCommit(
   repository: Repository,
-  { ofRun, run, progress, isSameServer }: BegunRun,
+  activeRun: ActiveRun,
   options: RepositoryBackupOptions,
 ): Promise<RepositoryBackup> {
-  const { connection } = ofRun;
-  const { signal, onResult, tool } = options;
-  const clock = clockOf(options);
-  const siteRecord = await ofRun.record(repository, run.started);
-  const began = clock.now();
-  const now = (): string => new Date(run.started.getTime() + clock.now() - began).toISOString();
+  const { accounts, run, progress, isSameServer } = activeRun;
+  const { connection } = accounts;
+  const siteRecord = await accounts.record(repository, run.started);
   const site = connection && siteOf({ connection });
-  const restores = new RestoreWatch(repository, {
-    known: run.known,
-    site,
-    now,
-    isSafety: options.listed !== undefined,
+  const { context, followed } = await loadRunContext(repository, activeRun, site, options);
+  const { restores, deletions, started } = context;
+
+  const servers = new AccountServers(connection);
+  const visited = await storeAccounts(context, { accounts, servers }, { ...options, followed, turns: newTurns() });
+  await progress.settled();
+
+  const missing = await classifyMissingStreams(context, { visited, servers, followed, connection });
+  if (visited.done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
+  const postponed = [...restores.postponed.values()];
+  const notFound = reportStreamsNotFound(context, visited, options);
+  await releaseDeletedStreams(context, missing);
+
+  const resultsBeforeRepack = [...visited.done.flatMap((account) => account.results), ...notFound];
+  const {
+    repack,
+    packs,
+    results,
+    known: lastEntries,
+  } = await repackInRun(context, {
+    accounts,
+    present: visited.present,
+    results: resultsBeforeRepack,
+    entries: isForRestore(options) ? [] : buildSnapshotEntries(run.known, resultsBeforeRepack, missing, started),
+    withinMs: options.repack ? 0 : context.compareWithinMs,
   });
+  await progress.settled();
+
+  const streams = buildSnapshotEntries(lastEntries, results, missing, started);
+  const { blocked, restoring } = splitBlockedStreams(visited, restores);
+  const raftGroups = visited.done.flatMap((account) => account.raftGroups).slice(0, maxRaftGroups);
+  const coveredAccounts = fullyCoveredAccounts(visited, streams, { shard: run.shard, isSite: Boolean(siteRecord) });
+  const serverVersion = parseServerVersion(connection?.info?.version ?? "")?.text ?? "";
+  if (!isSameServer()) await options.confirmSite?.();
+  const content = {
+    tool: options.tool,
+    server: serverVersion,
+    site,
+    serverIds: connection?.info && [connection.info.server_id],
+    streamServers: servers.standaloneIds,
+    raftGroups: raftGroups.length > 0 ? Object.fromEntries(raftGroups) : undefined,
+    whole: isForRestore(options) ? undefined : coveredAccounts,
+    siteRecord,
+    blocked: isForRestore(options) ? undefined : blocked,
+    restoring: restoring.length > 0 ? restoring : undefined,
+    beforeReplacing: options.beforeReplacing,
+    unexpected: collectRunFindings(visited, results, missing),
+    streams,
+  };
+  const snapshot = await run.commit(content, await readAuditEvents(repository, restores.reports));
+  if (options.repack) await ifWritable(reportRepack(repository, { snapshot: snapshot.id, packs: [...packs] }));
+
+  return {
+    snapshot,
+    repack,
+    results,
+    failedAccounts: visited.failedAccounts,
+    postponed,
+    deletedCopies: restores.deletedCopies,
+    expectedDeletions: deletions.confirmed,
+    names: accounts.names,
+    goneAccounts: visited.goneAccounts,
+    present: visited.present,
+    blocked: blocked.filter((stream) => isSelected(stream, options)),
+    clockWarning: run.clockWarning,
+    archiveWarning: archiveWarning(run.archived.size),
+    losses: selectedLosses(streams, visited.accounts, { ...options, restores: restores.records }),
+  };
+}
+
+/** A restore waits for its safety backup, so that run lists no account, and neither merges nor repacks. */
+const isForRestore = ({ listed }: BackupSelection): boolean => listed !== undefined;
+
+/** Reads the repository before any stream, so that everything in it is older than what the run sees on the server. */
+async function loadRunContext(
+  repository: Repository,
+  { run, progress }: ActiveRun,
+  site: Snapshot["site"],
+  options: RepositoryBackupOptions,
+): Promise<{ readonly context: RunContext; readonly followed: FollowedLosses }> {
+  const clock = clockOf(options);
+  const localStartMs = clock.now();
+  const now = (): string => new Date(run.started.getTime() + clock.now() - localStartMs).toISOString();
+
+  const restores = new RestoreWatch(repository, { known: run.known, site, now, isSafety: isForRestore(options) });
   await restores.refresh();
   const { reports } = restores;
   const [damaged, isSuspect] = await Promise.all([
     damagedPacks(repository, reports, run.shard),
     readSuspects(repository, reports),
   ]);
-  const outOfReach = new Set([...damaged, ...run.archived, ...run.missing]);
   const followed = await FollowedLosses.read(repository, run.known, run.shard);
-  const deletions = new ExpectedDeletions(repository, {
-    patterns: options.expectDeletions,
-    known: run.known,
-    restores,
-  });
-  const packUsage = new PackUsage(repository, run);
-  // A restore waits for its safety backup.
-  const mergeBudget = options.listed ? undefined : new MergeBudget();
-  const turns = newTurns();
-  const compareWithinMs = options.compareWithinMs ?? defaultCompareWithinMs;
-  const shared: Omit<StoreContext, keyof NamedSession> = {
+  const auditEvents = await readAuditEvents(repository, reports);
+
+  const context: RunContext = {
     repository,
-    signal,
+    signal: options.signal,
     clock,
     started: run.started.toISOString(),
     now,
     restores,
-    auditEvents: Map.groupBy(await readAuditEvents(repository, reports), keyOf),
+    auditEvents: Map.groupBy(auditEvents, keyOf),
     positions: new Map(),
     isSafety: options.isSafety,
     run,
     progress,
-    damaged: outOfReach,
-    packUsage,
+    damaged: new Set([...damaged, ...run.archived, ...run.missing]),
+    packUsage: new PackUsage(repository, run),
     lasting: run.newWriter(),
-    mergeBudget,
+    mergeBudget: isForRestore(options) ? undefined : new MergeBudget(),
     expectPurges: options.expectPurges ?? [],
-    deletions,
+    deletions: new ExpectedDeletions(repository, { patterns: options.expectDeletions, known: run.known, restores }),
     isSuspect,
-    compareWithinMs,
+    compareWithinMs: options.compareWithinMs ?? defaultCompareWithinMs,
     scratch: options.scratch ?? tmpdir(),
   };
-  const servers = new AccountServers(connection);
-  const visited = await storeAccounts(shared, { ofRun, servers }, { ...options, followed, turns });
-  const { done, failedAccounts, accounts, present } = visited;
-  await progress.settled();
-  // An account that was not listed may have been removed, which a running server allows.
-  const observations = new Map(
-    done.map(({ account, witnesses }) => [account, { server: servers.find(account), witnesses }]),
-  );
-  const missing = [...done.flatMap((one) => one.vanished), ...visited.vanished];
-  const gone = await restores.reallyGone(missing, (entry) =>
-    deletions.confirm(entry, observations.get(entry.account) ?? {}),
-  );
-  const { vanished, warnings } = await vanishedAtRestart(
-    repository,
-    await Array.fromAsync(gone, (last) => followed.ofVanished({ repository, run, now, signal }, last)),
-    { serverId: connection?.info?.server_id, now: now() },
-  );
-  const unchecked = [...done.flatMap((one) => (one.isLoadChecked ? [] : one.vanished)), ...visited.vanished];
-  const maybeNotLoaded = await possibleLoadFailures(
-    repository,
-    unchecked.filter(({ vanishedAt }) => vanishedAt === null),
-    servers.find,
-  );
-  if (done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
-  const postponed = [...restores.postponed.values()];
-  const accountedFor = [...postponed, ...deletions.confirmed];
-  const nowhere = missingStreamFailures(
-    (options.streams ?? []).filter((name) => !accountedFor.some((one) => matchesStreamName(one, name))),
-    visited,
-    run.shard,
-  );
-  // A stream that the repository knows is no slip: the snapshot has to say that it is gone.
-  const isSlip = ({ stream, error }: FailedStream): boolean =>
-    error.code === "STREAM_NOT_FOUND" && ![...run.known.values()].some((one) => matchesStreamName(one, stream));
-  const isAllSlips = nowhere.length === options.streams?.length && nowhere.every(isSlip) && failedAccounts.length === 0;
-  for (const result of [...visited.failed, ...nowhere]) onResult?.(result);
-  if (options.refuseUnknown && isAllSlips && nowhere[0]) throw nowhere[0].error;
-  const first = [...done.flatMap((one) => one.results), ...visited.failed, ...nowhere];
-  const { deletedCopies } = restores;
-  const expectedDeletions = deletions.confirmed;
-  const missingKeys = new Set(missing.map(keyOf));
-  const released = [...deletedCopies, ...expectedDeletions.filter((entry) => missingKeys.has(keyOf(entry)))];
-  await inParallel(released, 16, (entry) => {
-    const isExpectedDeletion = !deletedCopies.includes(entry) || undefined;
-    return writeRelease(repository, {
-      account: entry.account,
-      stream: entry.stream,
-      until: entry.takenAt,
-      isExpectedDeletion,
-    });
-  });
-  const unlisted = done.flatMap((one) => one.unlisted ?? []);
-  const ofRest = {
-    known: run.known,
-    vanished,
-    warnings: [
-      ...vanishedSince(vanished, maybeNotLoaded).map((note) => deletions.explain(note, note)),
-      ...unlisted,
-      ...warnings,
-    ],
-    released,
-    failedAccounts,
-    started: shared.started,
-  };
-  const { repack, packs, results, known } = await repackInRun(shared, {
-    accounts: ofRun,
-    present,
-    results: first,
-    // A restore waits for its safety backup.
-    entries: options.listed ? [] : contentOf({ ...ofRest, results: first }).streams,
-    withinMs: options.repack ? 0 : compareWithinMs,
-  });
-  await progress.settled();
-  const content = contentOf({ ...ofRest, known, results });
-  const { blocked = [], restoring } = Object.groupBy(
-    done.flatMap((one) => one.blocked),
-    (one) => (one.run === "killed" || (one.run === "unknown" && !restores.isBusy(one)) ? "blocked" : "restoring"),
-  );
-  const named = ({ account, stream }: Pick<StreamEntry, "account" | "stream">) => ({ account, stream });
-  const raftGroups = done.flatMap((one) => one.raftGroups).slice(0, 30);
-  const server = parseServerVersion(connection?.info?.version ?? "")?.text ?? "";
-  if (!isSameServer()) await options.confirmSite?.();
-  const snapshot = await run.commit(
-    {
-      tool,
-      server,
-      site,
-      serverIds: connection?.info && [connection.info.server_id],
-      streamServers: servers.standaloneIds,
-      raftGroups: raftGroups.length > 0 ? Object.fromEntries(raftGroups) : undefined,
-      whole: options.listed ? undefined : wholeAccounts(visited, content, { shard: run.shard, isSite: !!siteRecord }),
-      siteRecord,
-      blocked: options.listed ? undefined : blocked.map(named),
-      restoring: restoring?.map(named),
-      beforeReplacing: options.beforeReplacing,
-      ...content,
-    },
-    await readAuditEvents(repository, restores.reports),
-  );
-  if (options.repack) await ifWritable(reportRepack(repository, { snapshot: snapshot.id, packs: [...packs] }));
-  return {
-    snapshot,
-    repack,
-    results,
-    failedAccounts,
-    postponed,
-    deletedCopies,
-    expectedDeletions,
-    names: ofRun.names,
-    goneAccounts: visited.goneAccounts,
-    present,
-    blocked: blocked.map(named).filter((one) => isSelected(one, options)),
-    clockWarning: run.clockWarning,
-    archiveWarning: archiveWarning(run.archived.size),
-    losses: selectedLosses(content.streams, accounts, { ...options, restores: restores.records }),
-  };
+  return { context, followed };
 }
 
-type RunContent = Pick<Parameters<Run["commit"]>[0], "streams" | "unexpected">;
+/** Reports the selected streams that no account has listed. Throws STREAM_NOT_FOUND as `refuseUnknown` describes. */
+function reportStreamsNotFound(
+  { run, restores, deletions }: RunContext,
+  visited: Visited<AccountInRun>,
+  { streams: requested = [], refuseUnknown, onResult }: RepositoryBackupOptions,
+): readonly FailedStream[] {
+  const explained = [...restores.postponed.values(), ...deletions.confirmed];
+  const expectedNames = requested.filter((name) => !explained.some((stream) => matchesStreamName(stream, name)));
+  const unmatched = missingStreamFailures(expectedNames, visited, run.shard);
+  const failures = [...visited.failed, ...unmatched];
+  for (const failure of failures) onResult?.(failure);
 
-function contentOf(run: {
-  readonly results: readonly StreamInRun[];
-  readonly known: ReadonlyMap<string, StreamEntry>;
-  readonly vanished: readonly StreamEntry[];
-  readonly warnings: readonly Unexpected[];
-  readonly released: readonly StreamEntry[];
-  readonly failedAccounts: readonly FailedAccount[];
-  /** RFC 3339. */
-  readonly started: string;
-}): RunContent {
-  const { results, known, vanished, failedAccounts, started } = run;
-  const entries = new Map(known);
-  for (const entry of run.released) entries.delete(keyOf(entry));
-  const unexpected: Unexpected[] = failedAccounts.map(({ account, error }) => {
-    return { account, stream: "*", code: "failed", text: error.message };
-  });
-  unexpected.push(...run.warnings);
-  for (const entry of vanished) entries.set(keyOf(entry), { ...entry, vanishedAt: entry.vanishedAt ?? started });
-  for (const result of results) {
-    const { account, stream } = result;
-    if (result.status === "failed") {
-      const isNotLoaded = result.error.code === "STREAM_NOT_LOADED";
-      unexpected.push({
-        account,
-        stream,
-        code: "failed",
-        text: result.error.message,
-        ...(isNotLoaded && { isNotLoaded }),
-      });
-      continue;
-    }
-    entries.set(keyOf(result.entry), result.entry);
-    unexpected.push(...result.unexpected);
+  // A name with a backup is no typo, and the snapshot has to record that its stream is gone.
+  const hasBackup = (name: string): boolean => [...run.known.values()].some((entry) => matchesStreamName(entry, name));
+  const typos = unmatched.filter(({ stream, error }) => error.code === "STREAM_NOT_FOUND" && !hasBackup(stream));
+  const areAllTypos = typos.length === requested.length && visited.failedAccounts.length === 0;
+  if (refuseUnknown && areAllTypos && typos[0]) throw typos[0].error;
+  return failures;
+}
+
+/** Separates the streams that a dead restore has left blocked from those that a running restore is blocking. */
+function splitBlockedStreams({ done }: Visited<AccountInRun>, restores: RestoreWatch) {
+  const blocked: StreamName[] = [];
+  const restoring: StreamName[] = [];
+  for (const { account, stream, run: restoreStatus } of done.flatMap((result) => result.blocked)) {
+    const name = { account, stream };
+    const isAbandoned = restoreStatus === "killed" || (restoreStatus === "unknown" && !restores.isBusy(name));
+    if (isAbandoned) blocked.push(name);
+    else restoring.push(name);
   }
-  return { unexpected, streams: [...entries.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)) };
-}
-
-/** A stream that these accounts had and no snapshot lists is a sign of another site. Pure. */
-function wholeAccounts(
-  { present, failedAccounts, done }: Pick<Visited<AccountWork>, "present" | "failedAccounts" | "done">,
-  { streams }: RunContent,
-  { shard, isSite }: { readonly shard: Shard | undefined; readonly isSite: boolean },
-): readonly string[] {
-  const stored = new Set(streams.map(keyOf));
-  const lacking = present.filter((one) => isInShard(one, shard) && !stored.has(keyOf(one)));
-  const unlisted = done.flatMap((one) => one.unlisted ?? []);
-  const partial = new Set([...lacking, ...failedAccounts, ...unlisted].map(({ account }) => account));
-  if (isSite && partial.size === 0) return ["*"];
-  return [...new Set(present.map(({ account }) => account))].filter((account) => !partial.has(account));
+  return { blocked, restoring };
 }
 
 function archiveWarning(packs: number): string | undefined {

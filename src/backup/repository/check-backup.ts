@@ -1,3 +1,6 @@
+// Scrubs a stream's last backup: reads stored messages from the server again, and compares them. Each run checks one
+// slice, so that an error in an incremental backup is not carried forward forever.
+
 import { isRelightError } from "../../errors.ts";
 import { sequenceDifference } from "../../formats/compare-outlines.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
@@ -25,7 +28,9 @@ export type CheckedBackup =
   | { readonly kind: "confirmed"; readonly compared: Compared; readonly record: StreamRecord }
   /** It is another stream. */
   | { readonly kind: "diverged"; readonly reason: string }
-  /** It is the same stream, and backups of it are wrong. `hasOtherMessages`: they do not just lack some. */
+  /**
+   * It is the same stream, but its backups are wrong. `hasOtherMessages`: messages differ, and are not just missing.
+   */
   | { readonly kind: "differed"; readonly difference: Difference; readonly hasOtherMessages: boolean }
   /** The whole stream has to be read, for example because deleted messages came back. */
   | { readonly kind: "unconfirmed" };
@@ -36,8 +41,10 @@ type Range = Pick<Slice, "first" | "last">;
 const marginMs = 1_000;
 
 /**
- * Compares the slice of a backup that is due with the stream's leader, or all of it if `isInDoubt`. One difference puts
- * all of it in doubt. Segments that have to leave their packs are compared too, and replaced. Throws what reading the stream and the repository throw.
+ * Compares the slice that is due with the stream's leader, or the whole backup if `isInDoubt`. Any difference
+ * escalates to a full comparison. During a repack, the segments to move are compared too, and rewritten.
+ *
+ * Throws what reading the stream and the repository throw.
  */
 export async function checkBackup(
   context: StoreContext,
@@ -49,90 +56,113 @@ export async function checkBackup(
   const whole = wholeSlice(record, now);
   const slice = isInDoubt ? whole : dueSlice(record, entry, { now, withinMs: context.compareWithinMs });
   const { compared } = slice;
-  const ranges = [...(slice.first > slice.last ? [] : [slice]), ...leavingRanges(context, record, slice)];
+  const dueRanges = slice.first <= slice.last ? [slice] : [];
+  const ranges = [...dueRanges, ...leavingRanges(context, record, slice)];
   if (ranges.length === 0) return { kind: "unread", compared };
   try {
-    const { other } = isInDoubt ? await compareEnd(context, record, info) : {};
-    if (other !== undefined) return { kind: "diverged", reason: other };
-    const { found, repaired } = await compareRanges(context, { record, info }, ranges);
-    const lacking = lackingIn(record, found.arrived);
-    if (found.changed.count + lacking.count === 0) return { kind: "confirmed", compared, record: repaired };
+    const { other: divergence } = isInDoubt ? await compareEnd(context, record, info) : {};
+    if (divergence !== undefined) return { kind: "diverged", reason: divergence };
+
+    const { comparison, repaired } = await compareRanges(context, { record, info }, ranges);
+    const lacking = lackingIn(record, comparison.arrived);
+    if (comparison.changed.count + lacking.count === 0) return { kind: "confirmed", compared, record: repaired };
     if (!isInDoubt) return await checkBackup(context, last, { info, isInDoubt: true });
+
     const missed = wereMissed(last, info) ? lacking : new SequenceRanges();
-    if (found.changed.count + missed.count === 0) return { kind: "unconfirmed" };
-    const difference = differenceOf(last, found, missed);
-    return { kind: "differed", difference, hasOtherMessages: found.changed.count > 0 };
+    if (comparison.changed.count + missed.count === 0) return { kind: "unconfirmed" };
+    const difference = differenceOf(last, comparison, missed);
+    return { kind: "differed", difference, hasOtherMessages: comparison.changed.count > 0 };
   } catch (error) {
     if (!isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
-    // A snapshot has the whole stream, so it waits until the whole stream is due.
+    // This stream can only be read through a server snapshot, so defer the comparison until all of it is due.
     const isDue = slice.last === record.through || context.leaving !== undefined;
     return isDue ? { kind: "unconfirmed" } : { kind: "unread", compared: { ...compared, next: slice.first } };
   }
 }
 
-/** The ranges of neighbouring segments that have to leave their packs, and that the slice lacks. Pure. */
+/** The runs of adjacent segments that a repack has to move, outside the slice. Pure. */
 function leavingRanges({ leaving }: StoreContext, { segments }: StreamRecord, slice: Range): readonly Range[] {
+  if (!leaving) return [];
   const ranges: { first: number; last: number }[] = [];
-  for (const [index, { pack, first, last }] of leaving ? segments.entries() : []) {
-    if (!leaving?.packs.has(pack) || Math.max(first, slice.first) <= Math.min(last, slice.last)) continue;
-    const open = ranges.at(-1);
-    if (open && open.last === segments[index - 1]?.last) open.last = last;
+  for (const [index, { pack, first, last }] of segments.entries()) {
+    const overlapsSlice = Math.max(first, slice.first) <= Math.min(last, slice.last);
+    if (!leaving.packs.has(pack) || overlapsSlice) continue;
+    const currentRange = ranges.at(-1);
+    if (currentRange && currentRange.last === segments[index - 1]?.last) currentRange.last = last;
     else ranges.push({ first, last });
   }
   return ranges;
 }
 
+/** Also returns the record with new segments in place of those that were unreadable or are being repacked. */
 async function compareRanges(
   context: StoreContext,
   { record, info }: { readonly record: StreamRecord; readonly info: StreamInfo },
   ranges: readonly Range[],
-): Promise<{ readonly found: SegmentComparison; readonly repaired: StreamRecord }> {
+): Promise<{ readonly comparison: SegmentComparison; readonly repaired: StreamRecord }> {
   const { leaving, run } = context;
   const replaced = new Map<Segment, Segment[]>();
   const replace = async (stored: Segment, current: readonly CutSegment[]): Promise<void> => {
     const writer = leaving?.packs.has(stored.pack) ? leaving.writer : run.survivors;
     replaced.set(stored, []);
-    for (const { content, marks: _marks, ...about } of current) {
-      replaced.get(stored)?.push({ ...about, ...(await writer.add(content)) });
+    for (const { content, marks: _marks, ...metadata } of current) {
+      replaced.get(stored)?.push({ ...metadata, ...(await writer.add(content)) });
     }
   };
   const onCompared = async (stored: Segment, current: readonly CutSegment[]): Promise<void> => {
     if (leaving?.packs.has(stored.pack)) await replace(stored, current);
   };
-  let found: SegmentComparison = { arrived: new SequenceRanges(), changed: new SequenceRanges(), sinceMs: Infinity };
+  let comparison: SegmentComparison = {
+    arrived: new SequenceRanges(),
+    changed: new SequenceRanges(),
+    sinceMs: Infinity,
+  };
   for (const { first, last } of ranges) {
     // What cannot be compared is stored again, so that it is right in any case.
-    const one = await compareSegments(context, { record, info }, { first, last, onUnreadable: replace, onCompared });
-    found = {
-      arrived: found.arrived.union(one.arrived),
-      changed: found.changed.union(one.changed),
-      sinceMs: Math.min(found.sinceMs, one.sinceMs),
+    const rangeResult = await compareSegments(
+      context,
+      { record, info },
+      { first, last, onUnreadable: replace, onCompared },
+    );
+    comparison = {
+      arrived: comparison.arrived.union(rangeResult.arrived),
+      changed: comparison.changed.union(rangeResult.changed),
+      sinceMs: Math.min(comparison.sinceMs, rangeResult.sinceMs),
     };
   }
-  if (replaced.size === 0) return { found, repaired: record };
-  const spans = record.segments.filter((one) => replaced.has(one)).map((one) => [one.first, one.last] as const);
-  const gone = SequenceRanges.from(spans).difference(found.arrived);
+  if (replaced.size === 0) return { comparison, repaired: record };
+  const spans = record.segments
+    .filter((segment) => replaced.has(segment))
+    .map((segment) => [segment.first, segment.last] as const);
+  const gone = SequenceRanges.from(spans).difference(comparison.arrived);
   const segments = record.segments.flatMap((segment) => replaced.get(segment) ?? segment);
-  return { found, repaired: { ...record, segments, live: record.live.difference(gone) } };
+  return { comparison, repaired: { ...record, segments, live: record.live.difference(gone) } };
 }
 
 /**
- * Whether the backup may have missed the messages that it lacks. Otherwise they came back since, by a restore or a
- * crash, and the backup was right. A backup that was never compared may have trusted a follower, or equal counts.
+ * Whether the backup is at fault for the messages that it lacks. Otherwise a restore or a crash has resurrected them.
+ * Only a backup that was never compared can be: it may have trusted a lagging replica, or equal counts.
  */
 function wereMissed({ entry, record }: LastBackup, { state }: StreamInfo): boolean {
   if (entry.compared?.at) return false;
   const isShort = record.live.countUpTo(record.exactThrough ?? record.through) < record.state.messages;
-  const older = record.live.count - record.live.countUpTo(state.first_seq - 1);
-  return isShort || older + state.last_seq - record.through === state.messages;
+  const retained = record.live.count - record.live.countUpTo(state.first_seq - 1);
+  const countsLookRight = retained + state.last_seq - record.through === state.messages;
+  return isShort || countsLookRight;
 }
 
-function differenceOf({ entry, record }: LastBackup, found: SegmentComparison, missed: SequenceRanges): Difference {
+function differenceOf(
+  { entry, record }: LastBackup,
+  comparison: SegmentComparison,
+  missed: SequenceRanges,
+): Difference {
   const { account, stream, takenAt: until } = entry;
-  const { changed, sinceMs } = found;
+  const { changed, sinceMs } = comparison;
   // Backups from before the server got these messages, or from before another stream took the name, were right.
-  const branchedMs = Date.parse(record.before.find(({ isContinued }) => !isContinued)?.takenAt ?? "") + 1 || 0;
-  const from = new Date(Math.min(Math.max(sinceMs - marginMs, branchedMs), Date.parse(until))).toISOString();
+  const lastBreak = record.before.find(({ isContinued }) => !isContinued);
+  const historyStartMs = lastBreak ? Date.parse(lastBreak.takenAt) + 1 : 0;
+  const firstAffectedMs = Math.max(sinceMs - marginMs, historyStartMs);
+  const from = new Date(Math.min(firstAffectedMs, Date.parse(until))).toISOString();
   const parts = [...sequenceDifference(changed, "different"), ...sequenceDifference(missed, "missing")];
   return { account, stream, from, until, first: changed.union(missed).first, text: parts.join("; ") };
 }

@@ -1,3 +1,9 @@
+// Detects purges that only the server's audit events reveal. A purged work queue looks as if its workers had finished
+// all jobs, so no comparison with a backup finds that loss.
+//
+// Any client can forge an event, so one counts only if the stream's counters confirm it. The last state before the
+// purge is then pinned, which protects it from prunes.
+
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { readAuditEvents } from "../../repository/reports/audit-events.ts";
 import { streamMatcher } from "../../repository/reports/targets.ts";
@@ -26,7 +32,7 @@ import type { StoredMessages } from "./store-messages.ts";
 
 /** What a run concludes from a stream's audit events. */
 export interface CheckedPurges {
-  /** For the new entry. */
+  /** The watermark for the new entry: events up to this time have been checked. */
   readonly auditedUntil: string | undefined;
   /** Set for a purge that no comparison has found. Several purges since the last check are one loss. */
   readonly loss?: { readonly note: Loss & { readonly backupAt: string }; readonly pinned: EarlierStream } | undefined;
@@ -60,19 +66,21 @@ export function pendingPurges(
 }
 
 /**
- * Another run may have recorded a purge since this one began, and this run's later entry would hide that loss. So a
- * queue that has shrunk needs the newest events, but only those of purges before it was read.
+ * The pending purges, reloaded if a queue has shrunk. This guards against a race: an overlapping run may have
+ * reported a purge, and this run's newer entry would hide that loss. Purges after the stream was read are left to the
+ * next run.
  */
 async function purgesBeforeReading(context: StoreContext, stream: ReadStream): Promise<readonly AuditEvent[]> {
   const { repository, restores, auditEvents } = context;
   const { entry } = stream.last;
   if (context.isSafety || !mayHidePurge(stream)) return pendingPurges(context, entry.stream);
   await restores.refresh();
-  const atStart = new Set(auditEvents.get(keyOf(entry))?.map(({ receivedAt }) => receivedAt));
+  const knownAtStart = new Set(auditEvents.get(keyOf(entry))?.map(({ receivedAt }) => receivedAt));
   const readAtMs = Date.parse(stream.stored.info.ts ?? "");
-  const events = (await readAuditEvents(repository, restores.reports)).filter(
-    (event) => keyOf(event) === keyOf(entry) && (atStart.has(event.receivedAt) || Date.parse(event.at) < readAtMs),
-  );
+  const isBeforeReading = (event: AuditEvent): boolean =>
+    knownAtStart.has(event.receivedAt) || Date.parse(event.at) < readAtMs;
+  const allEvents = await readAuditEvents(repository, restores.reports);
+  const events = allEvents.filter((event) => keyOf(event) === keyOf(entry) && isBeforeReading(event));
   return pendingPurges(context, entry.stream, events);
 }
 
@@ -91,26 +99,36 @@ export async function checkPurges(context: StoreContext, stream: ReadStream): Pr
   const unexplained = pending.filter(
     (purge) => !isHandledByRestore(purge, last.entry, restores) && !isFoundByComparison(purge, stream),
   );
-  const before = await findStateBefore(context, stream, unexplained);
-  if (!before) return { auditedUntil };
+  const stateBefore = await findStateBefore(context, stream, unexplained);
+  if (!stateBefore) return { auditedUntil };
+  return { auditedUntil, loss: describeLoss(stream, stateBefore, await chooseBackupToPin(context, stateBefore, last)) };
+}
 
-  const { backupAt, ...kept } = await keepState(context, before, last);
+function describeLoss(
+  stream: ReadStream,
+  stateBefore: StateBefore,
+  { backupAt, ...pin }: BackupPin,
+): CheckedPurges["loss"] {
   const { stored } = stream;
-  const summary = summarizeEvents(before.purges);
-  const followedAt = before.entry.takenAt > backupAt ? before.entry.takenAt : undefined;
-  const isComparable = isComparableQueue(before, stream);
+  const summary = summarizeEvents(stateBefore.purges);
+  // Set if the state before the purge is only in the log, and an older backup is pinned instead.
+  const followedAt = stateBefore.entry.takenAt > backupAt ? stateBefore.entry.takenAt : undefined;
+  const isComparable = isComparableQueue(stateBefore, stream);
   const isCountable = isComparable && !summary.isRepeated && followedAt === undefined;
-  const audit = isCountable ? { ...summary, jobs: countPurgedJobs(summary, before.record, stored) } : summary;
-  const survivors = stored.live.upTo(before.record.through);
+  const audit = isCountable ? { ...summary, jobs: countPurgedJobs(summary, stateBefore.record, stored) } : summary;
+
+  // An undo must not restore the jobs that survived the purge, even if workers have finished them by then.
+  const survivors = stored.live.upTo(stateBefore.record.through);
+  const lastPurgeAt = stateBefore.purges.at(-1)?.at ?? audit.at;
   const purge = {
-    at: [...new Set([audit.at, before.purges.at(-1)?.at ?? audit.at])],
+    at: [...new Set([audit.at, lastPurgeAt])],
     survivors: isComparable && survivors.count > 0 ? Buffer.from(survivors.toBytes()).toString("base64") : undefined,
     subjects: audit.subjects,
     followedAt,
   };
   const text = `the stream ${auditText(audit)}`;
-  const pinned = { ...kept, isContinued: true, reason: text, purge };
-  return { auditedUntil, loss: { note: { code: "messages-lost", text, backupAt, audit }, pinned } };
+  const pinned = { ...pin, isContinued: true, reason: text, purge };
+  return { note: { code: "messages-lost", text, backupAt, audit }, pinned };
 }
 
 function mayHidePurge({ last: { record }, stored: { info } }: ReadStream): boolean {
@@ -118,14 +136,17 @@ function mayHidePurge({ last: { record }, stored: { info } }: ReadStream): boole
   return removesAcknowledged(info.config) && isLargeLoss(total - info.state.messages, total);
 }
 
-/** Such a loss gets the event as its evidence when the run commits. No comparison finds the purge of a queue. */
+/** Whether the purge is already reported as an ordinary loss. The commit attaches the event to that loss. */
 function isFoundByComparison(purge: AuditEvent, { last, history, stored }: ReadStream): boolean {
   if (removesAcknowledged(last.record.config)) return false;
   if (history.notes.some(({ code }) => code === "messages-lost")) return true;
-  const open = last.entry.losses?.filter(({ audit }) => audit === undefined || audit.at === purge.at) ?? [];
-  return stored.info.created !== last.record.created || open.some((loss) => mayHaveCaused(purge, loss));
+  const wasRecreated = stored.info.created !== last.record.created;
+  if (wasRecreated) return true;
+  const candidates = (last.entry.losses ?? []).filter(({ audit }) => audit === undefined || audit.at === purge.at);
+  return candidates.some((loss) => mayHaveCaused(purge, loss));
 }
 
+/** Finds the oldest purge that the stream's counters confirm, and the last stored state before it. */
 async function findStateBefore(
   context: StoreContext,
   stream: ReadStream,
@@ -142,11 +163,9 @@ async function findStateBefore(
       (record) =>
         keyOf(record) === keyOf(last.entry) && record.at > state.entry.takenAt && record.at <= purge.receivedAt,
     );
-    const [first, ...later] = confirmedPurges(
-      purges.slice(index),
-      restore?.after ?? countsOf(state.record),
-      hasDiverged ? countsOf(last.record) : current,
-    );
+    const countsBefore = restore?.after ?? countsOf(state.record);
+    const countsAfter = hasDiverged ? countsOf(last.record) : current;
+    const [first, ...later] = confirmedPurges(purges.slice(index), countsBefore, countsAfter);
     if (first === purge) return { ...state, purges: [first, ...later], wasRestored: restore !== undefined };
   }
   return undefined;
@@ -163,26 +182,27 @@ async function readStateBefore(
   return entry && { entry, record: await repository.readRecord(entry.record) };
 }
 
-type KeptState = Pick<EarlierStream, "record" | "packs" | "takenAt"> & { readonly backupAt: string };
+type BackupPin = Pick<EarlierStream, "record" | "packs" | "takenAt"> & { readonly backupAt: string };
 
 /**
- * The log expires, so a followed state becomes an ordinary backup. A write-only key cannot do that, and keeps the backup
- * that the state builds on. If retention has just deleted that too, only the last backup is left.
+ * Chooses the backup to pin. The log of a continuous backup expires, so a state from it is first stored as an
+ * ordinary backup. A write-only key cannot do that, and pins the backup that the state builds on. If retention has
+ * just deleted that one, the last backup is the fallback.
  */
-async function keepState(context: StoreContext, { entry }: StateBefore, last: LastBackup): Promise<KeptState> {
+async function chooseBackupToPin(context: StoreContext, { entry }: StateBefore, last: LastBackup): Promise<BackupPin> {
   const { repository, run } = context;
-  const { followed, ...place } = entry.record;
-  const base = { ...entry, record: place, takenAt: followed?.since ?? entry.takenAt };
-  const baseRecord = await repository.readRecord(place);
-  const kept = keptState(base, baseRecord, last);
-  if (!(await run.canReuse({ ...base, packs: kept.packs }))) return keptState(last.entry, last.record, last);
-  if (!followed || !repository.readsMessages) return kept;
+  const { followed, ...location } = entry.record;
+  const base = { ...entry, record: location, takenAt: followed?.since ?? entry.takenAt };
+  const baseRecord = await repository.readRecord(location);
+  const pin = pinFor(base, baseRecord, last);
+  if (!(await run.canReuse({ ...base, packs: pin.packs }))) return pinFor(last.entry, last.record, last);
+  if (!followed || !repository.readsMessages) return pin;
   const state = { entry, base: { ...base, lastSequence: baseRecord.through }, isGone: false };
   const stored = await storeFollowedState(context, state).catch(unlessUnreadable);
-  return stored ? keptState(stored, await repository.readRecord(stored.record), last) : kept;
+  return stored ? pinFor(stored, await repository.readRecord(stored.record), last) : pin;
 }
 
-const keptState = (entry: StreamEntry, record: StreamRecord, last: LastBackup): KeptState => ({
+const pinFor = (entry: StreamEntry, record: StreamRecord, last: LastBackup): BackupPin => ({
   record: entry.record,
   packs: packsToPin(record, last.record),
   takenAt: record.takenAt,

@@ -1,3 +1,6 @@
+// Verifies recorded restores against the live stream before they may close a loss. The restore may have gone to other
+// servers, or the restored messages may have been lost again.
+
 import { ignoring } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
@@ -25,7 +28,7 @@ export type CheckedRestores =
   | { readonly kind: "none" }
   /** The stream is the one that `last` left. `all`: the restores that count, oldest first. */
   | { readonly kind: "confirmed"; readonly last: RestoreRecord; readonly all: readonly RestoreRecord[] }
-  /** What came back is gone again. */
+  /** The restored messages are gone again. */
   | { readonly kind: "lost"; readonly loss: Loss };
 
 export interface SeenAfterRestore extends CurrentStream {
@@ -42,31 +45,39 @@ export async function checkRestores(
   current: SeenAfterRestore,
 ): Promise<CheckedRestores> {
   const { info, live, isContinued } = current;
-  const since = context.restores.since(entry);
-  const here = since.filter(({ site }) => !isOtherSite(site, siteOf(context.session.api)));
-  // Servers may have got other names. But a stream that just goes on was not restored.
-  const goesOn = isContinued && entry.vanishedAt === null && info.created === record.created;
-  const restores = inEffect(here.length > 0 || goesOn ? here : since);
-  const last = restores.at(-1);
-  if (last === undefined) return { kind: "none" };
-  const undone = new Set(restores.flatMap(({ undoes }) => undoes));
-  const isAhead = isContinued && live.upTo(record.through).last > last.after.lastSequence;
-  const verdict = isAhead ? "other" : await evaluateStream(asSeen(context, current), expectRestored(last.after));
-  // All that came back may be overwritten or acknowledged by now.
-  const isSame = verdict === "back" || (verdict === "unproven" && isMadeBy(last, info.created, record.created));
-  if (isSame && !findLoss(asRecord(last.after, record, current), current, context)) {
-    // Publishing explains nothing that another restore does not.
-    const all = restores.map((one) => ({ ...one, isElsewhere: false }));
-    return { kind: "confirmed", last: all.findLast((one) => !onlyPublishes(one)) ?? last, all };
+  const recorded = context.restores.since(entry);
+  const onThisSite = recorded.filter(({ site }) => !isOtherSite(site, siteOf(context.session.api)));
+  // Servers can be renamed, so restores under another name count too, unless the stream was evidently not restored.
+  const isUninterrupted = isContinued && entry.vanishedAt === null && info.created === record.created;
+  const mayBeRenamed = onThisSite.length === 0 && !isUninterrupted;
+  const restores = inEffect(mayBeRenamed ? recorded : onThisSite);
+  const lastRestore = restores.at(-1);
+  if (lastRestore === undefined) return { kind: "none" };
+
+  // If the restore had gone to this stream, it would have removed these messages.
+  const hasOldMessagesBeyondRestore = isContinued && live.upTo(record.through).last > lastRestore.after.lastSequence;
+  if (hasOldMessagesBeyondRestore) return { kind: "none" };
+
+  const verdict = await evaluateStream(withMessageTimes(context, current), expectRestored(lastRestore.after));
+  // If all restored messages were overwritten or acknowledged since, the creation time decides.
+  const isRestoredStream =
+    verdict === "back" || (verdict === "unproven" && isMadeBy(lastRestore, info.created, record.created));
+  const isIntact =
+    isRestoredStream && !findLoss(estimateRestoredRecord(lastRestore.after, record, current), current, context);
+  if (isIntact) {
+    const all = restores.map((restore) => ({ ...restore, isElsewhere: false }));
+    // A restore that has rewritten the stream explains more than a later one that has only published to it.
+    return { kind: "confirmed", last: all.findLast((restore) => !onlyPublishes(restore)) ?? lastRestore, all };
   }
-  if (here.length === 0 || isAhead || last.after.messages === 0) return { kind: "none" };
-  if (!isSame && !endsLoss(undone, entry)) return { kind: "none" };
-  const text = `the stream has lost messages since it was restored on ${timeText(last.at)}`;
+
+  if (onThisSite.length === 0 || lastRestore.after.messages === 0) return { kind: "none" };
+  if (!isRestoredStream && !undoesOpenLoss(restores, entry)) return { kind: "none" };
+  const text = `the stream has lost messages since it was restored on ${timeText(lastRestore.at)}`;
   return { kind: "lost", loss: { code: "messages-lost", text } };
 }
 
-const endsLoss = (undone: ReadonlySet<string>, { beforeLosses = [] }: StreamEntry): boolean =>
-  beforeLosses.some((time) => undone.has(time));
+const undoesOpenLoss = (restores: readonly RestoreRecord[], { beforeLosses = [] }: StreamEntry): boolean =>
+  restores.flatMap(({ undoes }) => undoes).some((time) => beforeLosses.includes(time));
 
 function expectRestored(after: RestoredState): ExpectedStream {
   const { lastSequence, firstSequence = 0, firstTime, lastTime, created } = after;
@@ -80,49 +91,56 @@ function expectRestored(after: RestoredState): ExpectedStream {
   });
 }
 
-/** Reads as a backup does, so it needs no further permission. The state has the times of both ends. */
-function asSeen({ session, signal }: Context, { info, live }: CurrentStream): JudgedStream {
+/** Lets `evaluateStream` look up message times. It reads as a backup does, so it needs no further permission. */
+function withMessageTimes({ session, signal }: Context, { info, live }: CurrentStream): JudgedStream {
   const { state } = info;
   const timeOf = async (sequence: number): Promise<number | undefined> => {
     if (sequence === state.first_seq) return Date.parse(state.first_ts);
     if (!live.has(sequence)) return undefined;
     if (sequence === state.last_seq) return Date.parse(state.last_ts);
-    let found: number | undefined;
+    let timeMs: number | undefined;
     const messages = ({ rows, count }: EntryBatch): void => {
-      if (count > 0 && rows.sequence[0] === sequence) found = Number((rows.timestamp[0] as bigint) / 1_000_000n);
+      if (count > 0 && rows.sequence[0] === sequence) timeMs = Number((rows.timestamp[0] as bigint) / 1_000_000n);
     };
     const sink = { messages, room: async () => {} };
     await readFromSequence(session, endingAt(info, sequence), sequence, { sink, signal }).catch(
       ignoring("SNAPSHOT_UNSUPPORTED"),
     );
-    return found;
+    return timeMs;
   };
   return { info, timeOf };
 }
 
-/** No backup has seen the restored stream. This stands in for one, and takes the messages that are gone for the oldest. */
-function asRecord(after: RestoredState, known: StreamRecord, { info, live }: CurrentStream): StreamRecord {
-  const { messages, lastSequence: last, firstSequence: first = 1, firstTime = known.state.first_ts } = after;
-  const { bytes = known.state.bytes } = after;
-  const left = live.upTo(last);
+/**
+ * Builds an approximate record of the stream right after the restore, for the ordinary loss detection. A restore
+ * records only counters, so this assumes that the oldest messages are the ones that have gone since.
+ */
+function estimateRestoredRecord(
+  after: RestoredState,
+  lastRecord: StreamRecord,
+  { info, live }: CurrentStream,
+): StreamRecord {
+  const { messages, lastSequence: last, firstSequence: first = 1, firstTime = lastRecord.state.first_ts } = after;
+  const { bytes = lastRecord.state.bytes } = after;
+  const remaining = live.upTo(last);
   const gone = new SequenceRanges();
-  for (const [from, to] of SequenceRanges.from(messages > 0 ? [[first, last]] : []).difference(left)) {
-    const wanted = messages - left.count - gone.count;
-    if (wanted <= 0) break;
-    gone.appendRun(from, Math.min(to, from + wanted - 1));
+  for (const [from, to] of SequenceRanges.from(messages > 0 ? [[first, last]] : []).difference(remaining)) {
+    const stillMissing = messages - remaining.count - gone.count;
+    if (stillMissing <= 0) break;
+    gone.appendRun(from, Math.min(to, from + stillMissing - 1));
   }
   const counts = { messages, bytes, first_seq: first, first_ts: firstTime, last_seq: last, last_ts: after.lastTime };
-  const { num_subjects: _subjects, ...state } = known.state;
-  // Single sizes are not known. Erring upwards lets `max_bytes` explain more, and raises no false alarm.
+  const { num_subjects: _subjects, ...state } = lastRecord.state;
+  // Message sizes are unknown. Overestimating them lets `max_bytes` explain more, and raises no false alarm.
   const sizes = { messages, bytes, largest: (4 * bytes) / Math.max(1, messages) };
-  const nowhere = { pack: "", offset: 0, length: 0, name: "" };
+  const noLocation = { pack: "", offset: 0, length: 0, name: "" };
   return {
-    ...known,
+    ...lastRecord,
     config: info.config,
-    live: left.union(gone),
+    live: remaining.union(gone),
     through: last,
     exactThrough: undefined,
     state: { ...state, ...counts, ...(after.subjects !== undefined && { num_subjects: after.subjects }) },
-    segments: messages > 0 ? [{ ...nowhere, ...sizes, first, last, firstTime: Date.parse(firstTime) / 1_000 }] : [],
+    segments: messages > 0 ? [{ ...noLocation, ...sizes, first, last, firstTime: Date.parse(firstTime) / 1_000 }] : [],
   };
 }

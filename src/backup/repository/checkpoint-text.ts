@@ -5,7 +5,7 @@ import type { KeptProgress } from "./kept-progress.ts";
 /** One line for a log. Pure. */
 export function keptText({ finished, parts }: KeptProgress, nameOf = keyOf): string {
   const [first] = parts;
-  const bytes = formatBytes(parts.reduce((sum, one) => sum + one.bytes, 0));
+  const bytes = formatBytes(parts.reduce((sum, part) => sum + part.bytes, 0));
   const kept = [
     ...(first ? [`${bytes} of ${parts.length === 1 ? nameOf(first) : countText(parts.length, "stream")}`] : []),
     ...(finished > 0 ? [countText(finished, "completed stream")] : []),

@@ -2,20 +2,21 @@ import { findStreamServer } from "../../jetstream/stream-server.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { LastBackup } from "./check-backup.ts";
 import { checkRestores } from "./check-restores.ts";
-import { decideHistory, type History, type HistoryFacts, type JudgedStream, needsRefresh } from "./decide-history.ts";
+import { decideHistory, type History, type HistoryFacts, needsRefresh, type ObservedStream } from "./decide-history.ts";
 import { findLossOfMessages } from "./find-loss.ts";
 import type { StoreContext } from "./store-context.ts";
 
 type Context = Pick<StoreContext, "session" | "signal" | "expectPurges" | "now" | "restores" | "deletions">;
 
 /**
- * Tells losses from restores. Returns undefined if a restore is working on the stream, so that nothing can be said yet.
- * Throws what reading the stream and the repository throw.
+ * Gathers the inputs of `decideHistory`, which distinguishes data loss from restores, and then applies expected
+ * deletions to a recreated stream. Returns undefined if a running restore postpones the stream. Throws what reading
+ * the stream and the repository throw.
  */
 export async function classifyHistory(
   context: Context,
   last: LastBackup,
-  current: JudgedStream,
+  current: ObservedStream,
 ): Promise<History | undefined> {
   const { session, restores, deletions } = context;
   const { entry, record } = last;
@@ -34,7 +35,8 @@ export async function classifyHistory(
   const history = decideHistory(last, facts, await checkRestores(context, last, current));
   const isRecreated = history.notes.some(({ code }) => code === "created-anew");
   if (!isRecreated) return history;
-  // No witnesses: a wiped server of a cluster can also recreate a stream with a new creation time.
+
+  // Surviving streams prove nothing here, because a wiped cluster node can also recreate a stream.
   if (await deletions.confirm(entry, { server: findStreamServer(session.api) }))
     return { notes: [], beforeLosses: [], isExpectedDeletion: true };
   return { ...history, notes: history.notes.map((note) => deletions.explain(entry, note)) };

@@ -1,10 +1,13 @@
+// Detects mass deletions in key-value buckets and object stores. Deleting a key publishes a marker, so message counts
+// do not show it. Each record therefore stores a level: the number of keys, and how many are usually deleted.
+
 import { ignoring } from "../../errors.ts";
 import { streamMatcher } from "../../repository/reports/targets.ts";
 import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { type EarlierStream, type KeyLevel, packsToPin } from "../../repository/snapshots/stream-record.ts";
 import { throwIfCancelled } from "../../system/context.ts";
 import { groupDigits } from "../../text/text.ts";
-import { countKeys, hasKeys } from "../loss/count-keys.ts";
+import { countKeys, hasKeys, type KeyCount } from "../loss/count-keys.ts";
 import { objectDeletionMoments } from "../loss/deletion-moments.ts";
 import { firstLevel, lastLevelOf, type MassDeletion, nextLevel } from "../loss/key-level.ts";
 import type { CurrentStream } from "../loss/stream-change.ts";
@@ -13,13 +16,13 @@ import type { Loss } from "./find-loss.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** What a backup finds about the keys or objects of a bucket. */
-export interface JudgedKeys {
+export interface KeyFindings {
   readonly level?: KeyLevel | undefined;
   /** For the backup that is kept until a mass deletion is undone. */
   readonly deletion?: EarlierStream["deletion"];
   /** Set unless an earlier backup has reported the beginning of that deletion. */
   readonly loss?: Loss | undefined;
-  /** Otherwise, what that loss has grown to. */
+  /** The updated description of a loss that was reported earlier. */
   readonly reason?: string | undefined;
   /** The backup before the deletion, if that is not the last one. */
   readonly start?: KeptBackup | undefined;
@@ -30,6 +33,8 @@ export interface KeptBackup extends Pick<EarlierStream, "record" | "packs" | "ta
   readonly lastSeenAt: string;
 }
 
+type CurrentBucket = CurrentStream & { readonly through: number; readonly takenAt?: string };
+
 /** A dry run has no `run`. */
 type Context = Pick<StoreContext, "session" | "repository" | "signal" | "expectPurges" | "now" | "restores"> &
   Partial<Pick<StoreContext, "run">>;
@@ -38,45 +43,68 @@ type Context = Pick<StoreContext, "session" | "repository" | "signal" | "expectP
 export async function classifyKeys(
   context: Context,
   last: LastBackup | undefined,
-  current: CurrentStream & { readonly through: number; readonly takenAt?: string },
-): Promise<JudgedKeys> {
-  const { info, through } = current;
-  if (!hasKeys(info)) return {};
+  current: CurrentBucket,
+): Promise<KeyFindings> {
+  if (!hasKeys(current.info)) return {};
   // The backup itself is whole, so a failed count must not fail it. The next one counts from the same level.
   const count = await countKeys(context, context.session, last?.record, current).catch((error: unknown) => {
     throwIfCancelled(context);
     return ignoring()(error);
   });
   if (!count) return { level: last?.record.keyLevel };
-  const now = { ...count, at: context.now() };
-  if (!last || streamMatcher(context.expectPurges)(last.record)) return { level: firstLevel(now) };
-  const before = lastLevelOf(last);
-  // An undo shows that the fall was an accident, and no level to remember.
+  const currentCount = { ...count, at: context.now() };
+  if (!last || streamMatcher(context.expectPurges)(last.record)) return { level: firstLevel(currentCount) };
+  const previous = lastLevelOf(last);
+  // An undo shows that the drop was an accident, so it must not become the bucket's usual level.
   const isUndone = context.restores.since(last.entry).length > 0;
-  const { level, deletion } = nextLevel(
-    isUndone ? { ...before, level: { ...before.level, fall: undefined } } : before,
-    now,
-  );
-  if (!deletion) return { level: isUndone ? firstLevel(now) : level };
-  const isInSteps = deletion.backup.takenAt !== last.entry.takenAt;
-  const { deleted: keys, of, isReported } = deletion;
-  const things = info.config.name.startsWith("OBJ_") ? "objects" : "keys";
-  const text = `${groupDigits(keys)} of ${groupDigits(of)} ${things} were deleted, far more than usual for this bucket`;
-  // This backup may be the only one with keys that were deleted between its reading and the count.
-  const during = count.through > through ? current.takenAt : isInSteps ? last.entry.takenAt : undefined;
-  const found = { keys, upTo: count.through, during };
-  if (isReported) return { level, deletion: found, reason: text };
-  const start = isInSteps ? await keptBackup(context, last, deletion) : undefined;
-  const earlier = isInSteps && !start && context.run ? (before.level.fall?.deleted ?? 0) : 0;
-  const lacking =
-    earlier > 0 ? `; the first ${groupDigits(earlier)} cannot be restored because their backup no longer exists` : "";
-  const loss = { code: "messages-lost", text: text + lacking } as const;
-  const moments = count.moments ?? (await objectDeletionMoments(context, context.session, info, last.record.through));
-  return { level, deletion: { ...found, keys: keys - earlier, moments }, loss, start };
+  const baseline = isUndone ? { ...previous, level: { ...previous.level, fall: undefined } } : previous;
+  const { level, deletion } = nextLevel(baseline, currentCount);
+  if (!deletion) return { level: isUndone ? firstLevel(currentCount) : level };
+
+  const deletedEarlier = previous.level.fall?.deleted ?? 0;
+  return { level, ...(await describeDeletion(context, last, current, { deletion, count, deletedEarlier })) };
 }
 
-/** Undefined if retention has deleted that backup, or if another loss lies after it. */
-async function keptBackup(
+interface DetectedDeletion {
+  readonly deletion: MassDeletion;
+  readonly count: KeyCount;
+  /** How many of the keys were already gone at the last backup. */
+  readonly deletedEarlier: number;
+}
+
+async function describeDeletion(
+  context: Context,
+  last: LastBackup,
+  current: CurrentBucket,
+  { deletion, count, deletedEarlier }: DetectedDeletion,
+): Promise<KeyFindings> {
+  const { info } = current;
+  const noun = info.config.name.startsWith("OBJ_") ? "objects" : "keys";
+  const text = `${groupDigits(deletion.deleted)} of ${groupDigits(deletion.of)} ${noun} were deleted, far more than usual for this bucket`;
+  const spansBackups = deletion.backup.takenAt !== last.entry.takenAt;
+  // A backup from during the deletion may be the only one with some keys. That can be this one, if the count is newer.
+  let backupDuringDeletion: string | undefined;
+  if (count.through > current.through) backupDuringDeletion = current.takenAt;
+  else if (spansBackups) backupDuringDeletion = last.entry.takenAt;
+  const extent = { keys: deletion.deleted, upTo: count.through, during: backupDuringDeletion };
+  if (deletion.isReported) return { deletion: extent, reason: text };
+
+  const start = spansBackups ? await findBackupBeforeDeletion(context, last, deletion) : undefined;
+  const isStartGone = spansBackups && !start && context.run !== undefined;
+  const unrecoverable = isStartGone ? deletedEarlier : 0;
+  const caveat =
+    unrecoverable > 0
+      ? `; the first ${groupDigits(unrecoverable)} cannot be restored because their backup no longer exists`
+      : "";
+  const loss = { code: "messages-lost", text: text + caveat } as const;
+  const moments = count.moments ?? (await objectDeletionMoments(context, context.session, info, last.record.through));
+  return { deletion: { ...extent, keys: extent.keys - unrecoverable, moments }, loss, start };
+}
+
+/**
+ * The backup from before the deletion began. Undefined if retention has deleted it, or another loss came after it.
+ */
+async function findBackupBeforeDeletion(
   { repository, run }: Context,
   last: LastBackup,
   { backup }: MassDeletion,

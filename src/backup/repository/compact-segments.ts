@@ -24,16 +24,16 @@ export async function compactSegments(context: StoreContext, stored: StoredMessa
   const { live, info } = stored;
   const needed = stored.segments.filter((segment) => liveShare(segment, live) > 0);
   // Limits are about to remove the rest of the oldest pack anyway.
-  const lasting = hasRetentionLimits(info.config) ? needed.filter(({ pack }) => pack !== needed[0]?.pack) : needed;
-  const sparsePacks = await context.packUsage.sparsePacks(lasting);
+  const longLived = hasRetentionLimits(info.config) ? needed.filter(({ pack }) => pack !== needed[0]?.pack) : needed;
+  const sparsePacks = await context.packUsage.sparsePacks(longLived);
   const isSparse = (segment: Segment): boolean =>
     context.run.isUsable(segment.pack) && (sparsePacks.has(segment.pack) || liveShare(segment, live) < sparseShare);
   const replacements = new Map<Segment, readonly Segment[]>();
   let bytes = 0;
-  for (const { segments, liveBytes } of groupsOf(needed, live, isSparse)) {
+  for (const { segments, liveBytes } of groupSparseSegments(needed, live, isSparse)) {
     if (bytes >= maxBytes) break;
     bytes += liveBytes;
-    const written = await writeAgain(context, stored, segments);
+    const written = await rewriteSegments(context, stored, segments);
     if (written === undefined) continue;
     for (const segment of segments) replacements.set(segment, segment === segments[0] ? written : []);
   }
@@ -41,42 +41,42 @@ export async function compactSegments(context: StoreContext, stored: StoredMessa
 }
 
 export const hasRetentionLimits = ({ max_age, max_msgs, max_bytes }: StreamConfig): boolean =>
-  [max_age, max_msgs, max_bytes].some((one) => Number(one) > 0);
+  [max_age, max_msgs, max_bytes].some((limit) => Number(limit) > 0);
 
 /** Small neighbours join a group, so that the remains of many segments merge into one. */
-function groupsOf(
+function groupSparseSegments(
   segments: readonly Segment[],
   live: SequenceRanges,
   isSparse: (segment: Segment) => boolean,
 ): readonly SegmentGroup[] {
   const groups: SegmentGroup[] = [];
-  let open: SegmentGroup | undefined;
+  let currentGroup: SegmentGroup | undefined;
   for (const segment of segments) {
     // The last segment is still growing.
     const isSmall = segment.bytes < smallSegmentBytes && segment !== segments.at(-1);
     if (!isSmall && !isSparse(segment)) {
-      open = undefined;
+      currentGroup = undefined;
       continue;
     }
-    if (open === undefined || open.liveBytes >= groupBytes) {
-      open = { segments: [], liveBytes: 0 };
-      groups.push(open);
+    if (currentGroup === undefined || currentGroup.liveBytes >= groupBytes) {
+      currentGroup = { segments: [], liveBytes: 0 };
+      groups.push(currentGroup);
     }
-    open.segments.push(segment);
-    open.liveBytes += segment.bytes * liveShare(segment, live);
+    currentGroup.segments.push(segment);
+    currentGroup.liveBytes += segment.bytes * liveShare(segment, live);
   }
   return groups.filter((group) => group.segments.some(isSparse));
 }
 
 /**
  * Reads the messages from the server, because a write-only key cannot read them in the repository. Returns undefined
- * if one of them is gone by now. `witness` gets the messages too.
+ * if one of them is gone by now. `observer` gets the messages too.
  */
-export async function writeAgain(
+export async function rewriteSegments(
   { session, repository, run, signal }: StoreContext,
   { info, live }: Pick<StoredMessages, "info" | "live">,
   segments: readonly Segment[],
-  witness?: MessageSink,
+  observer?: MessageSink,
 ): Promise<readonly Segment[] | undefined> {
   const first = (segments[0] as Segment).first;
   const last = (segments.at(-1) as Segment).last;
@@ -85,9 +85,9 @@ export async function writeAgain(
     messages: (batch: EntryBatch) => {
       const alive = onlySequences(batch, live);
       store.messages(alive);
-      witness?.messages(alive);
+      observer?.messages(alive);
     },
-    room: async () => void (await Promise.all([store.room(), witness?.room()])),
+    room: async () => void (await Promise.all([store.room(), observer?.room()])),
   };
   await unlessTooLarge(readFromSequence(session, endingAt(info, last), first, { sink, signal }));
   return store.taken.count === live.countUpTo(last) - live.countUpTo(first - 1) ? await store.finish() : undefined;

@@ -55,6 +55,10 @@ export async function compareSegments(
   return comparer;
 }
 
+/**
+ * Cuts the incoming messages at the boundaries of the stored segments, and compares each pair by hash. Only a pair
+ * with different hashes is compared message by message.
+ */
 export class SegmentComparer implements SegmentComparison {
   readonly arrived = new SequenceRanges();
   readonly changed = new SequenceRanges();
@@ -62,8 +66,8 @@ export class SegmentComparer implements SegmentComparison {
   readonly #repository: Context["repository"];
   readonly #live: SequenceRanges;
   readonly #range: ComparedRange;
-  /** The segments that have not ended yet, last one first. */
-  readonly #left: Segment[];
+  /** A stack of the segments still to compare, with the next one on top. */
+  readonly #remaining: Segment[];
   readonly #cutter: SegmentCutter;
   #current: CutSegment[] = [];
   #reader: SegmentReader | undefined;
@@ -78,24 +82,16 @@ export class SegmentComparer implements SegmentComparison {
     this.#repository = repository;
     this.#live = live;
     this.#range = range;
-    this.#left = segments.filter(({ first, last }) => last >= range.first && first <= range.last).reverse();
+    this.#remaining = segments.filter(({ first, last }) => last >= range.first && first <= range.last).reverse();
     // Another release may have cut the stored segments elsewhere.
     this.#cutter = new SegmentCutter(repository.hash, (segment) => this.#current.push(segment), { onlyOnFlush: true });
   }
 
   messages(batch: EntryBatch): void {
-    const { sequence, timestamp } = batch.rows;
-    const stored = this.#live.cursor(sequence[0]);
-    let more = stored.next();
-    for (let row = 0; row < batch.count; row++) {
-      const one = sequence[row] as number;
-      this.arrived.append(one);
-      while (more && stored.last < one) more = stored.next();
-      if (!more || stored.first > one) this.#differsSince(timestamp[row] as bigint);
-    }
+    this.#recordArrivals(batch);
     this.#range.onMessages?.(batch.count);
-    for (let rest = onlySequences(batch, this.#live); rest.count > 0 && this.#left.length > 0; ) {
-      const end = firstRowAfter(rest, (this.#left.at(-1) as Segment).last);
+    for (let rest = onlySequences(batch, this.#live); rest.count > 0 && this.#remaining.length > 0; ) {
+      const end = firstRowAfter(rest, (this.#remaining.at(-1) as Segment).last);
       this.#cutter.messages({ ...rest, count: end });
       rest = rowsOf(rest, end, rest.count);
       if (rest.count > 0) this.#endSegment();
@@ -107,12 +103,25 @@ export class SegmentComparer implements SegmentComparison {
   }
 
   async finish(): Promise<void> {
-    if (this.#left.length > 0) this.#endSegment();
+    if (this.#remaining.length > 0) this.#endSegment();
     await this.#comparing;
   }
 
+  /** Records the sequences, and the time of any message that the backup lacks. */
+  #recordArrivals(batch: EntryBatch): void {
+    const { sequence, timestamp } = batch.rows;
+    const storedRange = this.#live.cursor(sequence[0]);
+    let hasRange = storedRange.next();
+    for (let row = 0; row < batch.count; row++) {
+      const current = sequence[row] as number;
+      this.arrived.append(current);
+      while (hasRange && storedRange.last < current) hasRange = storedRange.next();
+      if (!hasRange || storedRange.first > current) this.#differsSince(timestamp[row] as bigint);
+    }
+  }
+
   #endSegment(): void {
-    const stored = this.#left.pop() as Segment;
+    const stored = this.#remaining.pop() as Segment;
     this.#cutter.flush();
     const current = this.#current;
     this.#current = [];
@@ -129,20 +138,20 @@ export class SegmentComparer implements SegmentComparison {
     const { onUnreadable, onCompared } = this.#range;
     if (current.length === 1 && current[0]?.name === stored.name) return await onCompared?.(stored, current);
     const content = await this.#read(stored);
-    const hasAll =
-      !this.#repository.readsMessages && current.reduce((sum, { messages }) => sum + messages, 0) === stored.messages;
-    // Another name for the same number of messages is a difference, also without the key.
-    if (content === undefined && !hasAll) return await onUnreadable?.(stored, current);
-    const arrived = this.#marksOf(current.map((piece) => piece.content));
-    for (const run of changedRuns(this.#marksOf(content ? [content] : []), arrived)) {
+    const currentCount = current.reduce((sum, { messages }) => sum + messages, 0);
+    // A write-only key cannot read the segment, but another hash for as many messages still proves a difference.
+    const differsByHash = !this.#repository.readsMessages && currentCount === stored.messages;
+    if (content === undefined && !differsByHash) return await onUnreadable?.(stored, current);
+    const arrived = this.#hashMessages(current.map((piece) => piece.content));
+    for (const run of changedRuns(this.#hashMessages(content ? [content] : []), arrived)) {
       this.changed.append(run.first);
       this.#differsSince(run.time);
     }
     await onCompared?.(stored, current);
   }
 
-  /** One run for each message. */
-  #marksOf(contents: readonly Uint8Array[]): readonly (Run & { readonly time: bigint })[] {
+  /** Hashes each message, as a run of length one for `changedRuns`. */
+  #hashMessages(contents: readonly Uint8Array[]): readonly (Run & { readonly time: bigint })[] {
     const runs: (Run & { readonly time: bigint })[] = [];
     this.#reader ??= new SegmentReader();
     for (const content of contents) {
@@ -157,7 +166,7 @@ export class SegmentComparer implements SegmentComparison {
     return runs;
   }
 
-  /** Returns undefined if the segment cannot be read, and the caller has a way to go on. */
+  /** Returns undefined if the segment cannot be read, and the caller has passed `onUnreadable`. */
   async #read(stored: Segment): Promise<Uint8Array | undefined> {
     const { onUnreadable } = this.#range;
     if (onUnreadable && !this.#repository.readsMessages) return undefined;

@@ -1,3 +1,6 @@
+// The first check of a stream during a backup. It compares the stream's metadata with its last record, and reads no
+// messages. The stream is either unchanged, has changed by ordinary publishes and deletions, or is suspicious.
+
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedStream } from "../../jetstream/compared-config.ts";
 import type { StoredConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -8,46 +11,59 @@ import type { StoreContext } from "./store-context.ts";
 
 /** A stream's current state, and whether it matches the last backup. */
 export interface ComparedStream {
-  readonly seen: SeenStream;
+  /** The most recent state that was fetched. */
+  readonly observed: SeenStream;
+  /** Its configuration, messages and consumers are those of the record. */
   readonly isUnchanged: boolean;
-  /** The state does not confirm the backup, so all its messages have to be compared. */
+  /** The metadata contradicts the record or cannot confirm it, so all stored messages have to be compared. */
   readonly disagrees: boolean;
 }
 
-/** Reading a stream of this size again costs no more than a long list of its gaps. */
+/** Up to this size, reading all messages costs no more than fetching a long list of deleted sequences. */
 const smallBytes = 4 * 1024 * 1024;
 
 /**
- * `listed` must have been read after `consumers`. It is then recent enough to detect an unchanged stream, and a changed
- * one is requested again. Throws if a request to the server fails.
+ * `listed` is the stream's state from the account's list, and must be newer than `consumers`. If it matches the
+ * record, that saves a request. Throws if a request to the server fails.
  */
 export async function compareWithBackup(
   { session, now }: Pick<StoreContext, "session" | "now">,
   { listed, consumers }: { readonly listed: SeenStream; readonly consumers: readonly StoredConsumer[] },
-  known: StreamRecord | undefined,
+  lastRecord: StreamRecord | undefined,
 ): Promise<ComparedStream> {
-  const looksUnchanged = known !== undefined && isSameStream(known, listed.info);
+  const looksUnchanged = lastRecord !== undefined && hasSameMetadata(lastRecord, listed.info);
   const summary = looksUnchanged ? listed : await seeStream(session, listed.info.config.name, now);
-  if (known === undefined) return { seen: summary, isUnchanged: false, disagrees: false };
-  const exact = await listedState(session, summary, now);
-  const seen = exact ?? summary;
-  const hasSameCounts = isSameStream(known, seen.info) && known.live.count === seen.info.state.messages;
-  const hasSameMessages = hasSameCounts && (exact?.live.equals(known.live) ?? true);
+  if (lastRecord === undefined) return { observed: summary, isUnchanged: false, disagrees: false };
+
+  // Equal counts can hide different gaps, so fetch the exact sequences. That fails if there are too many gaps.
+  const stateWithSequences = await listedState(session, summary, now);
+  const currentState = stateWithSequences ?? summary;
+  const sequences = stateWithSequences?.live;
+  const { info } = currentState;
+
+  const hasSameSequences = sequences
+    ? sequences.equals(lastRecord.live)
+    : lastRecord.live.count === info.state.messages;
+  const isUnchanged =
+    hasSameMetadata(lastRecord, info) && hasSameSequences && isSameJson(lastRecord.consumers, consumers);
+  const shouldReadInstead = sequences === undefined && info.state.bytes <= smallBytes;
   return {
-    seen,
-    isUnchanged: hasSameMessages && isSameJson(known.consumers, consumers),
-    disagrees: stateDisagrees(known, seen.info, exact?.live) || (!exact && seen.info.state.bytes <= smallBytes),
+    observed: currentState,
+    isUnchanged,
+    disagrees: stateDisagrees(lastRecord, info, sequences) || shouldReadInstead,
   };
 }
 
-const countedFields = ["messages", "bytes", "first_seq", "last_seq", "num_deleted", "consumer_count"] as const;
+const counters = ["messages", "bytes", "first_seq", "last_seq", "num_deleted", "consumer_count"] as const;
 
-/** Compares only fields that the list of streams has too. */
-const isSameStream = ({ created, cluster, config, state }: StreamRecord, now: StreamInfo): boolean =>
-  created === now.created &&
-  // A restore returns the stream to the cluster in its record.
-  (cluster === undefined || !now.cluster?.name || cluster === now.cluster.name) &&
-  // After a crash, other messages can fill the same sequences and give the same counts.
-  state.last_ts === now.state.last_ts &&
-  countedFields.every((field) => (state[field] ?? 0) === (now.state[field] ?? 0)) &&
-  isSameJson(comparedStream(config), comparedStream(now.config));
+/** Compares only fields that the account's stream list has too. */
+function hasSameMetadata(record: StreamRecord, info: StreamInfo): boolean {
+  if (record.created !== info.created) return false;
+  // A move needs a new record, because a restore places the stream in the recorded cluster.
+  const hasMoved = record.cluster !== undefined && Boolean(info.cluster?.name) && record.cluster !== info.cluster?.name;
+  if (hasMoved) return false;
+  // After a crash, other messages can fill the same sequences and give the same counters.
+  if (record.state.last_ts !== info.state.last_ts) return false;
+  const hasSameCounters = counters.every((counter) => (record.state[counter] ?? 0) === (info.state[counter] ?? 0));
+  return hasSameCounters && isSameJson(comparedStream(record.config), comparedStream(info.config));
+}

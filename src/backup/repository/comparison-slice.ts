@@ -1,3 +1,7 @@
+// Schedules the rolling comparison of a backup with the server. A round covers the whole stream within `withinMs`, and
+// each run takes a slice in proportion to the elapsed time. In the stored `Compared`, `since` is the start of the
+// round, `next` is its cursor, and `at` is the end of the last complete round.
+
 import { crc32 } from "node:zlib";
 import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -44,28 +48,32 @@ export const wholeSlice = ({ through }: StreamRecord, now: string): Slice => ({
  */
 export function dueSlice(record: StreamRecord, entry: StreamEntry, { now, withinMs }: SliceTimes): Slice {
   if (withinMs === 0) return wholeSlice(record, now);
-  const known = entry.compared ?? { at: null, since: now, next: 0 };
-  // After a clock was ahead, the round would otherwise rest until that time.
-  const compared = known.since > now ? { ...known, since: now } : known;
+  const stored = entry.compared ?? { at: null, since: now, next: 0 };
+  // After a clock was ahead, the round would otherwise stall until that time.
+  const compared = stored.since > now ? { ...stored, since: now } : stored;
   const nextBackup = Date.parse(now) + Math.max(0, Date.parse(now) - Date.parse(entry.takenAt));
-  const share = (nextBackup - Date.parse(compared.since)) / (plannedShare * withinMs);
+  const dueShare = (nextBackup - Date.parse(compared.since)) / (plannedShare * withinMs);
+
   const { segments, through } = record;
-  const bytesOf = (some: StreamRecord["segments"]): number => some.reduce((sum, { bytes }) => sum + bytes, 0);
-  const left = segments.filter(({ last }) => last >= compared.next);
-  let budget = share * bytesOf(segments) - (bytesOf(segments) - bytesOf(left));
+  const bytesOf = (subset: StreamRecord["segments"]): number => subset.reduce((sum, { bytes }) => sum + bytes, 0);
+  const remaining = segments.filter(({ last }) => last >= compared.next);
+  const comparedBytes = bytesOf(segments) - bytesOf(remaining);
+  let budget = dueShare * bytesOf(segments) - comparedBytes;
   if (compared.at === null) budget = Math.max(budget, firstRoundBytes);
-  // Small streams that began together would all be due in the same run. Their names spread them out.
-  const dueAt = 0.5 + crc32(`${entry.account}/${entry.stream}`) / 2 ** 33;
+
+  // Jitter between 0.5 and 1, so that small streams that began together are not all due in the same run.
+  const jitter = 0.5 + crc32(`${entry.account}/${entry.stream}`) / 2 ** 33;
   let count = 0;
-  for (const { bytes } of left) {
-    if (budget < dueAt * bytes) break;
+  for (const { bytes } of remaining) {
+    if (budget < jitter * bytes) break;
     budget -= bytes;
     count++;
   }
+
   // A merge may have joined a compared segment with the next one.
-  const first = Math.min(compared.next, left[0]?.first ?? compared.next);
-  if (count === left.length) return { first, last: through, compared: comparedInFull(now) };
-  const last = left[count - 1]?.last;
+  const first = Math.min(compared.next, remaining[0]?.first ?? compared.next);
+  if (count === remaining.length) return { first, last: through, compared: comparedInFull(now) };
+  const last = remaining[count - 1]?.last;
   if (last === undefined) return { first: compared.next, last: compared.next - 1, compared };
   return { first, last, compared: { ...compared, next: last + 1 } };
 }

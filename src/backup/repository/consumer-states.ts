@@ -1,3 +1,6 @@
+// The API reports only how many messages a consumer has pending, not which ones. That exact state is only in a server
+// snapshot, which transfers the whole stream. This file decides when a snapshot is worth it, and extracts the states.
+
 import { isRelightError } from "../../errors.ts";
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
 import { idleV1, idleV2 } from "../../formats/archive/archive-sink.ts";
@@ -17,6 +20,7 @@ const smallBytes = 4 * 1024 * 1024;
 /** Up to this size a snapshot is worth it, if acknowledged messages would be delivered again without it. */
 const mediumBytes = 64 * 1024 * 1024;
 
+type ArchivedState = NonNullable<ArchivedConsumer["state"]>;
 type StateContext = Context & { readonly session: Session };
 
 /**
@@ -29,10 +33,10 @@ export async function readConsumerStates(
   consumers: readonly StoredConsumer[],
   hasMoved: boolean,
 ): Promise<readonly StoredConsumer[]> {
-  const waiting = consumers.filter(lacksExactState);
-  if (waiting.length === 0 || !snapshotHasStates(context.session, info, info.cluster?.name)) return consumers;
+  const inexact = consumers.filter(lacksExactState);
+  if (inexact.length === 0 || !snapshotHasStates(context.session, info, info.cluster?.name)) return consumers;
   if (info.state.bytes > mediumBytes) return await refreshLargeStream(context, info, consumers);
-  const maxBytes = waiting.some(hasAcksAboveFloor) ? mediumBytes : smallBytes;
+  const maxBytes = inexact.some(hasAcksAboveFloor) ? mediumBytes : smallBytes;
   // If nothing has moved, the last run has already tried to get the exact states.
   if (!hasMoved || info.state.bytes > maxBytes) return consumers;
   return await fetchExactStates(context, info.config.name, consumers);
@@ -88,15 +92,15 @@ async function archivedConsumers(
   session: Session,
   stream: string,
 ): Promise<readonly ArchivedConsumer[]> {
-  const found: ArchivedConsumer[] = [];
-  const consumer = (one: ArchivedConsumer): void => void found.push(one);
+  const consumers: ArchivedConsumer[] = [];
+  const consumer = (archived: ArchivedConsumer): void => void consumers.push(archived);
   const walk = new ArchiveWalk({ v1: () => ({ ...idleV1, consumer }), v2: () => ({ ...idleV2, consumer }) });
   const connection = await session.dedicate();
   try {
     const { chunks } = await snapshotStream(connection, stream, { ...session.apiOptions, signal });
     for await (const chunk of chunks) walk.push(chunk);
     walk.end();
-    return found;
+    return consumers;
   } finally {
     await connection.close();
   }
@@ -111,21 +115,30 @@ export function withExactStates(
   return consumers.map((info) => {
     const state = info.num_ack_pending > 0 ? states.get(info.name) : undefined;
     if (state === undefined || state.delivered.consumer < info.delivered.consumer_seq) return info;
-    const isSame =
-      state.delivered.consumer === info.delivered.consumer_seq && state.pending.length === info.num_ack_pending;
-    const later = {
-      delivered: { consumer_seq: state.delivered.consumer, stream_seq: state.delivered.stream },
-      ack_floor: { consumer_seq: state.ackFloor.consumer, stream_seq: state.ackFloor.stream },
-      num_ack_pending: state.pending.length,
-    };
-    // The leader knows of messages that its filter skipped or limits removed, and its files may not.
-    const delivered = { ...state.delivered, stream: info.delivered.stream_seq };
-    const ackFloor = { consumer: info.ack_floor.consumer_seq, stream: info.ack_floor.stream_seq };
-    const fits = isSame && (state.pending.stream[0] as number) > ackFloor.stream;
-    const exactState = Buffer.from(encodeConsumerState(fits ? { ...state, delivered, ackFloor } : state)).toString(
-      "base64",
-    );
-    const { carriedState: _superseded, ...current } = info;
-    return { ...current, ...(fits ? {} : later), exactState };
+    return withExactState(info, state);
   });
 }
+
+function withExactState(consumer: StoredConsumer, state: ArchivedState): StoredConsumer {
+  const { carriedState: _superseded, ...info } = consumer;
+  const isSamePosition =
+    state.delivered.consumer === info.delivered.consumer_seq && state.pending.length === info.num_ack_pending;
+  const isPendingAboveFloor = (state.pending.stream[0] as number) > info.ack_floor.stream_seq;
+  if (isSamePosition && isPendingAboveFloor) {
+    // Prefer the API's sequences. The files may not reflect messages that a filter skipped or limits removed.
+    const delivered = { ...state.delivered, stream: info.delivered.stream_seq };
+    const ackFloor = { consumer: info.ack_floor.consumer_seq, stream: info.ack_floor.stream_seq };
+    return { ...info, exactState: toBase64({ ...state, delivered, ackFloor }) };
+  }
+
+  // The consumer has moved since it was listed, so its position must come from the snapshot too.
+  return {
+    ...info,
+    delivered: { consumer_seq: state.delivered.consumer, stream_seq: state.delivered.stream },
+    ack_floor: { consumer_seq: state.ackFloor.consumer, stream_seq: state.ackFloor.stream },
+    num_ack_pending: state.pending.length,
+    exactState: toBase64(state),
+  };
+}
+
+const toBase64 = (state: ArchivedState): string => Buffer.from(encodeConsumerState(state)).toString("base64");

@@ -8,23 +8,25 @@ import { shortNameList } from "../../text/text.ts";
 import { isAhead } from "../loss/former-consumers.ts";
 
 /**
- * The names of the consumers that are ahead of their stream. A busy stream has moved on since `seen` was read, and a new
- * leader may be a little behind, so the server is asked again. Throws what the API throws.
+ * Finds consumers whose position is beyond the stream's last sequence. It confirms them with the server, because a
+ * busy stream has grown since it was listed, and a new leader may lag. Throws what the API throws.
  */
 export async function findConsumersAhead(
   context: Context,
   { api }: Pick<Session, "api">,
-  seen: StreamInfo,
+  listed: StreamInfo,
   consumers: readonly ConsumerInfo[],
 ): Promise<readonly string[]> {
   // The consumers of a stream that has just been replaced say nothing of the new one.
   const aheadOf = ({ state, created }: StreamInfo): string[] =>
-    consumers.filter((one) => created === seen.created && isAhead(one, state.last_seq)).map(({ name }) => name);
-  if (aheadOf(seen).length === 0) return [];
-  const ask = async (): Promise<string[]> => aheadOf(await api.streamInfo(seen.config.name));
+    consumers
+      .filter((consumer) => created === listed.created && isAhead(consumer, state.last_seq))
+      .map(({ name }) => name);
+  if (aheadOf(listed).length === 0) return [];
+  const recheck = async (): Promise<string[]> => aheadOf(await api.streamInfo(listed.config.name));
   // Publishers soon pass a consumer that is ahead, so a stream with one replica is asked only once.
-  if ((seen.config.num_replicas ?? 1) === 1) return await ask();
-  return await until(context, timings.leaderCatchesUp, ask, (names) => names.length === 0);
+  if ((listed.config.num_replicas ?? 1) === 1) return await recheck();
+  return await until(context, timings.leaderCatchesUp, recheck, (names) => names.length === 0);
 }
 
 /** What is wrong with the consumers of a stream, or undefined. `ahead`: those that are ahead now. Pure. */

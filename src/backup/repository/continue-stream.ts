@@ -1,3 +1,7 @@
+// An incremental backup is valid only if the stream still has the history that was stored. After a rollback or a
+// recreation, the same sequences hold other messages. So each record has marks, which are keyed hashes of its last
+// messages, and the next backup reads those messages again and compares them.
+
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
@@ -32,46 +36,49 @@ export const fromTheStart: Continuation = { kept: [], from: 0, keptThrough: 0, a
  * A rollback replaces the end of a stream, so a marked message that is unchanged vouches for all before it. Nothing
  * vouches for the messages after the last such mark. They are stored again, and so are those that the backup lacks.
  */
-export function continuationOf(known: StreamRecord, live: SequenceRanges): Continuation {
-  const survivors = live.upTo(known.through);
-  const anchor = known.marks.findLast(({ sequence }) => live.has(sequence))?.sequence;
-  const doubtful = survivors.above(anchor ?? 0).union(survivors.difference(known.live));
-  const last = known.segments.at(-1);
-  const small = last && last.bytes < tinySegmentBytes ? last.first : Number.POSITIVE_INFINITY;
-  const end = Math.min(small, doubtful.count > 0 ? doubtful.first : known.through + 1);
-  const kept = known.segments.filter((segment) => segment.last < end);
-  const keptThrough = Math.min(end, known.segments[kept.length]?.first ?? end) - 1;
-  return { kept, keptThrough, anchor: anchor ?? 0, from: Math.min(keptThrough + 1, anchor ?? end) };
+export function continuationOf(lastRecord: StreamRecord, live: SequenceRanges): Continuation {
+  const survivors = live.upTo(lastRecord.through);
+  const anchor = lastRecord.marks.findLast(({ sequence }) => live.has(sequence))?.sequence;
+  const unverified = survivors.above(anchor ?? 0).union(survivors.difference(lastRecord.live));
+  let rewriteFrom = unverified.count > 0 ? unverified.first : lastRecord.through + 1;
+  const lastSegment = lastRecord.segments.at(-1);
+  if (lastSegment && lastSegment.bytes < tinySegmentBytes) rewriteFrom = Math.min(rewriteFrom, lastSegment.first);
+
+  // A segment is kept or rewritten as a whole.
+  const kept = lastRecord.segments.filter((segment) => segment.last < rewriteFrom);
+  const firstRewritten = lastRecord.segments[kept.length];
+  const storeFrom = Math.min(rewriteFrom, firstRewritten?.first ?? rewriteFrom);
+  return { kept, keptThrough: storeFrom - 1, anchor: anchor ?? 0, from: Math.min(storeFrom, anchor ?? storeFrom) };
 }
 
 /** Compares what arrives from the server with the end of the last backup. */
 export class ContinuityCheck {
-  readonly #known: StreamRecord;
+  readonly #lastRecord: StreamRecord;
   readonly #marks: ReadonlyMap<number, string>;
   readonly #last: number;
   readonly #hash: KeyedHash;
   /** No message of the backup was published after this time, in ns. */
-  readonly #backedUp: bigint;
+  readonly #backupTimeNs: bigint;
   /** The last sequence of the backup under which the stream has a message from after the backup. */
-  #tooYoung = 0;
+  #lastReplaced = 0;
   /** The last marked message that is unchanged, or 0. */
   confirmed = 0;
 
-  constructor(known: StreamRecord, hash: KeyedHash) {
-    this.#known = known;
-    this.#marks = new Map(known.marks.map(({ sequence, mark }) => [sequence, mark]));
-    this.#last = Math.max(known.through, ...this.#marks.keys());
+  constructor(lastRecord: StreamRecord, hash: KeyedHash) {
+    this.#lastRecord = lastRecord;
+    this.#marks = new Map(lastRecord.marks.map(({ sequence, mark }) => [sequence, mark]));
+    this.#last = Math.max(lastRecord.through, ...this.#marks.keys());
     this.#hash = hash;
-    // The server's clock and the store's must agree, because either can be wrong.
-    const lastMs = Date.parse(known.state.last_ts);
-    const ms = lastMs > 0 ? Math.max(lastMs, Date.parse(known.takenAt)) : Number.MAX_SAFE_INTEGER;
-    this.#backedUp = BigInt(ms + 1) * 1_000_000n;
+    // Take the later of the server's and the store's time, because either clock can be wrong.
+    const lastMs = Date.parse(lastRecord.state.last_ts);
+    const ms = lastMs > 0 ? Math.max(lastMs, Date.parse(lastRecord.takenAt)) : Number.MAX_SAFE_INTEGER;
+    this.#backupTimeNs = BigInt(ms + 1) * 1_000_000n;
   }
 
   /** Throws HISTORY_DIVERGED. */
   messages(batch: EntryBatch): void {
     const { sequence: sequences, timestamp } = batch.rows;
-    const { live, state, stream } = this.#known;
+    const { live, state, stream } = this.#lastRecord;
     for (let row = 0; row < batch.count && (sequences[row] as number) <= this.#last; row++) {
       const sequence = sequences[row] as number;
       const mark = this.#marks.get(sequence);
@@ -79,26 +86,28 @@ export class ContinuityCheck {
         throw new RelightError("HISTORY_DIVERGED", rewritten(stream, sequence), { context: { stream, sequence } });
       }
       if (mark !== undefined) this.confirmed = Math.max(this.confirmed, sequence);
-      const isYoung = (timestamp[row] as bigint) > this.#backedUp && sequence <= state.last_seq;
-      if (isYoung && live.has(sequence)) this.#tooYoung = sequence;
+      const isNewerThanBackup = (timestamp[row] as bigint) > this.#backupTimeNs && sequence <= state.last_seq;
+      if (isNewerThanBackup && live.has(sequence)) this.#lastReplaced = sequence;
     }
   }
 
   /** After the reading: why the stream is not the stored one; undefined if it can be. */
   verdict(info: StreamInfo): string | undefined {
-    const { stream, takenAt } = this.#known;
-    if (this.#tooYoung > this.confirmed) return rewritten(stream, this.#tooYoung);
+    const { stream, takenAt } = this.#lastRecord;
+    if (this.#lastReplaced > this.confirmed) return rewritten(stream, this.#lastReplaced);
     // An empty stream has no messages to recognise it by, and nothing to lose.
-    if (hasSameCreation(this.#known, info) || this.confirmed > 0 || this.#known.live.count === 0) return undefined;
+    if (hasSameCreation(this.#lastRecord, info) || this.confirmed > 0 || this.#lastRecord.live.count === 0)
+      return undefined;
     return `the stream was recreated at ${timeText(info.created)}. It has none of the newest messages from the backup of ${timeText(takenAt)}`;
   }
 }
 
 /** Whether the stream's creation time fits the record. Pure. */
 export function hasSameCreation({ created, serverTime, state }: StreamRecord, info: StreamInfo): boolean {
-  // After a restart, servers before 2.14 tell the time of an update. What the backup saw after that is this stream.
-  const told = Date.parse(info.created);
-  return info.created === created || (Date.parse(created) < told && told < Date.parse(serverTime ?? state.last_ts));
+  if (info.created === created) return true;
+  // After a restart, servers before 2.14 report the time of the last update. One from before the backup is harmless.
+  const reportedMs = Date.parse(info.created);
+  return Date.parse(created) < reportedMs && reportedMs < Date.parse(serverTime ?? state.last_ts);
 }
 
 const rewritten = (stream: string, sequence: number): string =>
@@ -107,10 +116,10 @@ const rewritten = (stream: string, sequence: number): string =>
 /** Why the stream with this name cannot be the stored one; undefined if it can be. Pure. */
 export function otherStream(before: StreamRecord, { created, state }: StreamInfo): string | undefined {
   // A backup may have read on after the state that it saw.
-  const ended = Math.max(before.state.last_seq, before.live.last);
-  if (state.last_seq >= ended) return undefined;
-  const again = created === before.created ? "" : `. The stream was recreated at ${timeText(created)}`;
-  return `the last sequence dropped from ${ended} to ${state.last_seq} since the backup of ${timeText(before.takenAt)}${again}`;
+  const storedLastSequence = Math.max(before.state.last_seq, before.live.last);
+  if (state.last_seq >= storedLastSequence) return undefined;
+  const recreation = created === before.created ? "" : `. The stream was recreated at ${timeText(created)}`;
+  return `the last sequence dropped from ${storedLastSequence} to ${state.last_seq} since the backup of ${timeText(before.takenAt)}${recreation}`;
 }
 
 export interface StreamEnd {
@@ -132,7 +141,9 @@ export async function compareEnd(
   const check = new ContinuityCheck(record, repository.hash);
   let live = record.live;
   // The older marks may be far back, so they are read only if the last ones are gone.
-  for (const from of new Set([marks.at(-marked) ?? marks[0], marks[0]].map((one) => one?.sequence ?? through + 1))) {
+  const fromOldestMark = marks[0]?.sequence ?? through + 1;
+  const fromNewestMarks = marks.at(-marked)?.sequence ?? fromOldestMark;
+  for (const from of new Set([fromNewestMarks, fromOldestMark])) {
     const arrived = new SequenceRanges();
     const messages = (batch: EntryBatch): void => {
       check.messages(batch);

@@ -17,8 +17,8 @@ import {
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { setAside } from "../../jetstream/set-aside-config.ts";
 import type { EarlierStream, KeyLevel, StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { decideBackup, notesOf, type Reading } from "./decide-backup.ts";
-import type { FirstLook } from "./decide-reading.ts";
+import { collectStreamFindings, decideBackup, type Reading } from "./decide-backup.ts";
+import type { StreamInspection } from "./decide-reading.ts";
 import type { StoredMessages } from "./store-messages.ts";
 
 type Changes = Partial<Omit<Reading, "stored">> & { readonly stored?: Partial<StoredMessages> };
@@ -44,11 +44,11 @@ const readingOf = ({ stored, ...more }: Changes = {}): Reading => ({
 });
 
 const run = { account: "APP", stream: "S", started: hour(12), serverVersion: "2.15.0", serverId: "N1" };
-const backupOf = (look: Partial<FirstLook> = {}, changes: Changes = {}) =>
+const backupOf = (look: Partial<StreamInspection> = {}, changes: Changes = {}) =>
   decideBackup(run, sketchLook(look), readingOf(changes));
 const known = (more: Partial<StreamRecord>, isWhole = true) => ({ intact: { record: sketchRecord(more), isWhole } });
 const firstBackup = [
-  { before: undefined, intact: undefined },
+  { lastEntry: undefined, intact: undefined },
   { checked: undefined, history: undefined },
 ] as const;
 const asStored = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
@@ -104,7 +104,7 @@ describe("the new backup of a stream", () => {
 
   it("is a safety backup only if this run makes one", () => {
     assert.equal(decideBackup({ ...run, isSafety: true }, sketchLook(), readingOf()).entry.isSafety, true);
-    assert.equal(backupOf({ before: sketchEntry({ isSafety: true }) }).entry.isSafety, undefined);
+    assert.equal(backupOf({ lastEntry: sketchEntry({ isSafety: true }) }).entry.isSafety, undefined);
   });
 
   it("names the server process of a stream in memory", () => {
@@ -158,7 +158,7 @@ describe("the consumers of a new backup", () => {
   });
 
   it("are dated by the lower sequence, if all have answered and the stream is still the same", () => {
-    const after = (look: Partial<FirstLook>) => backupOf({ consumers, ...look }).record.consumersAfter;
+    const after = (look: Partial<StreamInspection>) => backupOf({ consumers, ...look }).record.consumersAfter;
     assert.equal(after({}), 100);
     assert.equal(after({ beforeConsumers: sketchInfo(1, 130) }), 120);
     assert.equal(after({ consumers: [] }), undefined);
@@ -167,7 +167,7 @@ describe("the consumers of a new backup", () => {
   });
 
   it("leave their positions behind when they are deleted, but not with a stream that was replaced", () => {
-    const former = (look: Partial<FirstLook>, changes?: Changes) =>
+    const former = (look: Partial<StreamInspection>, changes?: Changes) =>
       backupOf({ ...known({ consumers }), ...look }, changes).record.former?.map(
         ({ name, cause, position, backup, foundAt }) => [name, cause, position, backup, foundAt],
       );
@@ -193,7 +193,8 @@ describe("RP-54: the backups that a new record keeps", () => {
   const before = [earlier(6), earlier(4)];
   const pinned = { isContinued: false, reason: "now" };
   const history = { notes: [], pinned, beforeLosses: [hour(10), hour(6), hour(4)] };
-  const kept = (look: Partial<FirstLook>, changes: Changes = {}) => asStored(backupOf(look, changes).record.before);
+  const kept = (look: Partial<StreamInspection>, changes: Changes = {}) =>
+    asStored(backupOf(look, changes).record.before);
   const last = { record: placeIn("record"), packs: ["messages"], takenAt: hour(8), ...pinned };
 
   it("are the same as before if nothing was lost, also once their losses are over", () => {
@@ -250,15 +251,15 @@ describe("RP-54: the backups that a new record keeps", () => {
 
   it("stay open losses if the last record cannot be read, and end where a restore has ended them", () => {
     const entry = sketchEntry({ beforeLosses: [hour(6)] });
-    assert.deepEqual(backupOf({ before: entry, intact: undefined }, firstBackup[1]).entry.beforeLosses, [hour(6)]);
-    assert.equal(backupOf({ before: entry }).entry.beforeLosses, undefined);
+    assert.deepEqual(backupOf({ lastEntry: entry, intact: undefined }, firstBackup[1]).entry.beforeLosses, [hour(6)]);
+    assert.equal(backupOf({ lastEntry: entry }).entry.beforeLosses, undefined);
     assert.equal(backupOf(...firstBackup).entry.beforeLosses, undefined);
   });
 });
 
 describe("what a run reports of a stream", () => {
-  const codes = (look: Partial<FirstLook>, changes?: Changes, record = sketchRecord()) =>
-    notesOf(sketchLook(look), record, changes && readingOf(changes)).map(({ code }) => code);
+  const codes = (look: Partial<StreamInspection>, changes?: Changes, record = sketchRecord()) =>
+    collectStreamFindings(sketchLook(look), record, changes && readingOf(changes)).map(({ code }) => code);
   const troubled = { missing: ["one"], ahead: ["two"] };
 
   it("is nothing if all is well", () => {

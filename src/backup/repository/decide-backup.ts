@@ -1,3 +1,8 @@
+// Builds a changed stream's new record and snapshot entry from what the run has observed. Everything here is pure.
+//
+// Two stored fields protect lost data. `entry.beforeLosses` lists the open losses, each as the time of the last backup
+// before it. `record.before` pins earlier backups, so that no prune deletes their packs.
+
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
@@ -14,11 +19,11 @@ import { formerConsumers } from "../loss/former-consumers.ts";
 import { limitsLowered } from "../loss/limits-lowered.ts";
 import type { CheckedBackup } from "./check-backup.ts";
 import type { CheckedPurges } from "./check-purges.ts";
-import type { JudgedKeys } from "./classify-keys.ts";
+import type { KeyFindings } from "./classify-keys.ts";
 import { comparedInFull, markComparisonOverdue } from "./comparison-slice.ts";
 import { skippingText } from "./consumers-ahead.ts";
 import type { History } from "./decide-history.ts";
-import { type FirstLook, lastBackupOf, sameStreamBackup } from "./decide-reading.ts";
+import { lastBackupOf, type StreamInspection, sameStreamBackup } from "./decide-reading.ts";
 import { withoutExpiredHistory } from "./expired-history.ts";
 import type { Loss } from "./find-loss.ts";
 import type { MergedSegments } from "./merge-segments.ts";
@@ -28,9 +33,9 @@ import type { StoredMessages } from "./store-messages.ts";
 /** What a run knows of a stream once its messages are stored. */
 export interface Reading {
   readonly stored: StoredMessages;
-  /** What the server says about the last backup, now that the stream was read. */
+  /** The verdict on the last backup, which reading the stream may have changed. */
   readonly checked: CheckedBackup | undefined;
-  readonly keys: JudgedKeys;
+  readonly keys: KeyFindings;
   /** Undefined without a last backup. */
   readonly history: History | undefined;
   readonly purges?: CheckedPurges | undefined;
@@ -42,23 +47,21 @@ type RunFacts = Pick<StoreContext, "account" | "started" | "isSafety"> &
 
 export interface NewBackup {
   readonly record: StreamRecord;
-  /** It lacks the place of the record, which is not stored yet. */
+  /** It lacks the location of the record, which is not stored yet. */
   readonly entry: Omit<StreamEntry, "record" | "packs">;
 }
 
 /** The new record and entry of a stream that has changed. Pure. */
-export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): NewBackup {
+export function decideBackup(run: RunFacts, inspection: StreamInspection, reading: Reading): NewBackup {
   const { account, stream, isSafety } = run;
-  const { consumers, ahead, expired, restores } = look;
+  const { consumers, ahead, restores } = inspection;
   const { stored, history, keys, purges, merged } = reading;
   const { info, takenAt, live, through, exactThrough, marks } = stored;
-  const last = history?.isExpectedDeletion ? undefined : lastBackupOf(look);
+  const last = history?.isExpectedDeletion ? undefined : lastBackupOf(inspection);
   const continued = sameStreamBackup(last, reading.checked);
-  const comparedLosses = history?.beforeLosses ?? look.before?.beforeLosses ?? [];
-  const purge = purges?.loss;
-  const losses = purge ? [...new Set([purge.note.backupAt, ...comparedLosses])].sort().reverse() : comparedLosses;
-  const openLosses = losses.filter((time) => !expired.has(time));
-  const former = formerConsumers(last && { record: last.record, takenAt: last.entry.takenAt, restores }, {
+  const { openLosses, pins } = decideLossesAndPins(inspection, reading);
+  const consumersBefore = last && { record: last.record, takenAt: last.entry.takenAt, restores };
+  const former = formerConsumers(consumersBefore, {
     config: info.config,
     consumers,
     ahead,
@@ -68,8 +71,7 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
   });
   // After a rollback or a restore, the sequences in a carried state may belong to other messages.
   const keepsHistory = continued !== undefined && restores.length === 0;
-  const pinned = withoutExpiredHistory(withPinned(pinnedBackups(look, reading), purge?.pinned), losses, expired);
-  const dropsPins = look.hasSpentPins && openLosses.length === 0 && !history?.pinned;
+
   const record: StreamRecord = {
     account,
     stream,
@@ -78,7 +80,7 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
     config: withoutAside(info.config),
     state: withoutDeleted(info.state),
     consumers: keepsHistory ? consumers : consumers.map(withoutCarriedState),
-    consumersAfter: sequenceOfConsumers(look, info),
+    consumersAfter: sequenceOfConsumers(inspection, info),
     cluster: info.cluster?.name,
     takenAt,
     serverTime: info.ts,
@@ -88,14 +90,16 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
     marks,
     segments: merged.segments,
     pages: last?.record.pages,
-    before: dropsPins ? [] : pinned,
+    before: pins,
     keyLevel: keys.level,
     lowered: continued && limitsLowered(continued, info.config, takenAt),
     former: former.length > 0 ? former : undefined,
     serverId: info.config.storage === "memory" ? run.serverId : undefined,
   };
+
+  // A backup that had to read past its planned end holds several values of some keys, which must not be counted.
   const hasReplacedValues = exactThrough !== undefined && overwritesMessages(info.config);
-  const auditedUntil = purges?.auditedUntil ?? look.before?.auditedUntil;
+  const auditedUntil = purges?.auditedUntil ?? inspection.lastEntry?.auditedUntil;
   const entry = {
     account,
     stream,
@@ -111,45 +115,75 @@ export function decideBackup(run: RunFacts, look: FirstLook, reading: Reading): 
   return { record, entry };
 }
 
-/** The earlier backups that the new record keeps, newest first. */
-function pinnedBackups({ before, intact, loss }: FirstLook, { history, keys }: Reading): readonly EarlierStream[] {
-  if (!before || !intact || history?.isExpectedDeletion) return [];
-  const { record, isWhole } = intact;
-  if (history?.pinned) {
-    const { pinned, start } = history;
-    // The older losses name their own packs.
-    const packs = isWhole ? packsOfRecord({ ...record, before: [] }) : before.packs;
-    const kept = start ?? { record: before.record, packs, takenAt: record.takenAt, followed: loss?.followed };
-    const isSuperseded = ({ isRestart }: EarlierStream): boolean | undefined => isRestart && pinned.isRestart;
-    return [{ ...kept, ...pinned }, ...record.before.filter((one) => !isSuperseded(one))];
+/** Both lists are sorted newest first. */
+function decideLossesAndPins(inspection: StreamInspection, reading: Reading) {
+  const { history, purges } = reading;
+  let losses = history?.beforeLosses ?? inspection.lastEntry?.beforeLosses ?? [];
+  let pins = pinnedBackups(inspection, reading);
+  if (purges?.loss) {
+    losses = [...new Set([purges.loss.note.backupAt, ...losses])].sort().reverse();
+    pins = addPurgePin(pins, purges.loss.pinned);
   }
-  const [newest, ...older] = record.before;
-  if (!keys.deletion || !newest?.deletion) return record.before;
-  // A mass deletion that an earlier backup has reported goes on.
+  const openLosses = losses.filter((time) => !inspection.expired.has(time));
+  const dropsPins = inspection.hasSpentPins && openLosses.length === 0 && !history?.pinned;
+  return { openLosses, pins: dropsPins ? [] : withoutExpiredHistory(pins, losses, inspection.expired) };
+}
+
+/** The pins of the last record, and a new one if the history asks for it. */
+function pinnedBackups(
+  { lastEntry, intact, loss }: StreamInspection,
+  { history, keys }: Reading,
+): readonly EarlierStream[] {
+  if (!lastEntry || !intact || history?.isExpectedDeletion) return [];
+  const { record, isWhole } = intact;
+  if (!history?.pinned) return extendMassDeletion(record.before, keys);
+
+  // Older pins list their own packs. A damaged record is truncated, so only its entry still lists all packs.
+  const packs = isWhole ? packsOfRecord({ ...record, before: [] }) : lastEntry.packs;
+  const backup = history.start ?? {
+    record: lastEntry.record,
+    packs,
+    takenAt: record.takenAt,
+    followed: loss?.followed,
+  };
+  // A memory stream keeps only the pin of its latest restart.
+  const olderPins = history.pinned.isRestart ? record.before.filter((pin) => !pin.isRestart) : record.before;
+  return [{ ...backup, ...history.pinned }, ...olderPins];
+}
+
+/** A mass deletion of keys can span several backups. It stays one loss, whose pin is updated. */
+function extendMassDeletion(pins: readonly EarlierStream[], keys: KeyFindings): readonly EarlierStream[] {
+  const [newest, ...older] = pins;
+  if (!keys.deletion || !newest?.deletion) return pins;
   const deletion = { ...newest.deletion, ...keys.deletion };
   return [{ ...newest, deletion, reason: keys.reason ?? newest.reason }, ...older];
 }
 
-/** Inserts the state before a purge, which may be pinned already for another reason. */
-function withPinned(pinned: readonly EarlierStream[], added: EarlierStream | undefined): readonly EarlierStream[] {
-  if (!added) return pinned;
-  const { same: [existing] = [], others = [] } = Object.groupBy(pinned, ({ takenAt }) =>
-    takenAt === added.takenAt ? "same" : "others",
-  );
-  const at = [...new Set([...(existing?.purge?.at ?? []), ...(added.purge?.at ?? [])])].sort();
-  const subjects = joinSubjects([existing?.purge ?? added.purge ?? {}, added.purge ?? {}]);
-  const merged = { ...added, ...existing, purge: { ...added.purge, at, subjects } };
+/** Pins the backup before a purge. If it is pinned already, the two pins are merged. */
+function addPurgePin(pins: readonly EarlierStream[], added: EarlierStream): readonly EarlierStream[] {
+  const existing = pins.find(({ takenAt }) => takenAt === added.takenAt);
+  const others = pins.filter(({ takenAt }) => takenAt !== added.takenAt);
+  const purges = [existing?.purge, added.purge].filter((purge) => purge !== undefined);
+  const purgeTimes = [...new Set(purges.flatMap(({ at }) => at))].sort();
+  const merged = { ...added, ...existing, purge: { ...added.purge, at: purgeTimes, subjects: joinSubjects(purges) } };
   return [merged, ...others].sort((a, b) => b.takenAt.localeCompare(a.takenAt));
 }
 
+/** How far the rolling comparison with the server has got. Messages that were just read count as compared. */
 function comparedAfter({ stored, checked, merged }: Reading, started: string): Compared {
   const keepsOldMessages = !stored.isAllRead && checked && "compared" in checked;
   const compared = keepsOldMessages ? checked.compared : comparedInFull(started);
   return merged.differs ? markComparisonOverdue(compared) : compared;
 }
 
-/** The value of `consumersAfter`. It is unknown if a consumer did not answer, or the stream was created again meanwhile. */
-function sequenceOfConsumers({ beforeConsumers, consumers, missing }: FirstLook, info: StreamInfo): number | undefined {
+/**
+ * The stream's last sequence before its consumers were read. Undefined if a consumer did not respond, or the stream
+ * was recreated meanwhile.
+ */
+function sequenceOfConsumers(
+  { beforeConsumers, consumers, missing }: StreamInspection,
+  info: StreamInfo,
+): number | undefined {
   const isKnown = consumers.length > 0 && missing.length === 0 && beforeConsumers.created === info.created;
   return isKnown ? Math.min(beforeConsumers.state.last_seq, info.state.last_seq) : undefined;
 }
@@ -159,9 +193,9 @@ const withoutCarriedState = ({ carriedState: _dropped, ...consumer }: StoredCons
 /** The record's `live` field holds the same information more compactly. */
 const withoutDeleted = ({ deleted: _deleted, ...state }: StreamState): StreamState => state as StreamState;
 
-/** What the run reports of a stream. `record`: the one that its entry names. An unchanged stream has no `reading`. Pure. */
-export function notesOf(
-  { missing, unlistedConsumers, ahead }: FirstLook,
+/** The warnings and losses to report for a stream. An unchanged stream has no `reading`. Pure. */
+export function collectStreamFindings(
+  { missing, unlistedConsumers, ahead }: StreamInspection,
   record: StreamRecord | undefined,
   reading?: Reading,
 ): readonly Loss[] {

@@ -53,7 +53,8 @@ function decides(cases: readonly (readonly [name: string, Case, Outcome])[]): vo
   for (const [name, given, [codes, how, open]] of cases) {
     it(name, () => {
       const { notes, pinned, beforeLosses } = historyOf(given);
-      const kind = pinned?.isContinued ? "continued" : pinned?.isRestart ? "restart" : "branch";
+      const kindOfBreak = pinned?.isRestart ? "restart" : "branch";
+      const kind = pinned?.isContinued ? "continued" : kindOfBreak;
       const found = [notes.map(({ code }) => code), pinned ? kind : "no", beforeLosses];
       assert.deepEqual(found, [codes.split(" ").filter(Boolean), how, open.map(hour)]);
       assert.ok(!pinned || pinned.reason, "a pinned backup has a reason");
@@ -77,8 +78,8 @@ describe("RP-45, RP-54: the history of a stream without restores", () => {
     ["keeps its losses open", twoOpen, ["", "no", [6, 4]]],
     ["has no loss if it was only read again", { checked: { kind: "unconfirmed" }, isContinued: false }, ["", "no", []]],
     ["has a purge before the older losses", { ...purged, ...twoOpen }, ["messages-lost", "continued", [10, 6, 4]]],
-    ["has a loss that only the log shows", { lostOfLog: lost }, ["messages-lost", "continued", [10]]],
-    ["branches if it went back", { ...wentBack, lostOfLog: lost }, ["went-back", "branch", [10]]],
+    ["has a loss that only the log shows", { followedLoss: lost }, ["messages-lost", "continued", [10]]],
+    ["branches if it went back", { ...wentBack, followedLoss: lost }, ["went-back", "branch", [10]]],
     ["branches if it was created anew", createdAnew, ["created-anew", "branch", [10]]],
     ["has a mass deletion", { keys }, ["messages-lost", "continued", [10]]],
     ["has a slow deletion from its start", { keys: { ...keys, start } }, ["messages-lost", "continued", [9]]],

@@ -1,3 +1,9 @@
+// Distinguishes data loss from the effects of a restore. It first evaluates the stream as if nothing had been restored,
+// and then removes the findings that a confirmed restore explains.
+//
+// A loss is identified by the time of the last backup before it. That backup is pinned, which protects it from prunes,
+// and the loss stays open until a restore undoes it or the operator releases it.
+
 import type { Difference } from "../../repository/reports/differences.ts";
 import { openLosses } from "../../repository/restores/open-losses.ts";
 import { onlyPublishes, type RestoreRecord } from "../../repository/restores/restore-records.ts";
@@ -10,8 +16,8 @@ import type { LossKind } from "../loss/compare-states.ts";
 import { lostAtRestart } from "../loss/lost-at-restart.ts";
 import type { CheckedBackup, LastBackup } from "./check-backup.ts";
 import type { CheckedRestores, SeenAfterRestore } from "./check-restores.ts";
-import type { JudgedKeys } from "./classify-keys.ts";
-import { type Loss, newBranch } from "./find-loss.ts";
+import type { KeyFindings } from "./classify-keys.ts";
+import { divergenceLoss, type Loss } from "./find-loss.ts";
 
 /** What has happened to a stream since its last backup, and what follows for that backup. */
 export interface History {
@@ -21,22 +27,22 @@ export interface History {
   readonly difference?: Difference | undefined;
   /** Set if the last backup is kept until it is released. */
   readonly pinned?: Pick<EarlierStream, "isContinued" | "reason" | "restoredAt" | "deletion" | "isRestart"> | undefined;
-  /** Set if an earlier backup is kept in its place. */
-  readonly start?: JudgedKeys["start"];
+  /** Set if an earlier backup is pinned instead, because a mass deletion began before the last one. */
+  readonly start?: KeyFindings["start"];
   /** The stream was deleted as expected and created again, so the new backup inherits nothing. */
   readonly isExpectedDeletion?: true | undefined;
-  /** For the new entry. */
+  /** The open losses, newest first. */
   readonly beforeLosses: readonly string[];
 }
 
-export interface JudgedStream extends SeenAfterRestore {
+export interface ObservedStream extends SeenAfterRestore {
   readonly checked: CheckedBackup | undefined;
   /** A loss of messages that a follower has stored after the last backup. */
-  readonly lostOfLog?: Loss | undefined;
-  readonly keys: JudgedKeys;
+  readonly followedLoss?: Loss | undefined;
+  readonly keys: KeyFindings;
 }
 
-export interface HistoryFacts extends JudgedStream {
+export interface HistoryFacts extends ObservedStream {
   /** The loss of messages of the last backup, if the stream continues it. */
   readonly lost: Loss | undefined;
   /** The records of the restores since the last backup, confirmed or not. */
@@ -49,32 +55,36 @@ export interface HistoryFacts extends JudgedStream {
 }
 
 /**
- * Whether the records of restores have to be read again first. A restore may have begun after this run, and a backup
- * that overlooks it would hide its record from the next one. Pure.
+ * Whether to reload the restore records first. This guards against a race: a restore may have begun after this run,
+ * and later runs ignore restores that are older than the last backup. Pure.
  */
 export const needsRefresh = (last: LastBackup, facts: HistoryFacts): boolean =>
-  isSurprise(withoutRestores(last, facts), facts) || hasOpenLoss(last.entry);
+  hasAnomaly(withoutRestores(last, facts), facts) || hasOpenLoss(last.entry);
 
-const isSurprise = ({ notes }: History, { isContinued }: HistoryFacts): boolean => notes.length > 0 || !isContinued;
+const hasAnomaly = ({ notes }: History, { isContinued }: HistoryFacts): boolean => notes.length > 0 || !isContinued;
 
 /** What a run reports of a stream, whether its last backup is pinned, and which losses stay open. Pure. */
 export function decideHistory(last: LastBackup, facts: HistoryFacts, restores: CheckedRestores): History {
   const { entry, record } = last;
-  const plain = withoutRestores(last, facts);
-  if (restores.kind === "none") return plain;
-  if (restores.kind === "lost") return plain.pinned ? plain : { ...plain, notes: [restores.loss] };
+  const unexplained = withoutRestores(last, facts);
+  if (restores.kind === "none") return unexplained;
+  if (restores.kind === "lost") return unexplained.pinned ? unexplained : { ...unexplained, notes: [restores.loss] };
 
   const { last: restore, all } = restores;
   const isUndone = (time: string): boolean => all.some(({ undoes }) => undoes.includes(time));
+  // A restore of "latest" from a lagging copy of the repository may have used an outdated backup. That is a loss.
   const missedLastBackup =
     restore.isOfLatest && !entry.isSafety && restore.backups.some((time) => time < record.takenAt);
-  const explainsChanges = isUndone(entry.takenAt) || !(onlyPublishes(restore) || missedLastBackup);
-  if (!explainsChanges) return { ...plain, beforeLosses: plain.beforeLosses.filter((time) => !isUndone(time)) };
+  const isDeliberateRewrite = !onlyPublishes(restore) && !missedLastBackup;
+  const explainsChanges = isUndone(entry.takenAt) || isDeliberateRewrite;
+  if (!explainsChanges)
+    return { ...unexplained, beforeLosses: unexplained.beforeLosses.filter((time) => !isUndone(time)) };
 
-  // A stream that had vanished is back if this run misses nothing of it, unless the restore has said otherwise.
-  const beforeLosses = openLosses(plain.pinned ? entry : { ...entry, vanishedAt: null }, all);
+  // A vanished stream counts as recovered if this run finds nothing missing, unless the restore recorded otherwise.
+  const currentEntry = unexplained.pinned ? entry : { ...entry, vanishedAt: null };
+  const beforeLosses = openLosses(currentEntry, all);
   const isStillOpen = beforeLosses.includes(entry.takenAt);
-  const isPinned = isSurprise(plain, facts) || restore.action === "merge" || isStillOpen;
+  const isPinned = hasAnomaly(unexplained, facts) || restore.action === "merge" || isStillOpen;
   if (!isPinned) return { notes: [], beforeLosses };
 
   const tail = isStillOpen && tailOf(facts.tails, entry.takenAt);
@@ -88,7 +98,7 @@ function continuesAfter(restore: RestoreRecord, { record }: LastBackup, { checke
   const hasOtherMessages = checked?.kind === "diverged" || (checked?.kind === "differed" && checked.hasOtherMessages);
   if (hasOtherMessages) return false;
   if (onlyPublishes(restore)) return true;
-  // Under other sequences, a merge has the same messages with the same times.
+  // A merge may renumber messages. Joining the backups would then duplicate them.
   const keptSequences = restore.after.lastSequence === record.through;
   return keptSequences && record.live.difference(live).count === 0;
 }
@@ -96,21 +106,22 @@ function continuesAfter(restore: RestoreRecord, { record }: LastBackup, { checke
 /** The history if no restore explains anything. */
 function withoutRestores({ entry, record }: LastBackup, facts: HistoryFacts): History {
   const { checked, info, keys, serverId, now } = facts;
-  const openBefore = entry.beforeLosses ?? [];
-  const ofMessages =
-    checked?.kind === "diverged" ? newBranch(record, info, checked.reason) : (facts.lost ?? facts.lostOfLog);
+  const earlierLosses = entry.beforeLosses ?? [];
+  const messageLoss =
+    checked?.kind === "diverged" ? divergenceLoss(record, info, checked.reason) : (facts.lost ?? facts.followedLoss);
 
   const wasDeleted = entry.vanishedAt !== null && !entry.isRestart;
-  const mayBeRestart = ofMessages && !wasDeleted && facts.restores.length === 0;
-  const ofRestart = mayBeRestart && lostAtRestart(record, { serverId, now, kind: ofMessages.code as LossKind });
-  if (ofRestart) {
+  const mayBeRestart = messageLoss && !wasDeleted && facts.restores.length === 0;
+  const restartNotes = mayBeRestart && lostAtRestart(record, { serverId, now, kind: messageLoss.code as LossKind });
+  if (restartNotes) {
     const pinned = { isContinued: false, reason: "a server restart emptied the stream", isRestart: true } as const;
-    return { notes: entry.isRestart ? [] : ofRestart, pinned, beforeLosses: openBefore };
+    // If the entry is marked already, an earlier run has reported this restart.
+    return { notes: entry.isRestart ? [] : restartNotes, pinned, beforeLosses: earlierLosses };
   }
 
   // A purge of the stream and deleted keys can come together, and an undo has to know of both.
-  const loss = ofMessages ?? keys.loss;
-  const start = ofMessages ? undefined : keys.start;
+  const loss = messageLoss ?? keys.loss;
+  const start = messageLoss ? undefined : keys.start;
   const notes: Loss[] = loss ? [loss] : [];
   let pinned: History["pinned"] = loss && {
     isContinued: loss.code === "messages-lost",
@@ -121,9 +132,9 @@ function withoutRestores({ entry, record }: LastBackup, facts: HistoryFacts): Hi
   if (differed) {
     const text = `earlier backups do not match the server, so the stream was backed up again. Difference: ${differed.difference.text}`;
     notes.push({ code: "differed", text });
-    // The server may be the one that is wrong.
+    // The server's copy may be the corrupt one, so keep the backup.
     if (differed.hasOtherMessages) pinned = { isContinued: false, reason: text };
   }
-  const beforeLosses = pinned ? [start?.lastSeenAt ?? entry.takenAt, ...openBefore] : openBefore;
+  const beforeLosses = pinned ? [start?.lastSeenAt ?? entry.takenAt, ...earlierLosses] : earlierLosses;
   return { notes, difference: differed?.difference, pinned, start, beforeLosses };
 }

@@ -13,10 +13,10 @@ import {
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import type { CheckedBackup } from "./check-backup.ts";
 import {
-  type FirstLook,
   hasDoubt,
   isStale,
   recordToContinue,
+  type StreamInspection,
   unchangedEntry,
   waitsForRestore,
 } from "./decide-reading.ts";
@@ -27,16 +27,16 @@ const unread: CheckedBackup = { kind: "unread", compared: round };
 const confirmed = (one = record): CheckedBackup => ({ kind: "confirmed", compared: round, record: one });
 
 describe("a stream keeps its last record", () => {
-  const entryOf = (more: Partial<FirstLook>, isSafety?: true) =>
+  const entryOf = (more: Partial<StreamInspection>, isSafety?: true) =>
     unchangedEntry(sketchLook({ intact: { record, isWhole: true }, ...more }), { started: hour(12), isSafety });
   const former = [
     { name: "known", cause: "ahead" },
     { name: "deleted", cause: "deleted" },
   ] as FormerConsumer[];
   const withFormer = { intact: { record: sketchRecord({ former }), isWhole: true } };
-  const withLosses = { before: sketchEntry({ beforeLosses: [hour(6), hour(4)] }) };
+  const withLosses = { lastEntry: sketchEntry({ beforeLosses: [hour(6), hour(4)] }) };
 
-  const cases: readonly (readonly [keeps: boolean, name: string, Partial<FirstLook>])[] = [
+  const cases: readonly (readonly [keeps: boolean, name: string, Partial<StreamInspection>])[] = [
     [true, "no comparison was due", {}],
     [true, "the server has confirmed it", { checked: confirmed() }],
     [false, "the comparison has replaced segments", { checked: confirmed(repaired) }],
@@ -46,7 +46,7 @@ describe("a stream keeps its last record", () => {
     [false, "the stream has changed", { isUnchanged: false }],
     [false, "it has a damaged pack", { intact: { record, isWhole: false } }],
     [false, "it cannot be read", { intact: undefined, checked: undefined }],
-    [false, "there is none", { before: undefined, intact: undefined, checked: undefined }],
+    [false, "there is none", { lastEntry: undefined, intact: undefined, checked: undefined }],
     [false, "the stream was restored since", { restores: [sketchRestore()] }],
     [true, "it knows the consumer that is ahead", { ...withFormer, ahead: ["known"] }],
     [false, "a first consumer is ahead", { ahead: ["new"] }],
@@ -60,9 +60,9 @@ describe("a stream keeps its last record", () => {
   }
 
   it("with its open losses, in an entry of this run", () => {
-    const before = { ...withLosses.before, vanishedAt: hour(11), isSafety: true } as const;
-    const expected = { ...before, takenAt: hour(12), vanishedAt: null, compared: round };
-    assert.deepEqual(entryOf({ before }), { ...expected, isSafety: undefined });
+    const lastEntry = { ...withLosses.lastEntry, vanishedAt: hour(11), isSafety: true } as const;
+    const expected = { ...lastEntry, takenAt: hour(12), vanishedAt: null, compared: round };
+    assert.deepEqual(entryOf({ lastEntry }), { ...expected, isSafety: undefined });
     assert.deepEqual(entryOf(withLosses, true), expected);
   });
 });
@@ -72,7 +72,7 @@ describe("before a stream is read", () => {
     const entries = [undefined, {}, { vanishedAt: hour(11) }, { beforeLosses: [hour(4)] }].map(
       (one) => one && sketchEntry(one),
     );
-    const waiting = (disagrees: boolean) => entries.map((before) => waitsForRestore({ before, disagrees }));
+    const waiting = (disagrees: boolean) => entries.map((lastEntry) => waitsForRestore({ lastEntry, disagrees }));
     assert.deepEqual(waiting(false), [false, false, true, true]);
     assert.deepEqual(waiting(true), [true, true, true, true]);
   });
@@ -80,7 +80,7 @@ describe("before a stream is read", () => {
   it("all of its backup is compared if its state disagrees, or a verification suspects that backup", () => {
     const entries = [undefined, sketchEntry(), sketchEntry({ takenAt: hour(9) })];
     const doubts = (disagrees: boolean) =>
-      entries.map((before) => hasDoubt({ before, disagrees }, ({ takenAt }) => takenAt === hour(9)));
+      entries.map((lastEntry) => hasDoubt({ lastEntry, disagrees }, ({ takenAt }) => takenAt === hour(9)));
     assert.deepEqual(doubts(false), [false, false, true]);
     assert.deepEqual(doubts(true), [true, true, true]);
   });

@@ -1,3 +1,7 @@
+// Pure rules for how much of a stream a backup has to read: nothing, the new messages, or everything. A record
+// describes a stream at one point in time. A snapshot's entry points to it, so an unchanged stream needs only a new
+// entry.
+
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { hasOpenLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -9,18 +13,18 @@ import type { Positions } from "./read-positions.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** What a run knows of a stream before it reads new messages. */
-export interface FirstLook extends ComparedStream, Omit<Positions, "readAt"> {
+export interface StreamInspection extends ComparedStream, Omit<Positions, "readAt"> {
   /** The entry of its last backup. */
-  readonly before: StreamEntry | undefined;
+  readonly lastEntry: StreamEntry | undefined;
   /** The record of that entry, unless it is damaged. */
   readonly intact: IntactRecord | undefined;
-  /** What the server lacks of a followed state. */
+  /** Set if the server has lost data that a continuous backup (`--follow`) stored after that entry. */
   readonly loss: FollowedLoss | undefined;
-  /** All stored messages were compared. */
+  /** The last backup was suspicious, so all of its messages were compared with the server. */
   readonly isInDoubt: boolean;
-  /** What the server says about the last backup. */
+  /** The result of comparing stored messages with the server. */
   readonly checked: CheckedBackup | undefined;
-  /** The times of the backups whose losses `max_age` has ended. */
+  /** The losses whose messages `max_age` would have removed by now, by the time of the backup before each. */
   readonly expired: ReadonlySet<string>;
   /** The new record drops the pinned backups, unless it pins another one. Only with retention per stream. */
   readonly hasSpentPins?: boolean | undefined;
@@ -29,39 +33,46 @@ export interface FirstLook extends ComparedStream, Omit<Positions, "readAt"> {
 }
 
 /** Undefined if the stream has no backup, or its record is damaged. Pure. */
-export const lastBackupOf = ({ before, intact }: Pick<FirstLook, "before" | "intact">): LastBackup | undefined =>
-  before && intact && { entry: before, record: intact.record };
+export const lastBackupOf = ({
+  lastEntry,
+  intact,
+}: Pick<StreamInspection, "lastEntry" | "intact">): LastBackup | undefined =>
+  lastEntry && intact && { entry: lastEntry, record: intact.record };
 
-type Compared = Pick<FirstLook, "before" | "disagrees">;
+type Compared = Pick<StreamInspection, "lastEntry" | "disagrees">;
 
-/** Whether the stream is skipped while a restore works on it. Pure. */
-export const waitsForRestore = ({ before, disagrees }: Compared): boolean =>
-  disagrees || (before !== undefined && hasOpenLoss(before));
+/** Whether a running restore postpones the backup, because a half-restored stream would be misjudged. Pure. */
+export const waitsForRestore = ({ lastEntry, disagrees }: Compared): boolean =>
+  disagrees || (lastEntry !== undefined && hasOpenLoss(lastEntry));
 
 /** Whether all stored messages have to be compared with the server. Pure. */
-export const hasDoubt = ({ before, disagrees }: Compared, isSuspect: StoreContext["isSuspect"]): boolean =>
-  disagrees || (before !== undefined && isSuspect(before));
+export const hasDoubt = ({ lastEntry, disagrees }: Compared, isSuspect: StoreContext["isSuspect"]): boolean =>
+  disagrees || (lastEntry !== undefined && isSuspect(lastEntry));
 
 /** The entry that keeps the last record, or undefined if the stream needs a new record. Pure. */
 export function unchangedEntry(
-  look: FirstLook,
+  inspection: StreamInspection,
   { started, isSafety }: Pick<StoreContext, "started" | "isSafety">,
 ): StreamEntry | undefined {
-  const { before, intact, checked, ahead, expired, restores } = look;
-  if (!before || !intact?.isWhole || !look.isUnchanged) return undefined;
+  const { lastEntry, intact, checked, ahead, expired, restores } = inspection;
+  if (!lastEntry || !intact?.isWhole || !inspection.isUnchanged) return undefined;
   const { record } = intact;
   const needsNoRepair = checked?.kind === "unread" || (checked?.kind === "confirmed" && checked.record === record);
-  const isKnownAhead = (consumer: string): boolean | undefined =>
+  if (!needsNoRepair) return undefined;
+
+  const isRecordedAsAhead = (consumer: string): boolean | undefined =>
     record.former?.some(({ name, cause }) => name === consumer && cause === "ahead");
-  const hasExpiredLoss = before.beforeLosses?.some((time) => expired.has(time));
+  if (!ahead.every(isRecordedAsAhead)) return undefined;
+
+  // Losses and pins can change although the stream has not.
+  const hasExpiredLoss = lastEntry.beforeLosses?.some((time) => expired.has(time));
   const wasRestored = restores.length > 0;
-  if (!needsNoRepair || !ahead.every(isKnownAhead) || hasExpiredLoss || look.hasSpentPins || wasRestored)
-    return undefined;
-  return { ...before, takenAt: started, vanishedAt: null, compared: checked.compared, isSafety };
+  if (hasExpiredLoss || inspection.hasSpentPins || wasRestored) return undefined;
+  return { ...lastEntry, takenAt: started, vanishedAt: null, compared: checked.compared, isSafety };
 }
 
 /** Whether the stream has to be asked for its state again, because a comparison with the server has taken time. Pure. */
-export const isStale = ({ checked }: Pick<FirstLook, "checked">): boolean =>
+export const isStale = ({ checked }: Pick<StreamInspection, "checked">): boolean =>
   checked !== undefined && checked.kind !== "unread";
 
 /** The record that new messages are added to, or undefined if the whole stream has to be read. Pure. */

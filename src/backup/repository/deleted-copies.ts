@@ -6,24 +6,33 @@ import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entri
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 
 /**
- * Whether all these streams were restored under another name to be looked at, so that their deletion loses nothing. Such
- * a copy has got no message of its own, and the repository still has its original. Throws the store's errors.
+ * Whether all these streams are spare copies, whose deletion loses nothing. A spare copy was restored under another
+ * name, has received no new message, and its original is still in the repository. Throws the store's errors.
  */
 export async function areSpareCopies(
   repository: Repository,
   vanished: readonly StreamEntry[],
   reports: readonly ReportName[],
 ): Promise<boolean> {
-  const lastRestores = new Map((await readRestores(repository, { reports })).map((one) => [keyOf(one), one]));
+  const lastRestores = new Map(
+    (await readRestores(repository, { reports })).map((restore) => [keyOf(restore), restore]),
+  );
   if (!vanished.every((entry) => lastRestores.get(keyOf(entry))?.copyOf)) return false;
   const newest = await newestEntries(repository);
   for (const entry of vanished) {
     const { copyOf, after } = lastRestores.get(keyOf(entry)) ?? {};
-    if (!copyOf || !after || (newest.get(keyOf(entry)) ?? entry).lastSequence > after.lastSequence) return false;
+    if (!copyOf || !after) return false;
+    const newestState = newest.get(keyOf(entry)) ?? entry;
+    const hasNewMessages = newestState.lastSequence > after.lastSequence;
+    if (hasNewMessages) return false;
+
     const record = await repository.readRecord(entry.record).catch(unlessUnreadable);
-    // An earlier or a later stream of that name may be anybody's.
-    if (record?.before.length !== 0 || Date.parse(record.created) !== Date.parse(after.created)) return false;
-    if (!newest.has(keyOf({ account: entry.account, stream: copyOf }))) return false;
+    if (!record) return false;
+    // An earlier or a later stream of the same name may hold unrelated data.
+    const hasPins = record.before.length > 0;
+    const wasRecreated = Date.parse(record.created) !== Date.parse(after.created);
+    const hasOriginal = newest.has(keyOf({ account: entry.account, stream: copyOf }));
+    if (hasPins || wasRecreated || !hasOriginal) return false;
   }
   return true;
 }

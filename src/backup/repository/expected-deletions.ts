@@ -37,11 +37,16 @@ export interface DeletionOptions {
 const maxSnapshotsSearched = 8;
 const maxWitnesses = 8;
 
-/** Decides which streams under `expect deletions` were really deleted. Without evidence, a stream counts as lost. */
+/**
+ * Decides whether a missing stream that matches `expect deletions` was really deleted by a client. A lost disk looks
+ * the same, and a confirmation lets retention delete the backups. So it needs evidence: an audit event, or proof that
+ * the servers have kept their data. Without evidence, the stream counts as lost.
+ */
 export class ExpectedDeletions {
   readonly #repository: Repository;
   readonly #options: DeletionOptions;
   readonly #matches: (stream: Named) => boolean;
+  /** Why a matching stream was not confirmed, by "ACCOUNT/STREAM". */
   readonly #doubts = new Map<string, string>();
   readonly #snapshots = new Map<string, Promise<Snapshot | undefined>>();
   #snapshotNames: Promise<readonly SnapshotName[]> | undefined;
@@ -73,14 +78,17 @@ export class ExpectedDeletions {
       : { ...note, text: `${note.text}. The stream is configured as an expected deletion, but ${doubt}` };
   }
 
+  /** Returns why the deletion cannot be confirmed, or undefined if it can. */
   async #findDoubt(entry: StreamEntry, observation: AccountObservation): Promise<string | undefined> {
     const restores = this.#options.restores.since(entry);
     const events = await this.#eventsOf(entry);
+    // A loss that an earlier run has reported is closed only by an event that was stored too late for that run.
     const isReported = entry.vanishedAt !== null && restores.length === 0;
     const usableEvents = isReported ? lateEvents(entry, events) : events;
     if (isReported && usableEvents.length === 0) return "the data loss was already reported";
     // The release of a deleted stream would end its other losses too.
     if (!isReported && openLosses(entry, restores).length > 0) return "an earlier data loss is unresolved";
+
     const record = await this.#repository.readRecord(entry.record).catch(unlessUnreadable);
     if (!record) return "the last backup cannot be read";
     const last = { entry, record, restores };
@@ -127,18 +135,23 @@ export class ExpectedDeletions {
     return false;
   }
 
+  /** Samples the account's other streams that were neither restored, rolled back nor recreated since the snapshot. */
   async #findSurvivors(last: LastState, snapshot: Snapshot, streams: readonly StreamInfo[]): Promise<Survivor[]> {
     const { account } = last.entry;
     const ofAccount = snapshot.streams.filter((entry) => entry.account === account);
     const entries = new Map(ofAccount.map((entry) => [entry.stream, entry]));
     const candidates = streams.flatMap((info) => {
       const entry = entries.get(info.config.name);
-      if (entry?.vanishedAt !== null || info.state.last_seq < entry.lastSequence) return [];
-      if (this.#options.restores.since(entry).length > 0) return [];
+      if (entry === undefined || entry.vanishedAt !== null) return [];
+      const wasRolledBack = info.state.last_seq < entry.lastSequence;
+      const wasRestored = this.#options.restores.since(entry).length > 0;
+      if (wasRolledBack || wasRestored) return [];
       const raftGroup = snapshot.raftGroups?.[keyOf(entry)];
       const hasSameRaftGroup = raftGroup !== undefined && raftGroup === info.cluster?.raft_group;
       return { entry, createdMs: Date.parse(info.created), created: info.created, hasSameRaftGroup };
     });
+
+    // Each candidate costs a record read, so take a few with the same Raft group and a few newer ones.
     candidates.sort((a, b) => Number(b.hasSameRaftGroup) - Number(a.hasSameRaftGroup) || a.createdMs - b.createdMs);
     const missingCreatedMs = Date.parse(last.record.created);
     const newer = candidates.filter(({ createdMs }) => createdMs > missingCreatedMs);

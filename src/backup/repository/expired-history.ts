@@ -1,3 +1,6 @@
+// A tail restore restores only a backup's newest messages. The older ones, the history, remain an open loss. That loss
+// closes by itself once the stream's `max_age` would have removed them anyway.
+
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { hasHistoryExpired } from "../../repository/restores/restored-tails.ts";
@@ -5,7 +8,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { backupsBeforeLosses, type EarlierStream } from "../../repository/snapshots/stream-record.ts";
 import type { StoreContext } from "./store-context.ts";
 
-/** The backups whose history a tail has left out, and `max_age` would have removed by now. Their losses end. */
+/** The times of the backups whose unrestored history has expired. */
 export function expiredHistories(
   { restores, now, account }: Pick<StoreContext, "restores" | "now" | "account">,
   { config, ts }: StreamInfo,
@@ -15,14 +18,15 @@ export function expiredHistories(
   return new Set(expired.flatMap(({ backups }) => backups));
 }
 
-/** The kept backups, without those whose losses end as `expired`. `losses`: all that were open. Pure. */
+/** Drops the pins of expired losses, unless an open loss shares them. `losses` includes the expired ones. Pure. */
 export function withoutExpiredHistory(
   before: readonly EarlierStream[],
   losses: readonly string[],
   expired: ReadonlySet<string>,
 ): readonly EarlierStream[] {
-  const keptFor = (beforeLosses: readonly string[]): readonly unknown[] =>
+  const pinnedRecords = (beforeLosses: readonly string[]): readonly unknown[] =>
     backupsBeforeLosses({ beforeLosses }, { before }).map(({ record }) => record);
-  const [ended, open] = [true, false].map((is) => keptFor(losses.filter((time) => expired.has(time) === is)));
-  return before.filter(({ record }) => !ended?.includes(record) || open?.includes(record));
+  const ofExpiredLosses = pinnedRecords(losses.filter((time) => expired.has(time)));
+  const ofOpenLosses = pinnedRecords(losses.filter((time) => !expired.has(time)));
+  return before.filter(({ record }) => !ofExpiredLosses.includes(record) || ofOpenLosses.includes(record));
 }

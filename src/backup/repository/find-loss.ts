@@ -15,37 +15,37 @@ import type { StoreContext } from "./store-context.ts";
 export type Loss = Pick<Unexpected, "code" | "text" | "backupAt" | "audit">;
 
 /** The loss of a stream that does not continue its last backup. `text` gives the evidence. */
-export function newBranch(known: StreamRecord, { created }: StreamInfo, text: string): Loss | undefined {
-  const code = compareStates({}, { isOther: created !== known.created, hasDiverged: true });
+export function divergenceLoss(lastRecord: StreamRecord, { created }: StreamInfo, text: string): Loss | undefined {
+  const code = compareStates({}, { isOther: created !== lastRecord.created, hasDiverged: true });
   return code && { code, text };
 }
 
 /** The loss of a stream that continues its last backup, unless the user expects its purges. */
 export function findLoss(
-  known: StreamRecord,
+  lastRecord: StreamRecord,
   stream: CurrentStream,
   { expectPurges, ...times }: RunClock & { readonly expectPurges: readonly string[] },
 ): Loss | undefined {
-  if (streamMatcher(expectPurges)(known)) return undefined;
-  const code = compareStates({ record: known }, { messages: { stream, times } });
+  if (streamMatcher(expectPurges)(lastRecord)) return undefined;
+  const code = compareStates({ record: lastRecord }, { messages: { stream, times } });
   if (!code) return undefined;
-  const count = `${groupDigits(known.live.difference(stream.live).count)} of ${countText(known.live.count, "message")}`;
+  const count = `${groupDigits(lastRecord.live.difference(stream.live).count)} of ${countText(lastRecord.live.count, "message")}`;
   return { code, text: `the stream lost ${count} since the last backup. Its limits do not explain the loss` };
 }
 
-/** The same, but a bucket is asked whether only deleted keys have gone. Never throws, but for CANCELLED. */
+/** Like `findLoss`, but also asks a bucket whether only deleted keys were removed. Throws only CANCELLED. */
 export async function findLossOfMessages(
   context: RunClock & Pick<StoreContext, "session" | "signal" | "expectPurges">,
-  known: StreamRecord,
+  lastRecord: StreamRecord,
   stream: CurrentStream,
 ): Promise<Loss | undefined> {
-  const loss = findLoss(known, stream, context);
-  if (!loss || !known.stream.startsWith("KV_")) return loss;
-  const count = await countKeys(context, context.session, known, { ...stream, isExact: true }).catch(
+  const loss = findLoss(lastRecord, stream, context);
+  if (!loss || !lastRecord.stream.startsWith("KV_")) return loss;
+  const count = await countKeys(context, context.session, lastRecord, { ...stream, isExact: true }).catch(
     (error: unknown) => {
       throwIfCancelled(context);
       return ignoring()(error);
     },
   );
-  return findLoss(known, { ...stream, markers: count?.markers }, context);
+  return findLoss(lastRecord, { ...stream, markers: count?.markers }, context);
 }

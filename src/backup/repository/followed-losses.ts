@@ -17,19 +17,22 @@ import { type Storing, storeFollowedState } from "./store-followed-state.ts";
 export interface FollowedLoss extends Pick<EarlierStream, "followed"> {
   /** Why the stream does not continue that state. */
   readonly diverged?: string | undefined;
-  /** It continues it, and has lost messages. */
+  /** Set if the stream continues that state, but has lost messages. */
   readonly lost?: Loss | undefined;
 }
 
 /** What a stream is compared with. */
-export interface JudgedBy {
+export interface Baseline {
   readonly entry: StreamEntry;
   readonly loss?: FollowedLoss | undefined;
 }
 
 /**
- * A run judges each stream by the last state that a follower has stored. The log expires, but the last backup before a
- * loss must not. So such a state becomes an ordinary backup, unless the key cannot read its messages.
+ * Detects the loss of messages that only a continuous backup (`--follow`) has stored. The follower writes to a log,
+ * and a followed state is a stream's last backup plus that log.
+ *
+ * The log expires, but the last state before a loss must not. So that state is stored as an ordinary backup, unless
+ * the key is write-only.
  */
 export class FollowedLosses {
   readonly #states: ReadonlyMap<string, LatestState>;
@@ -38,41 +41,44 @@ export class FollowedLosses {
     this.#states = states;
   }
 
-  /** `known`: the last backups. Throws the store's errors. */
+  /** Throws the store's errors. */
   static async read(
     repository: Repository,
-    known: ReadonlyMap<string, StreamEntry>,
+    lastEntries: ReadonlyMap<string, StreamEntry>,
     shard?: Shard,
   ): Promise<FollowedLosses> {
-    return new FollowedLosses(await latestStates(repository, known, { shard }));
+    return new FollowedLosses(await latestStates(repository, lastEntries, { shard }));
   }
 
   /**
-   * `listed`: the stream as it was listed after `read`, if it was. Throws what reading the stream and writing to the
-   * repository throw.
+   * Returns the baseline for a stream's backup: `last`, or the followed state if the server has lost part of that.
+   * `listed` must be newer than the call of `read`. Throws what reading the stream and writing to the repository throw.
    */
-  async lastBackup(context: StoreContext, listed: StreamInfo | undefined, last: StreamEntry): Promise<JudgedBy> {
+  async lastBackup(context: StoreContext, listed: StreamInfo | undefined, last: StreamEntry): Promise<Baseline> {
     const state = this.#states.get(keyOf(last));
     if (!state?.entry.record.followed || context.restores.isBusy(last)) return { entry: last };
-    const loss = await lossOf(context, listed, state).catch(unlessUnreadable);
+    const loss = await findFollowedLoss(context, listed, state).catch(unlessUnreadable);
     if (!loss) return { entry: last, loss };
-    return { entry: await newestOrLast(context, last, loss.diverged !== undefined), loss };
+    return { entry: await preserveFollowedState(context, last, loss.diverged !== undefined), loss };
   }
 
   /** The last backup of a stream that is gone. Throws the store's errors. */
-  async ofVanished(context: Storing, last: StreamEntry): Promise<StreamEntry> {
-    return this.#states.get(keyOf(last))?.entry.record.followed ? await newestOrLast(context, last, true) : last;
+  async lastBackupOfVanished(context: Storing, last: StreamEntry): Promise<StreamEntry> {
+    return this.#states.get(keyOf(last))?.entry.record.followed
+      ? await preserveFollowedState(context, last, true)
+      : last;
   }
 }
 
 /** A damaged log must not stop a backup. `verify` reports it. */
-const newestOrLast = async (context: Storing, last: StreamEntry, isGone: boolean): Promise<StreamEntry> =>
-  (context.repository.readsMessages &&
-    (await retryIfForgotten(() => storeNewest(context, last, isGone)).catch(unlessUnreadable))) ||
-  last;
+async function preserveFollowedState(context: Storing, last: StreamEntry, isGone: boolean): Promise<StreamEntry> {
+  if (!context.repository.readsMessages) return last;
+  const stored = await retryIfForgotten(() => storeNewest(context, last, isGone)).catch(unlessUnreadable);
+  return stored ?? last;
+}
 
 /** Undefined if the server still has that state, as far as its limits let it. */
-async function lossOf(
+async function findFollowedLoss(
   context: StoreContext,
   listed: StreamInfo | undefined,
   { entry, end }: LatestState,
@@ -80,18 +86,21 @@ async function lossOf(
   const { repository, session, now } = context;
   const { chain, number } = entry.record.followed as NonNullable<StreamEntry["record"]["followed"]>;
   const followed = { chain, number };
-  const known = await repository.readRecord(entry.record);
-  const seen = await seeStream(session, entry.stream, now, context);
-  const compared = await unlessTooLarge(compareEnd(context, known, seen.info));
-  // The messages that proved a rollback to the follower may be overwritten by now.
-  const isHidden = end?.wentBack && !compared?.live.has(known.marks.at(-1)?.sequence ?? 0);
-  // The run may store what it has listed, and the stream may have grown again since. A new leader may just be behind.
-  const wasBehind = listed?.config.num_replicas === 1 ? otherStream(known, listed) : undefined;
-  const diverged = compared?.other ?? wasBehind ?? (isHidden ? end.reason : undefined);
+  const followedRecord = await repository.readRecord(entry.record);
+  const current = await seeStream(session, entry.stream, now, context);
+  const compared = await unlessTooLarge(compareEnd(context, followedRecord, current.info));
+
+  // The follower saw a rollback, but the messages that proved it may be overwritten by now.
+  const hasLastMarkedMessage = compared?.live.has(followedRecord.marks.at(-1)?.sequence ?? 0);
+  const rollbackInLog = end?.wentBack && !hasLastMarkedMessage ? end.reason : undefined;
+  // The stream may have grown again since it was listed. With several replicas, a new leader may only have lagged.
+  const rollbackInList = listed?.config.num_replicas === 1 ? otherStream(followedRecord, listed) : undefined;
+  const diverged = compared?.other ?? rollbackInList ?? rollbackInLog;
   if (diverged !== undefined) return { followed, diverged };
-  const exact = await exactState(session, seen, { known, now });
-  const lost = exact && (await findLossOfMessages(context, known, exact));
-  return lost || seen.info.created !== known.created ? { followed, lost } : undefined;
+  const exact = await exactState(session, current, { known: followedRecord, now });
+  const lost = exact && (await findLossOfMessages(context, followedRecord, exact));
+  const wasRecreated = current.info.created !== followedRecord.created;
+  return lost || wasRecreated ? { followed, lost } : undefined;
 }
 
 /** Stores the last followed state after a backup. */

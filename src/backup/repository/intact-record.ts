@@ -21,8 +21,8 @@ export async function readIntact(
   const record = await repository.readRecord(place).catch(unlessOutOfReach);
   if (record === undefined) return await withoutSegments(repository, place);
   const pages = record.pages?.filter(({ copies }) => !copies.some(({ pack }) => damaged.has(pack)));
-  const first = record.segments.find(({ pack }) => damaged.has(pack))?.first;
-  if (first !== undefined) return upTo({ ...record, pages }, first - 1);
+  const firstDamaged = record.segments.find(({ pack }) => damaged.has(pack))?.first;
+  if (firstDamaged !== undefined) return truncateRecord({ ...record, pages }, firstDamaged - 1);
   return { record: { ...record, pages }, isWhole: !damaged.has(place.pack) && pages?.length === record.pages?.length };
 }
 
@@ -32,10 +32,10 @@ async function withoutSegments(repository: Repository, place: PiecePlace): Promi
   if (content === undefined) return undefined;
   const { listed: _listed, ...stored } = decodeRecord(content);
   const record = repository.timeline.corrections.record(place, { ...stored, segments: [] });
-  return upTo(record, Math.max(0, record.live.first - 1));
+  return truncateRecord(record, Math.max(0, record.live.first - 1));
 }
 
-function upTo(record: StreamRecord, through: number): IntactRecord {
+function truncateRecord(record: StreamRecord, through: number): IntactRecord {
   const segments = record.segments.filter(({ last }) => last <= through);
   return { record: { ...record, segments, live: record.live.upTo(through), through }, isWhole: false };
 }

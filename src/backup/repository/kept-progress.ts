@@ -24,8 +24,12 @@ export function keptProgress(
     isSelected({ account, stream }, selection) &&
     (!backup || failed.has(keyOf({ account, stream })) || failed.has(keyOf({ account, stream: "*" })));
   const parts = kept.parts.filter(hasFailed).map(({ account, stream, segments }) => {
-    const old = new Set(known.get(keyOf({ account, stream }))?.packs);
-    return { account, stream, bytes: segments.reduce((sum, one) => sum + (old.has(one.pack) ? 0 : one.length), 0) };
+    const committedPacks = new Set(known.get(keyOf({ account, stream }))?.packs);
+    return {
+      account,
+      stream,
+      bytes: segments.reduce((sum, segment) => sum + (committedPacks.has(segment.pack) ? 0 : segment.length), 0),
+    };
   });
   const finished = kept.entries.filter(hasFailed).length;
   return finished + parts.length > 0 ? { finished, parts } : undefined;

@@ -1,3 +1,6 @@
+// Determines which sequences a stream contains. The API reports a first and a last sequence, and lists the deleted ones
+// in between only on request. That list can be too long to fetch.
+
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { retryUntilLeader } from "../../jetstream/retry-until-leader.ts";
@@ -47,12 +50,12 @@ export async function readExactly(
   first: SeenStream,
   { from, known, sink, stored, now, signal, clock }: ExactReading,
 ): Promise<ExactState | undefined> {
-  let seen = first;
+  let observed = first;
   let next = from;
   let earliest: ExactState | undefined;
   for (let reading = 0; reading < maxReadings; reading++) {
-    if (reading > 0) seen = await seeStream(session, first.info.config.name, now, { signal, clock });
-    const exact = await exactState(session, seen, { known, now });
+    if (reading > 0) observed = await seeStream(session, first.info.config.name, now, { signal, clock });
+    const exact = await exactState(session, observed, { known, now });
     if (exact === undefined) return undefined;
     if (next === 0 && suitsBlocks(session.api, exact.info))
       next = await readBlocks({ signal, clock }, session, exact, sink);
@@ -70,25 +73,26 @@ export async function readExactly(
  */
 export async function exactState(
   session: Session,
-  seen: SeenStream,
+  observed: SeenStream,
   { known, now }: Pick<ExactReading, "known" | "now">,
 ): Promise<ExactState | undefined> {
-  const listed = await listedState(session, seen, now);
+  const listed = await listedState(session, observed, now);
   if (listed) return listed;
-  const all = messagesThere({ ...seen.info.state, deleted: [] });
+  const all = messagesThere({ ...observed.info.state, deleted: [] });
+  // Assume that only the oldest messages were removed since the last backup, and check that against the count.
   const expected = known?.live.union(all.above(known.through)).intersection(all);
-  return expected?.count === seen.info.state.messages ? { ...seen, live: expected } : undefined;
+  return expected?.count === observed.info.state.messages ? { ...observed, live: expected } : undefined;
 }
 
 /** The messages that the leader lists. Undefined if the list is too long, or does not fit its own count. */
 export async function listedState(
   session: Session,
-  seen: SeenStream,
+  observed: SeenStream,
   now: () => string,
 ): Promise<ExactState | undefined> {
-  const isListed = !hasGaps(seen.info.state) || seen.info.state.deleted !== undefined;
-  const takenAt = isListed ? seen.takenAt : now();
-  const info = isListed ? seen.info : await streamWithDeleted(session.api, seen.info);
+  const isListed = !hasGaps(observed.info.state) || observed.info.state.deleted !== undefined;
+  const takenAt = isListed ? observed.takenAt : now();
+  const info = isListed ? observed.info : await streamWithDeleted(session.api, observed.info);
   const live = info && messagesThere(info.state);
   return info && live?.count === info.state.messages ? { info, takenAt, live } : undefined;
 }
@@ -100,11 +104,11 @@ export async function seeStream(
   now: () => string,
   context: Context = {},
 ): Promise<SeenStream> {
-  const see = async (): Promise<SeenStream> => {
+  const fetchState = async (): Promise<SeenStream> => {
     const takenAt = now();
     return { info: await api.streamInfo(name), takenAt };
   };
-  return await retryUntilLeader(context, { stream: name, patience: timings.twoElections }, see);
+  return await retryUntilLeader(context, { stream: name, patience: timings.twoElections }, fetchState);
 }
 
 /** The messages up to a sequence that the leader still has, and that did not arrive. Undefined if it cannot tell. */
@@ -121,18 +125,18 @@ export const hasGaps = ({ messages, first_seq: first, last_seq: last }: StreamSt
   messages > 0 && last - first + 1 !== messages;
 
 /** A backup asks several times about one state, whose list can have a million sequences. */
-const converted = new WeakMap<StreamState, SequenceRanges>();
+const sequenceCache = new WeakMap<StreamState, SequenceRanges>();
 
 /** `state` must include the deleted sequences. Callers share the result, so they must not append to it. */
 export function messagesThere(state: StreamState): SequenceRanges {
-  const known = converted.get(state);
-  if (known) return known;
+  const cached = sequenceCache.get(state);
+  if (cached) return cached;
   const all = SequenceRanges.from(state.messages === 0 ? [] : [[state.first_seq, state.last_seq]]);
   const deleted = new Float64Array((state.deleted ?? []) as readonly number[]).sort();
   const gone = new SequenceRanges();
   // nats-server 2.10 can list a sequence twice.
   for (const sequence of deleted) if (sequence > gone.last) gone.append(sequence);
-  const there = all.difference(gone);
-  converted.set(state, there);
-  return there;
+  const sequences = all.difference(gone);
+  sequenceCache.set(state, sequences);
+  return sequences;
 }

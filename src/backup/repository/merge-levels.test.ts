@@ -23,7 +23,8 @@ function play(backups: number, kib: number, ratio: number): { maxPacks: number; 
   let maxPacks = 0;
   for (let run = 0; run < backups; run++) {
     for (const group of planSegmentMerges(segments, SequenceRanges.from([[1, backups * kib]]), () => true)) {
-      const [first, last] = [group.segments[0], group.segments.at(-1)] as [Segment, Segment];
+      const first = group.segments[0] as Segment;
+      const last = group.segments.at(-1) as Segment;
       segments.splice(segments.indexOf(first), group.segments.length, ...write(first.first, last.last));
       rewritten += group.liveBytes;
     }

@@ -1,3 +1,6 @@
+// Plans the size-tiered compaction of a stream's segments. Each incremental backup adds a batch, which is a run of
+// consecutive segments in one pack, and each batch costs a restore one request. So small adjacent batches are merged.
+
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { countIn } from "../../repository/snapshots/segment-sieve.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
@@ -6,15 +9,15 @@ import { dayMs } from "../../time/duration.ts";
 const kib = 1024;
 const mib = 1024 * kib;
 
-/** A level merges batches `below` a size into `together` or more. Highest first: see docs/design/growth.md. */
+/** A level merges batches smaller than `batchLimit` into `targetBytes` or more. See docs/design/growth.md. */
 const levels = [
-  { below: 32 * mib, together: 128 * mib },
-  { below: 8 * mib, together: 16 * mib },
-  { below: mib, together: 2 * mib },
-  { below: 128 * kib, together: 256 * kib },
+  { batchLimit: 32 * mib, targetBytes: 128 * mib },
+  { batchLimit: 8 * mib, targetBytes: 16 * mib },
+  { batchLimit: mib, targetBytes: 2 * mib },
+  { batchLimit: 128 * kib, targetBytes: 256 * kib },
 ] as const;
 /** Merging fewer batches is not worth writing them again. */
-const leastBatches = 8;
+const minBatches = 8;
 
 /** Neighbouring segments whose live messages are written again together. */
 export interface SegmentGroup {
@@ -35,20 +38,23 @@ export function planSegmentMerges(
   mayMerge: (segment: Segment) => boolean,
 ): readonly SegmentGroup[] {
   const batches = batchesOf(segments, live);
-  const free = new Set(batches.filter((batch) => !batch.segments.some(isSettled) && batch.segments.every(mayMerge)));
+  const eligible = new Set(
+    batches.filter((batch) => !batch.segments.some(isSettled) && batch.segments.every(mayMerge)),
+  );
   const groups: SegmentGroup[] = [];
-  for (const { below, together } of levels) {
-    let open: SegmentGroup[] = [];
+  for (const { batchLimit, targetBytes } of levels) {
+    let members: SegmentGroup[] = [];
     let liveBytes = 0;
     for (const batch of batches) {
-      if (free.has(batch) && batch.liveBytes < below) {
-        open.push(batch);
+      if (eligible.has(batch) && batch.liveBytes < batchLimit) {
+        members.push(batch);
         liveBytes += batch.liveBytes;
-        if (open.length < leastBatches || liveBytes < together) continue;
-        groups.push({ segments: open.flatMap((one) => one.segments), liveBytes });
-        for (const one of open) free.delete(one);
+        if (members.length < minBatches || liveBytes < targetBytes) continue;
+        groups.push({ segments: members.flatMap((member) => member.segments), liveBytes });
+        for (const member of members) eligible.delete(member);
       }
-      open = [];
+      // The group is complete, or an ineligible batch has interrupted it.
+      members = [];
       liveBytes = 0;
     }
   }

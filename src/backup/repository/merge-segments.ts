@@ -1,6 +1,6 @@
 import { isRelightError } from "../../errors.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { hasRetentionLimits, writeAgain } from "./compact-segments.ts";
+import { hasRetentionLimits, rewriteSegments } from "./compact-segments.ts";
 import { SegmentComparer } from "./compare-segments.ts";
 import { liveShare, planFrugalMerges, planSegmentMerges } from "./merge-levels.ts";
 import type { StoreContext } from "./store-context.ts";
@@ -16,25 +16,29 @@ export interface MergedSegments {
 const expiringShare = 0.25;
 
 /**
- * Merges the small segments that earlier backups have left, so that a restore needs few requests. `known`: the last
- * backup. See docs/design/growth.md. Throws only if the run is cancelled.
+ * Merges the small segments that earlier backups have left, so that a restore needs few requests. See
+ * docs/design/growth.md. Throws only if the run is cancelled.
  */
 export async function mergeSegments(
   context: StoreContext,
   stored: Pick<StoredMessages, "info" | "live" | "segments">,
-  known: StreamRecord | undefined,
+  lastRecord: StreamRecord | undefined,
 ): Promise<MergedSegments> {
   const { run, mergeBudget } = context;
   const { info, live, segments } = stored;
-  if (known === undefined || mergeBudget === undefined) return { segments, differs: false };
-  mergeBudget.earn(segments.reduce((sum, { pack, bytes }) => sum + (run.isUsable(pack) ? 0 : bytes), 0));
-  const expiring = hasRetentionLimits(info.config) && live.first > known.live.first ? expiringShare * live.count : 0;
+  if (lastRecord === undefined || mergeBudget === undefined) return { segments, differs: false };
+  const isFromEarlierRun = ({ pack }: Segment): boolean => run.isUsable(pack);
+  const newSegments = segments.filter((segment) => !isFromEarlierRun(segment));
+  mergeBudget.earn(newSegments.reduce((sum, { bytes }) => sum + bytes, 0));
+
+  const expiring =
+    hasRetentionLimits(info.config) && live.first > lastRecord.live.first ? expiringShare * live.count : 0;
   const mayMerge = (segment: Segment): boolean =>
-    run.isUsable(segment.pack) &&
+    isFromEarlierRun(segment) &&
     segment !== segments.at(-1) &&
     live.countUpTo(segment.first - 1) >= expiring &&
     // The work is lost if a message is deleted meanwhile, which is likely where that has just happened.
-    liveShare(segment, live) === liveShare(segment, known.live);
+    liveShare(segment, live) === liveShare(segment, lastRecord.live);
   const replacements = new Map<Segment, readonly Segment[]>();
   let differs = false;
   const groups = run.hasPerStreamRetention
@@ -45,6 +49,7 @@ export async function mergeSegments(
     const merged = await mergeGroup(context, stored, group.segments);
     differs = merged === "differs";
     if (typeof merged === "string") break;
+    // The merged segments take the place of the first one, and the others are dropped.
     for (const segment of group.segments) replacements.set(segment, segment === group.segments[0] ? merged : []);
   }
   return { segments: segments.flatMap((segment) => replacements.get(segment) ?? segment), differs };
@@ -59,7 +64,7 @@ async function mergeGroup(
   const range = { first: 0, last: Number.POSITIVE_INFINITY, onUnreadable: async () => {} };
   const comparer = new SegmentComparer(context, { segments, live: stored.live }, range);
   try {
-    const written = await writeAgain(context, stored, segments, comparer);
+    const written = await rewriteSegments(context, stored, segments, comparer);
     await comparer.finish();
     return comparer.changed.count > 0 ? "differs" : (written ?? "failed");
   } catch (error) {

@@ -25,7 +25,7 @@ export type { FailedAccount };
 
 /** The accounts that a run reads. */
 export interface AccountsOfRun {
-  /** One that tells of the servers. */
+  /** Any one of the connections, for information about the servers. */
   readonly connection: NatsConnection | undefined;
   readonly names: AccountNames;
   serverTime(): Promise<Date | undefined>;
@@ -52,9 +52,9 @@ export interface Visited<Result> extends Pick<AccountStreams, "present"> {
   readonly failedAccounts: readonly FailedAccount[];
   /** Streams that only the system account sees. */
   readonly failed: readonly FailedStream[];
-  /** The last backups of accounts that have no streams any more, and let nobody in. */
+  /** The last backups of accounts that have no streams any more, and reject logins. */
   readonly vanished: readonly StreamEntry[];
-  /** Those of their accounts that the servers no longer have at all. */
+  /** The accounts among them that no longer exist on the servers. */
   readonly goneAccounts?: readonly string[] | undefined;
 }
 
@@ -63,7 +63,7 @@ export async function nameAccounts(sessions: readonly Session[]): Promise<readon
   const named: NamedSession[] = [];
   for (const session of sessions) {
     const account = await accountName(session.api);
-    if (named.some((one) => one.account === account)) {
+    if (named.some((other) => other.account === account)) {
       const message = account
         ? `two of the specified users belong to account ${account}`
         : "the server does not report account names";
@@ -86,15 +86,15 @@ export function missingStreamFailures(
 ): readonly FailedStream[] {
   const where = accounts.length > 1 ? " in any account" : "";
   // A name is reported by the shard that would have the stream.
-  const isOwn = (name: string): boolean => {
-    const cut = name.lastIndexOf("/");
-    const owners = cut < 0 ? accounts.map(({ account }) => account) : [name.slice(0, cut)];
-    return !shard || owners.some((account) => isInShard({ account, stream: name.slice(cut + 1) }, shard));
+  const isInThisShard = (name: string): boolean => {
+    const slashIndex = name.lastIndexOf("/");
+    const owners = slashIndex < 0 ? accounts.map(({ account }) => account) : [name.slice(0, slashIndex)];
+    return !shard || owners.some((account) => isInShard({ account, stream: name.slice(slashIndex + 1) }, shard));
   };
   const unlistedAccounts = done.flatMap(({ unlisted }) => unlisted?.account ?? []);
-  const isThere = (name: string): boolean => present.some((one) => matchesStreamName(one, name));
+  const exists = (name: string): boolean => present.some((stream) => matchesStreamName(stream, name));
   return wanted
-    .filter((name) => isOwn(name) && !isThere(streamMeant(name, present)))
+    .filter((name) => isInThisShard(name) && !exists(streamMeant(name, present)))
     .map((name) => {
       const owner = accounts.find(({ account }) => name.startsWith(`${account}/`))?.account;
       const stream = owner === undefined ? name : name.slice(owner.length + 1);

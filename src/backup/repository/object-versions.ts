@@ -16,18 +16,20 @@ interface Version {
   isWhole: boolean;
 }
 
-/** The versions under one name, oldest first. `own`: those since an object last left it for another name. */
-interface Named {
+/** The versions under one object name, oldest first. */
+interface NameHistory {
   readonly all: readonly Version[];
-  readonly own: readonly Version[];
+  /** The versions since an object was last renamed away from this name. */
+  readonly sinceRename: readonly Version[];
 }
 
-/** A put that is forgotten counts as unfinished, until the server confirms its chunks. */
+/** Bounds memory. A version whose chunks were evicted counts as unfinished until the server confirms them. */
 const maxRemembered = 20_000;
 
 /**
- * Notes which versions of objects a reading got. A new version purges the chunks of the old one, so a slow reading can
- * get parts of several.
+ * Keeps the backup of a busy object store consistent. An object consists of chunk messages (`$O.<bucket>.C.<id>`),
+ * followed by a description (`$O.<bucket>.M.<name>`). A new version purges the old chunks, so a slow reader can get
+ * fragments of several versions. This class tracks which versions have arrived completely.
  */
 export class ObjectVersions {
   readonly #chunks = new Map<string, number[]>();
@@ -40,22 +42,30 @@ export class ObjectVersions {
 
   messages({ kernels, rows, count }: EntryBatch): void {
     for (let row = 0; row < count; row++) {
-      const at = rows.offset[row] as number;
+      const subjectOffset = rows.offset[row] as number;
       const sequence = rows.sequence[row] as number;
-      const subject = Buffer.from(kernels.bytes.buffer, at, rows.nameLength[row]).toString();
+      const subject = Buffer.from(kernels.bytes.buffer, subjectOffset, rows.nameLength[row]).toString();
       const [root, bucket, kind] = subject.split(".");
       if (kind === "C") this.#chunksOf(subject).push(sequence);
       if (kind !== "M") continue;
-      const from = at + (rows.nameLength[row] as number) + (rows.headerLength[row] as number);
-      const meta = objectDescription({ payload: kernels.bytes.subarray(from, from + (rows.payloadLength[row] ?? 0)) });
-      const chunkSubject = `${root}.${bucket}.C.${meta?.nuid}`;
-      const chunkCount = meta?.deleted || meta?.options?.link ? 0 : (meta?.chunks ?? 0);
-      const chunks = chunkCount === 0 ? [] : this.#chunksOf(chunkSubject);
-      const name = meta?.name ?? subject;
-      const isWhole = chunks.length >= chunkCount;
-      this.#versions.push({ name, subject, sequence, chunkSubject, chunkCount, chunks, isWhole });
-      if (this.#versions.length > 2 * maxRemembered) this.#versions = this.#versions.slice(-maxRemembered);
+      const payloadOffset = subjectOffset + (rows.nameLength[row] as number) + (rows.headerLength[row] as number);
+      const meta = objectDescription({
+        payload: kernels.bytes.subarray(payloadOffset, payloadOffset + (rows.payloadLength[row] ?? 0)),
+      });
+      this.#addVersion({ subject, sequence, chunkSubject: `${root}.${bucket}.C.${meta?.nuid}` }, meta);
     }
+  }
+
+  #addVersion(
+    message: Pick<Version, "subject" | "sequence" | "chunkSubject">,
+    meta: ReturnType<typeof objectDescription>,
+  ): void {
+    const isDeletionOrLink = meta?.deleted || meta?.options?.link;
+    const chunkCount = isDeletionOrLink ? 0 : (meta?.chunks ?? 0);
+    const chunks = chunkCount === 0 ? [] : this.#chunksOf(message.chunkSubject);
+    const name = meta?.name ?? message.subject;
+    this.#versions.push({ ...message, name, chunkCount, chunks, isWhole: chunks.length >= chunkCount });
+    if (this.#versions.length > 2 * maxRemembered) this.#versions = this.#versions.slice(-maxRemembered);
   }
 
   #chunksOf(subject: string): number[] {
@@ -65,15 +75,15 @@ export class ObjectVersions {
     return chunks;
   }
 
-  /** The names that were written after a sequence, or that an object has left since. */
-  #changedAfter(through: number): readonly Named[] {
+  /** The names that were written or renamed after a sequence. */
+  #changedAfter(through: number): readonly NameHistory[] {
     const later = this.#versions.filter(({ sequence, chunkCount }) => sequence > through && chunkCount > 0);
     const lastNames = new Map(later.map(({ chunkSubject, subject }) => [chunkSubject, subject]));
-    const hasLeft = ({ chunkSubject, subject }: Version): boolean =>
+    const wasRenamed = ({ chunkSubject, subject }: Version): boolean =>
       (lastNames.get(chunkSubject) ?? subject) !== subject;
     return [...Map.groupBy(this.#versions, ({ subject }) => subject).values()]
-      .filter((all) => all.some((version) => version.sequence > through || hasLeft(version)))
-      .map((all) => ({ all, own: all.slice(all.findLastIndex(hasLeft) + 1) }));
+      .filter((all) => all.some((version) => version.sequence > through || wasRenamed(version)))
+      .map((all) => ({ all, sinceRename: all.slice(all.findLastIndex(wasRenamed) + 1) }));
   }
 
   /** Names the changed objects whose last version is not whole. Throws what the API throws. */
@@ -83,8 +93,8 @@ export class ObjectVersions {
       return ((state.subjects ?? {}) as Readonly<Record<string, number>>)[subject] ?? 0;
     };
     const names: string[] = [];
-    for (const { own } of this.#changedAfter(through)) {
-      const newest = own.at(-1);
+    for (const { sinceRename } of this.#changedAfter(through)) {
+      const newest = sinceRename.at(-1);
       if (!newest || newest.isWhole) continue;
       // An earlier backup may have the chunks. If the stream still has them all, no reading can have missed one.
       newest.isWhole = (await count(newest.chunkSubject)) === newest.chunkCount;
@@ -94,19 +104,26 @@ export class ObjectVersions {
   }
 
   /**
-   * Changes the messages up to a sequence, so that each name that changed after it has its last whole version. Together
-   * these are what the store had when the reading caught up. Earlier versions would mix moments, and so lose objects.
+   * Adjusts the backup's sequences so that each object that changed after `through` has its last complete version. That
+   * is the store's state when the reader caught up. Mixing versions from different times could lose objects.
    */
   withWholeObjects(live: SequenceRanges, through: number): SequenceRanges {
-    const names = this.#changedAfter(through).map((one) => ({
-      ...one,
-      last: one.own.findLast(({ isWhole }) => isWhole),
-    }));
-    const kept = names.flatMap(({ last }) => last ?? []);
-    const used = new Set(kept.flatMap(({ chunkCount, chunkSubject }) => (chunkCount > 0 ? chunkSubject : [])));
-    const dropped = names
-      .flatMap(({ all, last }) => all.filter((version) => !last || isReplaced(version, last)))
-      .map((version) => (used.has(version.chunkSubject) ? { ...version, chunks: [] } : version));
+    const kept: Version[] = [];
+    const superseded: Version[] = [];
+    for (const { all, sinceRename } of this.#changedAfter(through)) {
+      const lastComplete = sinceRename.findLast(({ isWhole }) => isWhole);
+      if (lastComplete) kept.push(lastComplete);
+      for (const version of all) {
+        if (!lastComplete || isReplaced(version, lastComplete)) superseded.push(version);
+      }
+    }
+    // A renamed object shares its chunks with the superseded version, which then loses only its description.
+    const chunksInUse = new Set(
+      kept.filter(({ chunkCount }) => chunkCount > 0).map(({ chunkSubject }) => chunkSubject),
+    );
+    const dropped = superseded.map((version) =>
+      chunksInUse.has(version.chunkSubject) ? { ...version, chunks: [] } : version,
+    );
     return live.difference(sequencesOf(dropped)).union(sequencesOf(kept));
   }
 }

@@ -8,7 +8,7 @@ import type { Segment } from "../../repository/snapshots/stream-record.ts";
 /** A segment or a pack is sparse if less than this share of it is needed. */
 export const sparseShare = 0.25;
 /** Freeing a smaller pack is not worth a request to the server. */
-const leastBytes = 128 * 1024;
+const minPackBytes = 128 * 1024;
 
 /**
  * Finds packs that the latest backups barely use. Streams share packs, so a few long-lived messages could keep many
@@ -18,7 +18,7 @@ export class PackUsage {
   readonly #repository: Repository;
   readonly #run: Run;
   #used: Promise<ReadonlyMap<string, number>> | undefined;
-  #ofOthers: Promise<ReadonlySet<string>> | undefined;
+  #otherShardPacks: Promise<ReadonlySet<string>> | undefined;
 
   constructor(repository: Repository, run: Run) {
     this.#repository = repository;
@@ -28,26 +28,27 @@ export class PackUsage {
   /** The sparse ones among the packs of these segments. */
   async sparsePacks(segments: readonly Segment[]): Promise<ReadonlySet<string>> {
     if (this.#run.hasPerStreamRetention) return new Set();
+    // First by this stream alone, because the usage of all streams costs one read per record.
     const candidates = [...addBytes(new Map(), segments)].filter(([pack, bytes]) => this.#isSparse(pack, bytes));
     if (candidates.length === 0) return new Set();
     this.#used ??= this.#readUsed();
     const used = await this.#used;
     const sparse = new Set(candidates.map(([pack]) => pack).filter((pack) => this.#isSparse(pack, used.get(pack))));
     if (sparse.size === 0 || this.#run.shard === undefined) return sparse;
-    this.#ofOthers ??= this.#readOfOthers();
-    const ofOthers = await this.#ofOthers;
-    return new Set([...sparse].filter((pack) => !ofOthers.has(pack)));
+    this.#otherShardPacks ??= this.#readOtherShardPacks();
+    const otherShardPacks = await this.#otherShardPacks;
+    return new Set([...sparse].filter((pack) => !otherShardPacks.has(pack)));
   }
 
   /** Packs from before the number of shards was changed have streams of other shards, too. */
-  async #readOfOthers(): Promise<ReadonlySet<string>> {
+  async #readOtherShardPacks(): Promise<ReadonlySet<string>> {
     const all = [...(await latestEntries(this.#repository)).values()];
     return packsOf({ streams: all.filter((entry) => !isInShard(entry, this.#run.shard)) });
   }
 
   #isSparse(pack: string, used = Number.POSITIVE_INFINITY): boolean {
     const bytes = this.#run.packs.get(pack)?.bytes ?? 0;
-    return bytes >= leastBytes && used < sparseShare * bytes;
+    return bytes >= minPackBytes && used < sparseShare * bytes;
   }
 
   async #readUsed(): Promise<ReadonlyMap<string, number>> {
@@ -56,6 +57,7 @@ export class PackUsage {
       // The backup of that stream deals with a record that cannot be read.
       const record = await this.#repository.readRecord(entry.record).catch(() => undefined);
       addBytes(used, record?.segments ?? []);
+      // Packs of pinned backups and vanished streams cannot be freed, so they count as fully used.
       const held = record && entry.vanishedAt === null ? record.before.flatMap(({ packs }) => packs) : entry.packs;
       for (const pack of held) used.set(pack, Number.POSITIVE_INFINITY);
     }

@@ -67,10 +67,10 @@ const concurrency = 8;
 export async function planBackup(
   repository: Repository,
   source: AccountSource,
-  given: PlanOptions,
+  rawOptions: PlanOptions,
 ): Promise<BackupPlan> {
-  const [ofRun, options] = await accountsOfRun(repository, source, given);
-  const { connection } = ofRun;
+  const [runAccounts, options] = await accountsOfRun(repository, source, rawOptions);
+  const { connection } = runAccounts;
   const known = await latestEntries(repository, undefined, options.shard);
   const now = (): string => timestamp(options);
   const restores = new RestoreWatch(repository, { known, now, site: connection && siteOf({ connection }) });
@@ -79,26 +79,29 @@ export async function planBackup(
   const findLost = (
     missing: readonly StreamEntry[],
     observation: AccountObservation,
-  ): Promise<readonly StreamEntry[]> => restores.reallyGone(missing, (entry) => deletions.confirm(entry, observation));
+  ): Promise<readonly StreamEntry[]> =>
+    restores.findLostStreams(missing, (entry) => deletions.confirm(entry, observation));
   const context = { repository, damaged, restores, deletions, now, expectPurges: options.expectPurges ?? [] };
+
   const unexpected: Unexpected[] = [];
-  const visited = await ofRun.visit(known, options, async (one) => {
+  const visited = await runAccounts.visit(known, options, async (accountSession) => {
     const { streams, silent, present, vanished, witnesses, isLoadChecked, unlisted } = await accountStreams(
-      { ...one, repository },
+      { ...accountSession, repository },
       known,
       options,
     );
-    const server = findStreamServer(one.session.api);
+    const server = findStreamServer(accountSession.session.api);
     const maybeNotLoaded = await possibleLoadFailures(repository, isLoadChecked ? [] : vanished, () => server);
     const lost = vanishedSince(await findLost(vanished, { server, witnesses }), maybeNotLoaded);
     unexpected.push(...lost.map((note) => deletions.explain(note, note)));
     if (unlisted) unexpected.push(unlisted);
+
     const planned: (PlannedStream | FailedStream)[] = [...silent];
     await inParallel(streams, concurrency, async (info) => {
       options.signal?.throwIfAborted();
-      const stream = { account: one.account, stream: info.config.name };
+      const stream = { account: accountSession.account, stream: info.config.name };
       try {
-        const { notes = [], ...plan } = await planStream(context, one, info, known.get(keyOf(stream)));
+        const { notes = [], ...plan } = await planStream(context, accountSession, info, known.get(keyOf(stream)));
         planned.push({ ...stream, status: "planned", ...plan });
         for (const note of notes) unexpected.push({ ...stream, ...note });
       } catch (error) {
@@ -107,12 +110,13 @@ export async function planBackup(
     });
     return { planned, present, unlisted };
   });
+
   const { done, failedAccounts, accounts, present } = visited;
   unexpected.push(...vanishedSince(await findLost(visited.vanished, {})));
-  const nowhere = missingStreamFailures(options.streams ?? [], visited, options.shard);
+  const notFound = missingStreamFailures(options.streams ?? [], visited, options.shard);
   const losses = selectedLosses([...known.values()], accounts, { ...options, restores: restores.records });
   return {
-    results: [...done.flatMap(({ planned }) => planned), ...visited.failed, ...nowhere],
+    results: [...done.flatMap(({ planned }) => planned), ...visited.failed, ...notFound],
     unexpected,
     failedAccounts,
     losses,
@@ -128,44 +132,48 @@ async function planStream(
   context: Pick<StoreContext, "repository" | "damaged" | "expectPurges" | "restores" | "deletions" | "now">,
   { session }: NamedSession,
   listed: StreamInfo,
-  before: StreamEntry | undefined,
+  lastEntry: StreamEntry | undefined,
 ): Promise<StreamPlan> {
   const { repository, damaged, now } = context;
-  const intact = before && (await readIntact(repository, before.record, damaged));
-  const known = intact?.record;
+  const intact = lastEntry && (await readIntact(repository, lastEntry.record, damaged));
+  const lastRecord = intact?.record;
   const request = { stream: listed.config.name, consumerCount: listed.state.consumer_count };
-  const { consumers } = await readConsumers(session, { ...request, readStored: async () => known?.consumers ?? [] });
+  const { consumers } = await readConsumers(session, {
+    ...request,
+    readStored: async () => lastRecord?.consumers ?? [],
+  });
   const current = { listed: { info: listed, takenAt: now() }, consumers };
-  const { seen, isUnchanged, disagrees } = await compareWithBackup({ session, now }, current, known);
-  const { info } = seen;
+  const { observed, isUnchanged, disagrees } = await compareWithBackup({ session, now }, current, lastRecord);
+  const { info } = observed;
   const { state } = info;
   if (intact?.isWhole && isUnchanged) return { how: "unchanged", newMessages: 0 };
-  if (!before || !known) return { how: "whole", newMessages: state.messages };
-  const reason = otherStream(known, info);
-  const exact = await exactState(session, seen, { known, now });
-  const plan: StreamPlan =
-    reason === undefined
-      ? { how: "continued", newMessages: Math.max(0, Math.min(state.messages, state.last_seq - known.through)) }
-      : { how: "whole", newMessages: state.messages };
-  if (!exact && reason === undefined) return plan;
-  // A stream with too many gaps to list counts as one without any.
-  const span = (): SequenceRanges => SequenceRanges.from(state.messages > 0 ? [[state.first_seq, state.last_seq]] : []);
-  const history = await classifyHistory(
-    { ...context, session },
-    { entry: before, record: known },
-    {
-      ...(exact ?? { info, live: span() }),
-      checked: reason === undefined ? undefined : { kind: "diverged", reason },
-      isContinued: reason === undefined && !disagrees,
-      keys:
-        reason === undefined && exact
-          ? await classifyKeys(
-              { ...context, session },
-              { entry: before, record: known },
-              { ...exact, through: state.last_seq },
-            )
-          : {},
-    },
-  );
-  return { ...plan, notes: history?.notes };
+  if (!lastEntry || !lastRecord) return { how: "whole", newMessages: state.messages };
+
+  const reason = otherStream(lastRecord, info);
+  const exact = await exactState(session, observed, { known: lastRecord, now });
+  const accountContext = { ...context, session };
+  const last = { entry: lastEntry, record: lastRecord };
+
+  if (reason !== undefined) {
+    // A stream with too many gaps to list counts as one without any.
+    const fullRange = SequenceRanges.from(state.messages > 0 ? [[state.first_seq, state.last_seq]] : []);
+    const history = await classifyHistory(accountContext, last, {
+      ...(exact ?? { info, live: fullRange }),
+      checked: { kind: "diverged", reason },
+      isContinued: false,
+      keys: {},
+    });
+    return { how: "whole", newMessages: state.messages, notes: history?.notes };
+  }
+
+  const newMessages = Math.max(0, Math.min(state.messages, state.last_seq - lastRecord.through));
+  if (!exact) return { how: "continued", newMessages };
+  const keys = await classifyKeys(accountContext, last, { ...exact, through: state.last_seq });
+  const history = await classifyHistory(accountContext, last, {
+    ...exact,
+    checked: undefined,
+    isContinued: !disagrees,
+    keys,
+  });
+  return { how: "continued", newMessages, notes: history?.notes };
 }

@@ -1,3 +1,6 @@
+// Plans a repack. Packs are immutable, so a message that was deleted on the server stays in the repository as long as
+// its pack also holds live messages. A repack copies those to new packs, after which a prune can erase the old one.
+
 import { lookUpPacks } from "../../repository/packs/pack-objects.ts";
 import { isTrimmed, packIdOf } from "../../repository/packs/trimmed-pack.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -57,40 +60,53 @@ export async function planRepack(
 ): Promise<RepackPlan> {
   const { repository, run } = context;
   const due = await duePacks(context, entries, turn);
-  const kept = turn.withinMs === 0 ? entries.filter((entry) => !exists(entry)) : [];
+  const isFullRepack = turn.withinMs === 0;
+  const kept = isFullRepack ? entries.filter((entry) => !exists(entry)) : [];
   if (due.size === 0) return { packs: new Set(), moves: [], unread: [], late: [], kept };
+
   await run.flush();
   const headBytes = await repository.packHeadBytes();
   const mayHoldDeleted = ({ object, liveBytes, streams }: PackUse): boolean =>
     streams.size > 0 && (run.hasPerStreamRetention || headBytes + liveBytes < object.bytes);
   const unread: StreamEntry[] = [];
-  await eachUser(context, entries, due, (entry, record) => {
+  await forEachRecordUsing(context, entries, due, (entry, record) => {
     if (record === undefined) return void unread.push(entry);
-    if (turn.withinMs === 0 && record.before.length > 0) kept.push(entry);
+    if (isFullRepack && record.before.length > 0) kept.push(entry);
     addUses(due, run.hasPerStreamRetention ? withDeletedMessages(record) : record, entry);
   });
   if (!run.hasPerStreamRetention && [...due.values()].some(mayHoldDeleted)) {
     // After the number of shards was changed, packs also have the streams of other shards.
-    const own = new Set([...entries.map(keyOf), ...(run.shard ? run.known.keys() : [])]);
-    const others = [...(await latestEntries(repository)).values()].filter((one) => !own.has(keyOf(one)));
-    await eachUser(context, others, due, (_entry, record) => record && addUses(due, record));
+    const ownKeys = new Set([...entries.map(keyOf), ...(run.shard ? run.known.keys() : [])]);
+    const others = [...(await latestEntries(repository)).values()].filter((entry) => !ownKeys.has(keyOf(entry)));
+    await forEachRecordUsing(context, others, due, (_entry, record) => record && addUses(due, record));
   }
-  const found = [...due].filter(([, use]) => mayHoldDeleted(use));
-  found.sort(([, a], [, b]) => a.object.modified.getTime() - b.object.modified.getTime());
+  const candidates = [...due].filter(([, use]) => mayHoldDeleted(use));
+  return { ...selectWithinBudget(candidates, turn), unread, kept };
+}
+
+/** Takes the oldest packs first, until the run's budget is spent. */
+function selectWithinBudget(
+  candidates: readonly (readonly [pack: string, use: PackUse])[],
+  turn: RepackTurn,
+): Pick<RepackPlan, "packs" | "moves" | "late"> {
+  const oldestFirst = candidates.toSorted(([, a], [, b]) => a.object.modified.getTime() - b.object.modified.getTime());
   const packs = new Set<string>();
-  const moves = new Map<StreamEntry, number>();
+  const bytesByStream = new Map<StreamEntry, number>();
   const late = new Set<StreamEntry>();
   let budget = repackBudget(turn);
-  for (const [pack, { object, streams }] of found) {
+  for (const [pack, { object, streams }] of oldestFirst) {
+    const isOverdue = turn.now - object.modified.getTime() > turn.withinMs;
     if (budget > 0) {
       packs.add(pack);
       for (const [entry, bytes] of streams) {
-        moves.set(entry, (moves.get(entry) ?? 0) + bytes);
+        bytesByStream.set(entry, (bytesByStream.get(entry) ?? 0) + bytes);
         budget -= bytes;
       }
-    } else if (turn.now - object.modified.getTime() > turn.withinMs) for (const one of streams.keys()) late.add(one);
+    } else if (isOverdue) {
+      for (const entry of streams.keys()) late.add(entry);
+    }
   }
-  return { packs, moves: [...moves].map(([entry, bytes]) => ({ entry, bytes })), unread, late: [...late], kept };
+  return { packs, moves: [...bytesByStream].map(([entry, bytes]) => ({ entry, bytes })), late: [...late] };
 }
 
 async function duePacks(
@@ -100,12 +116,12 @@ async function duePacks(
 ): Promise<ReadonlyMap<string, PackUse>> {
   // Even a new pack can have deleted messages: those of the last followed state before a purge.
   if (turn.withinMs === 0) await context.run.flush();
-  const named = [...new Set(entries.filter(exists).flatMap(({ packs }) => packs))];
-  const objects = await objectsOf(
+  const referenced = [...new Set(entries.filter(exists).flatMap(({ packs }) => packs))];
+  const objects = await findPackObjects(
     context,
-    named.filter((pack) => turn.asked?.has(pack) || hasTurn(pack, turn)),
+    referenced.filter((pack) => turn.asked?.has(pack) || hasTurn(pack, turn)),
   );
-  // A generation has the time of its trimming, and its messages may be much older.
+  // A trimmed pack has the time of its trimming, but its messages may be much older.
   const due = objects.filter(
     (object) => turn.asked?.has(packIdOf(object.name)) || isTrimmed(object) || isOldEnough(object, turn),
   );
@@ -115,24 +131,27 @@ async function duePacks(
 /** The last backup of a vanished stream stays as it is, because `forget` keeps the snapshot that first had it. */
 const exists = ({ vanishedAt }: StreamEntry): boolean => vanishedAt === null;
 
-/** Those that are in the store. */
-async function objectsOf(
+/** Looks up the size and age of packs. Missing packs are left out. */
+async function findPackObjects(
   { repository, run }: RepackContext,
   packs: readonly string[],
 ): Promise<readonly StoredObject[]> {
   const { store } = repository;
-  const found = packs.flatMap((pack) => run.packs.get(pack) ?? []);
-  const open = new Set(packs.flatMap((pack) => (run.packs.get(pack) ? [] : pack)).sort());
-  while (open.size > 0) {
-    if (store.lookUp === undefined || open.size > maxLookedUp)
-      return [...found, ...(await repository.packs()).filter(({ id }) => open.has(id))];
-    for (const [id, object] of await lookUpPacks(store, [...open])) if (open.delete(id) && object) found.push(object);
+  const objects = packs.flatMap((pack) => run.packs.get(pack) ?? []);
+  const unresolved = new Set(packs.filter((pack) => !run.packs.get(pack)).sort());
+  while (unresolved.size > 0) {
+    if (store.lookUp === undefined || unresolved.size > maxLookedUp)
+      return [...objects, ...(await repository.packs()).filter(({ id }) => unresolved.has(id))];
+    for (const [id, object] of await lookUpPacks(store, [...unresolved])) {
+      const wasRequested = unresolved.delete(id);
+      if (wasRequested && object) objects.push(object);
+    }
   }
-  return found;
+  return objects;
 }
 
 /** Reads the records of the streams that name one of the packs. A record that cannot be read is undefined. */
-async function eachUser(
+async function forEachRecordUsing(
   { repository, signal }: RepackContext,
   entries: readonly StreamEntry[],
   packs: ReadonlyMap<string, PackUse>,

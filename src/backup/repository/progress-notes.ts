@@ -7,14 +7,14 @@ import type { Clock } from "../../system/clock.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 
 /** A checkpoint is written after this many bytes, or after this share of all bytes. */
-const leastStep = 2 * 1024 * 1024;
+const minStepBytes = 2 * 1024 * 1024;
 const stepShare = 0.025;
 /** The minimum time between checkpoints. Each costs a tenth of a second, and short work is cheap to repeat. */
-const leastMs = 2_000;
+const minIntervalMs = 2_000;
 /** Reading may run this many steps ahead of the checkpoint, so a killed run loses about 10 % at most. */
 const stepsAhead = 2;
 /** A run that has stored less than this leaves no checkpoint at its end. */
-const leastKeptBytes = 1024 * 1024;
+const minCheckpointBytes = 1024 * 1024;
 /** How long a cancelled run waits for its last checkpoint. The agent has 10 s to end. */
 const afterCancelMs = 4_000;
 
@@ -38,8 +38,8 @@ export class ProgressNotes {
   readonly #parts = new Map<string, () => StreamRecord | undefined>();
   #expected = 0;
   /** Stored since the last checkpoint, and in all. */
-  #bytes = 0;
-  #total = 0;
+  #bytesSinceCheckpoint = 0;
+  #totalBytes = 0;
   #hasEnded = false;
   readonly #storing = new Set<Promise<unknown>>();
   readonly #signal: AbortSignal | undefined;
@@ -50,18 +50,18 @@ export class ProgressNotes {
   #writing: Promise<void> | undefined;
   readonly #everyMs: number;
   readonly #clock: Clock;
-  #written: number;
+  #lastCheckpointAt: number;
 
   /** `isConfirmed`: whether the servers are still known to be those of the site. */
   constructor(
     run: Run,
-    { onRead, giveWay, noteEveryMs = leastMs, clock, signal }: ProgressOptions,
+    { onRead, giveWay, noteEveryMs = minIntervalMs, clock, signal }: ProgressOptions,
     isConfirmed: () => boolean,
   ) {
     this.#signal = signal;
     this.#isConfirmed = isConfirmed;
     this.#clock = clockOf({ clock });
-    this.#written = this.#clock.monotonic();
+    this.#lastCheckpointAt = this.#clock.monotonic();
     this.#run = run;
     this.#onRead = onRead;
     this.#giveWay = giveWay;
@@ -81,7 +81,7 @@ export class ProgressNotes {
   }
 
   get #stepBytes(): number {
-    return Math.max(leastStep, this.#expected * stepShare);
+    return Math.max(minStepBytes, this.#expected * stepShare);
   }
 
   /** The longest part of a stream that this run has stored. */
@@ -99,8 +99,8 @@ export class ProgressNotes {
   }
 
   /**
-   * The next run takes a finished entry unchecked. So a stream stays a part if this run has something to report about
-   * it, or may have read it from another site.
+   * Marks a stream as complete. The next run adopts a complete entry without checking it. So the stream stays a partial
+   * checkpoint if it has findings that would be lost, or if it may have been read from another site.
    */
   finish(entry: StreamEntry, hasFindings: boolean): void {
     if (hasFindings || !this.#isConfirmed()) {
@@ -122,24 +122,26 @@ export class ProgressNotes {
   }
 
   stored(bytes: number): void {
-    this.#bytes += bytes;
-    this.#total += bytes;
-    const isDue = this.#bytes >= this.#stepBytes && this.#clock.monotonic() - this.#written >= this.#everyMs;
+    this.#bytesSinceCheckpoint += bytes;
+    this.#totalBytes += bytes;
+    const isDue =
+      this.#bytesSinceCheckpoint >= this.#stepBytes &&
+      this.#clock.monotonic() - this.#lastCheckpointAt >= this.#everyMs;
     if (!isDue || this.#writing || this.#hasEnded) return;
-    this.#bytes = 0;
+    this.#bytesSinceCheckpoint = 0;
     this.#writing = this.#run
       .note(this.#progress)
       // If the store is failing, writing the messages ends the run.
       .catch(() => {})
       .finally(() => {
         this.#writing = undefined;
-        this.#written = this.#clock.monotonic();
+        this.#lastCheckpointAt = this.#clock.monotonic();
       });
   }
 
   /** Resolves when the last checkpoint is recent enough to read on. */
   async room(): Promise<void> {
-    while (this.#writing && this.#bytes > stepsAhead * this.#stepBytes) await this.#writing;
+    while (this.#writing && this.#bytesSinceCheckpoint > stepsAhead * this.#stepBytes) await this.#writing;
     await this.#giveWay?.();
   }
 
@@ -151,7 +153,9 @@ export class ProgressNotes {
   /** Ends the run, with a last checkpoint of what it has not committed. Never rejects. */
   async end(): Promise<void> {
     this.#hasEnded = true;
-    const last = Promise.all(this.#storing).then(() => (this.#total < leastKeptBytes ? undefined : this.#progress));
+    const last = Promise.all(this.#storing).then(() =>
+      this.#totalBytes < minCheckpointBytes ? undefined : this.#progress,
+    );
     const ended = new AbortController();
     const ending = this.#run.end(last).finally(() => ended.abort());
     await (this.#signal?.aborted ? this.#clock.sleep(afterCancelMs, ended.signal) : ending);

@@ -12,11 +12,11 @@ import type { MessageSink } from "./read-messages.ts";
 import { snapshotDisturbsDeletes } from "./state-budget.ts";
 
 /** For a smaller stream, the server saves less than a tenth of a second. */
-const leastBytes = 64 * 1024 * 1024;
+const minStreamBytes = 64 * 1024 * 1024;
 /** A delivery costs the server by the message, and a snapshot by the byte. They cost the same at about this size. */
 const maxMessageBytes = 1024;
 /** A slower snapshot is given up, because it can block deletions and other snapshots. */
-const pace = { bytesPerMs: 20_000, afterMs: 5_000 };
+const minPace = { bytesPerMs: 20_000, afterMs: 5_000 };
 
 /** Whether a whole stream should be read by {@link readBlocks}. Pure. */
 export function suitsBlocks(
@@ -26,12 +26,12 @@ export function suitsBlocks(
   const { writes, endStatus: hasFlowControl } = versionRules(serverVersion);
   // Behind a leaf connection, the version is that of another server.
   if (writes !== "v1" || !hasFlowControl || topology === "unknown" || config.storage === "memory") return false;
-  const isCheaper = state.bytes >= leastBytes && state.bytes / state.messages <= maxMessageBytes;
+  const isCheaper = state.bytes >= minStreamBytes && state.bytes / state.messages <= maxMessageBytes;
   return isCheaper && !snapshotDisturbsDeletes({ config }, serverVersion);
 }
 
-/** Reading by sequence either gets past these, or explains them. */
-const ofSnapshot = ignoring(
+/** After these errors the caller reads by sequence, which either works or fails with a better message. */
+const ignoreSnapshotFailure = ignoring(
   "SNAPSHOT_FAILED",
   "SNAPSHOT_STALLED",
   "SNAPSHOT_INCOMPLETE",
@@ -64,7 +64,8 @@ export async function readBlocks(
     const last = batch.rows.sequence[batch.count - 1] as number;
     hasGap ||= live.countUpTo(last) !== taken.count + batch.count;
     if (hasGap) return;
-    [taken.count, taken.last] = [taken.count + batch.count, last];
+    taken.count += batch.count;
+    taken.last = last;
     sink.messages(batch);
   };
   // The last message is left to the caller, whose reading ends with the check that this is still the same stream.
@@ -77,10 +78,11 @@ export async function readBlocks(
     const began = clock.monotonic();
     for await (const chunk of (await snapshotStream(connection, info.config.name, options)).chunks) {
       for (const _step of reader.pushInSteps(chunk)) await sink.room();
-      if (hasGap || clock.monotonic() - began > pace.afterMs + reader.decodedBytes / pace.bytesPerMs) break;
+      const allowedMs = minPace.afterMs + reader.decodedBytes / minPace.bytesPerMs;
+      if (hasGap || clock.monotonic() - began > allowedMs) break;
     }
   } catch (error) {
-    ofSnapshot(error);
+    ignoreSnapshotFailure(error);
   } finally {
     await connection.close();
   }

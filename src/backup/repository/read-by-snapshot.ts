@@ -43,12 +43,12 @@ export async function readBySnapshot<Sink extends MessageSink & { readonly taken
   const estimated = await estimateLive(session, info);
   let sink = openSink();
   let cipher: ArchiveFile["cipher"];
-  const read = (file: ArchiveFile, live: SequenceRanges): ArchiveReading => {
+  const startReading = (file: ArchiveFile, live: SequenceRanges): ArchiveReading => {
     ({ cipher } = file);
     if (sink.taken.count > 0) sink = openSink();
     return new ArchiveReading(file, live, sink);
   };
-  const readMeanwhile = (file: ArchiveFile): ArchiveReading => read(file, estimated);
+  const readMeanwhile = (file: ArchiveFile): ArchiveReading => startReading(file, estimated);
   const options = { stream, path, fileName: archiveName, consumers: false, signal, readMeanwhile };
   const { received } = await takeProvenArchive(session, options, info);
   const archive = { path: join(path, received.fileName), cipher };
@@ -58,10 +58,11 @@ export async function readBySnapshot<Sink extends MessageSink & { readonly taken
     kernels: () => Kernels.create(),
     known: { messages: received.state.messages, first: received.state.first_seq },
   });
+  // If the estimate has filtered out live messages, read the file again with the exact sequences.
   if (live.ranges.difference(sink.taken).count > 0) {
-    const again = read(archive, live.ranges);
-    again.available(bytes);
-    await again.finish();
+    const secondPass = startReading(archive, live.ranges);
+    secondPass.available(bytes);
+    await secondPass.finish();
   }
   return { sink, live: live.ranges, lastSequence };
 }

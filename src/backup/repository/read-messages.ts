@@ -21,7 +21,7 @@ export interface SequenceReading extends Pick<CaptureOptions, "signal" | "furthe
   readonly isEnough?: (sequence: number) => boolean;
 }
 
-const enough = new Error("enough was read");
+const stopReading = new Error("enough was read");
 
 /**
  * Reads a stream message by message, from a sequence to the last one in `info`. Returns false if `isEnough` ended it.
@@ -41,18 +41,18 @@ export async function readFromSequence(
   const share = (state.last_seq - first + 1) / Math.max(1, state.last_seq - state.first_seq + 1);
   const messages = Math.max(1, Math.round(state.messages * share));
   const rest = { ...info, state: { ...state, first_seq: first, messages, bytes: state.bytes * share } };
-  let isAll = true;
+  let hasReachedEnd = true;
   await captureStream(api, rest, {
     sink: {
       take: (...message) => {
         batcher.take(...message);
-        if (isEnough?.(message[0])) throw enough;
+        if (isEnough?.(message[0])) throw stopReading;
       },
       batch: (batch) => {
         const last = batch.rows.sequence[batch.count - 1] as number;
         batcher.flush();
         sink.messages(batch);
-        if (isEnough?.(last)) throw enough;
+        if (isEnough?.(last)) throw stopReading;
       },
       room: () => sink.room(),
     },
@@ -62,11 +62,11 @@ export async function readFromSequence(
     further,
     sparesConsumer,
   }).catch((error: unknown) => {
-    if (error !== enough) throw error;
-    isAll = false;
+    if (error !== stopReading) throw error;
+    hasReachedEnd = false;
   });
   batcher.flush();
-  return isAll;
+  return hasReachedEnd;
 }
 
 /** The stream as if it ended at that sequence, with its counts scaled to match. */

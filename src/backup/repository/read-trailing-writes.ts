@@ -25,12 +25,14 @@ export interface ReadStream extends ExactState, Pick<StreamRecord, "through" | "
 const maxObjectPasses = 12;
 /** Publishers that never pause can be inside a batch at the end of many passes. */
 const maxBatchPasses = 40;
+const maxIdlePasses = 5;
 /** A reader that is slower than the publishers must stop somewhere: this long after its planned end. */
 const overtimeMs = 2_000;
 
 /**
- * Reads on after the end of a reading, until no write is caught halfway. A key or an object that is overwritten all the
- * time has no value up to any fixed sequence, not even in a snapshot. And an atomic batch is only right as a whole.
+ * Continues past the planned last sequence until no write is half captured. There are two cases. A key or an object
+ * was overwritten before it was read, so its only value now lies beyond that sequence, even in a server snapshot. Or
+ * the sequence is inside an atomic batch, which must be restored as a whole.
  *
  * `hasMissed`: messages may have been overwritten before they were read.
  */
@@ -42,11 +44,15 @@ export async function readTrailingWrites(
   const { sink, through, info } = read;
   const { objects } = sink.writes;
   const isBehind = hasMissed && overwritesMessages(info.config);
-  if (!isBehind && !(sink.writes.last.isOpen && sink.writes.last.sequence >= through)) return read;
+  const endsInsideBatch = sink.writes.last.isOpen && sink.writes.last.sequence >= through;
+  if (!isBehind && !endsInsideBatch) return read;
+
   sink.cut();
   const readRest = async (): Promise<Pick<ReadStream, "incomplete">> => {
-    const values = isBehind ? await (objects ? readObjects : readKeys)(context, read) : undefined;
-    return { incomplete: (await finishBatch(context, read)) ?? values };
+    const readNewValues = objects ? readObjects : readKeys;
+    const valueWarning = isBehind ? await readNewValues(context, read) : undefined;
+    const batchWarning = await finishBatch(context, read);
+    return { incomplete: batchWarning ?? valueWarning };
   };
   const { incomplete } = (await unlessTooLarge(readRest())) ?? {
     incomplete: "messages published during the backup may be missing (possibly too large for the leaf node connection)",
@@ -58,8 +64,8 @@ export async function readTrailingWrites(
 }
 
 /**
- * Reads what came since the last pass, and what comes meanwhile. `until` ends the pass early. Returns whether the sink
- * now has all that the stream had at one moment, and so whatever replaced the messages that it missed before.
+ * Reads the messages published since the last pass. `until` ends the pass early. Returns whether the reader has
+ * caught up, in which case it has the replacement of every message that it missed.
  */
 async function readPass(
   context: StoreContext,
@@ -76,12 +82,18 @@ async function readPass(
     return until?.isDone || clock.monotonic() > (deadline ?? Number.POSITIVE_INFINITY);
   };
   const further = overwritesMessages(config) ? 2 ** 32 : 0;
-  const isAll = await readFromSequence(session, info, last + 1, { sink: until ?? sink, signal, further, isEnough });
+  const hasReachedEnd = await readFromSequence(session, info, last + 1, {
+    sink: until ?? sink,
+    signal,
+    further,
+    isEnough,
+  });
   const read = sink.taken.above(last);
-  return isAll || read.count >= Math.max(info.state.last_seq, read.last) - last;
+  const published = Math.max(info.state.last_seq, read.last) - last;
+  return hasReachedEnd || read.count >= published;
 }
 
-/** Gets a value of every key. Returns what may be missing. */
+/** Gets a value of every key. Returns a warning if that fails. */
 async function readKeys(context: StoreContext, read: ReadStream): Promise<string | undefined> {
   const { session, signal } = context;
   const { sink, info, through } = read;
@@ -102,7 +114,7 @@ async function readKeys(context: StoreContext, read: ReadStream): Promise<string
     : "keys may be missing from the backup because they were overwritten faster than they could be read";
 }
 
-/** Gets a whole version of every object. Returns what may be missing. */
+/** Gets a whole version of every object. Returns a warning if that fails. */
 async function readObjects(context: StoreContext, read: ReadStream): Promise<string | undefined> {
   const { sink, info, through } = read;
   let names: readonly string[] = [];
@@ -115,14 +127,14 @@ async function readObjects(context: StoreContext, read: ReadStream): Promise<str
   return `objects may be missing from the backup because they were overwritten faster than they could be read${which}`;
 }
 
-/** Reads up to the commit of an atomic batch. Returns what is missing. */
+/** Reads up to the commit of an atomic batch. Returns a warning if that fails. */
 async function finishBatch(context: StoreContext, read: ReadStream): Promise<string | undefined> {
   const { sink, info, through } = read;
   const overwrites = overwritesMessages(info.config);
   const isPartial = (): boolean => {
-    const { sequence, position, isOpen } = sink.writes.last;
+    const { sequence, isOpen } = sink.writes.last;
     // The next batch may have overwritten a part of this one before it was read.
-    return isOpen || (overwrites && sequence > through && sink.taken.above(sequence - position).count < position);
+    return isOpen || (overwrites && sequence > through && lastBatchHasGap(sink));
   };
   let idle = 0;
   for (let pass = 0; pass < maxBatchPasses && isPartial(); pass++) {
@@ -130,7 +142,7 @@ async function finishBatch(context: StoreContext, read: ReadStream): Promise<str
     await readPass(context, read, isOpen ? upToCommit(sink, overwrites) : undefined);
     if (sink.writes.last.sequence > last) continue;
     // The stream itself ends here, for example because its last message was deleted.
-    if (++idle === 5) return undefined;
+    if (++idle === maxIdlePasses) return undefined;
     await pause(context, 100);
   }
   return sink.writes.last.isOpen
@@ -138,10 +150,15 @@ async function finishBatch(context: StoreContext, read: ReadStream): Promise<str
     : undefined;
 }
 
+function lastBatchHasGap({ writes, taken }: StreamSink): boolean {
+  const { sequence, position } = writes.last;
+  return taken.above(sequence - position).count < position;
+}
+
 /** Passes messages on up to the next commit. If keys of the batch were overwritten meanwhile, it passes on all. */
 function upToCommit(sink: StreamSink, overwrites: boolean): MessageSink & { readonly isDone: boolean } {
-  const { sequence, position } = sink.writes.last;
-  let hasGap = overwrites && sink.taken.above(sequence - position).count < position;
+  const { sequence } = sink.writes.last;
+  let hasGap = overwrites && lastBatchHasGap(sink);
   let next = sequence + 1;
   const until = {
     isDone: false,

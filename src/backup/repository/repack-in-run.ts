@@ -1,11 +1,11 @@
 import { readRepacks } from "../../repository/reports/repacks.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamInRun } from "./account-backup.ts";
 import type { AccountStreams } from "./account-streams.ts";
-import type { AccountsOfRun, NamedSession } from "./named-accounts.ts";
+import type { AccountsOfRun } from "./named-accounts.ts";
 import { type RepackedStreams, type RepackOptions, repackStreams } from "./repack-streams.ts";
-import type { StoreContext } from "./store-context.ts";
+import type { RunContext } from "./store-context.ts";
 
 /** A run that has stored its streams, and has not committed yet. */
 export interface StoredRun extends Pick<AccountStreams, "present"> {
@@ -28,7 +28,7 @@ export interface RepackedRun extends Omit<RepackedStreams, "moved"> {
  * {@link repackStreams} throws.
  */
 export async function repackInRun(
-  context: Omit<StoreContext, keyof NamedSession>,
+  context: RunContext,
   { accounts, present, results, entries, withinMs }: StoredRun,
 ): Promise<RepackedRun> {
   const { known, shard } = context.run;
@@ -37,14 +37,19 @@ export async function repackInRun(
   const since = [...known.values()]
     .filter((entry) => stored.has(keyOf(entry)))
     .reduce((earliest, { takenAt }) => Math.min(earliest, Date.parse(takenAt)), now);
-  // A backup that overlapped a repack has the later entries, and so has brought the old packs back.
+
+  // Race: a backup that overlapped a requested repack refers to the old packs again, so those stay due.
   const recent = context.restores.reports.filter(({ time }) => withinMs > 0 && now - time.getTime() < withinMs);
   const asked = new Set((await readRepacks(context.repository, recent)).flatMap(({ packs }) => packs));
   const revisit: RepackOptions["revisit"] = async (wanted, work) => {
-    await accounts.visit(new Map(), { streams: wanted.map((account) => `${account}/*`), shard }, async (one) => {
-      await work({ ...context, ...one, mergeBudget: undefined });
-      return { present: present.filter(({ account }) => account === one.account) };
-    });
+    await accounts.visit(
+      new Map(),
+      { streams: wanted.map((account) => `${account}/*`), shard },
+      async (accountSession) => {
+        await work({ ...context, ...accountSession, mergeBudget: undefined });
+        return { present: present.filter(({ account }) => account === accountSession.account) };
+      },
+    );
   };
   const isStored = (entry: StreamEntry): boolean => stored.has(keyOf(entry));
   const { moved, ...repacked } = await repackStreams(
@@ -54,11 +59,14 @@ export async function repackInRun(
   return {
     ...repacked,
     known: new Map([...known].map(([key, entry]) => [key, moved.get(key)?.entry ?? entry])),
-    results: results.map((one) => {
-      const again = moved.get(keyOf(one));
-      if (again === undefined || one.status === "failed") return one;
-      const isNew = ({ text }: Unexpected): boolean => one.unexpected.every((told) => told.text !== text);
-      return { ...one, entry: again.entry, unexpected: [...one.unexpected, ...again.unexpected.filter(isNew)] };
-    }),
+    results: results.map((result) => withMovedEntry(result, moved)),
   };
+}
+
+function withMovedEntry(result: StreamInRun, moved: RepackedStreams["moved"]): StreamInRun {
+  const move = moved.get(keyOf(result));
+  if (move === undefined || result.status === "failed") return result;
+  const reported = new Set(result.unexpected.map(({ text }) => text));
+  const newFindings = move.unexpected.filter(({ text }) => !reported.has(text));
+  return { ...result, entry: move.entry, unexpected: [...result.unexpected, ...newFindings] };
 }

@@ -1,3 +1,6 @@
+// Carries out a repack: copies the live messages out of packs that also hold deleted ones, so that a prune can erase
+// those packs. A write-only key cannot read the repository's messages, and reads them from the server instead.
+
 import { isRelightError } from "../../errors.ts";
 import type { PieceWriter } from "../../repository/snapshots/catalogue.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -24,7 +27,7 @@ export interface Repack {
 }
 
 export interface LeftStream extends Pick<StreamEntry, "account" | "stream"> {
-  /** Why, for people. */
+  /** The reason, as shown to the user. */
   readonly text: string;
 }
 
@@ -51,55 +54,103 @@ export interface RepackOptions extends RepackContext, Pick<StoreContext, "progre
  * nothing. A stream that fails keeps its entry. Throws CANCELLED, and the store's errors while it plans.
  */
 export async function repackStreams(options: RepackOptions, entries: readonly StreamEntry[]): Promise<RepackedStreams> {
-  const { repository, run, signal } = options;
   const { packs, moves, unread, late, kept } = await planRepack(options, entries, options.turn);
-  const left = new Map<StreamEntry, string>([
-    ...unread.map((entry) => [entry, "the last backup cannot be read"] as const),
-    ...late.map((entry) => [entry, "the repack limit for a single backup was reached"] as const),
-  ]);
-  const moved = new Map<string, Moved>();
-  const writers: PieceWriter[] = [];
-  const newWriter = (): PieceWriter => writers[writers.push(run.newWriter()) - 1] as PieceWriter;
-  let shared: PieceWriter | undefined;
-  const move = async (one: StreamMove, work: (writer: PieceWriter) => Promise<Moved | undefined>): Promise<void> => {
-    shared ??= newWriter();
-    const writer = needsOwnPacks(one) ? newWriter() : shared;
-    try {
-      const result = await work(writer);
-      if (result) moved.set(keyOf(one.entry), result);
-    } catch (error) {
-      signal?.throwIfAborted();
-      // The backup is complete without it. If a pack could not be written, the commit fails.
-      if (!isRelightError(error)) throw error;
-      left.set(one.entry, error.message);
-    }
-    if (writer !== shared) await writer.finish();
+  const mover = new StreamMover(options, packs);
+  for (const entry of unread) mover.failures.set(entry, "the last backup cannot be read");
+  for (const entry of late) mover.failures.set(entry, "the repack limit for a single backup was reached");
+  if (moves.length > 0) await mover.moveAll(moves);
+
+  const repack = {
+    packs: packs.size,
+    bytes: mover.storedBytes,
+    left: [...mover.failures].map(([{ account, stream }, text]) => ({ account, stream, text })),
+    kept: kept.map(({ account, stream }) => ({ account, stream })),
   };
-  if (moves.length > 0 && repository.readsMessages) {
-    const sieve = new SegmentSieve(repository.hash);
-    for (const one of moves) await move(one, (writer) => fromRepository(options, one.entry, { packs, writer, sieve }));
-  } else if (moves.length > 0) {
-    const stored = moves.filter(({ entry }) => options.isStored(entry));
-    const byAccount = Map.groupBy(stored, ({ entry }) => entry.account);
-    await options.revisit([...byAccount.keys()], async (context) => {
-      for (const one of byAccount.get(context.account) ?? [])
-        await move(one, (writer) => fromServer({ ...context, leaving: { packs, writer } }, one.entry));
-    });
-  }
-  await shared?.finish();
-  if (moves.length > 0) await run.flush();
-  for (const { entry } of moves.filter((one) => !left.has(one.entry))) {
-    const now = moved.get(keyOf(entry))?.entry;
-    if (now && (repository.readsMessages || !(await needsOneOf(options, now, packs)))) continue;
-    left.set(entry, "the repository key is write-only, and this backup did not read the messages from the server");
-  }
-  const bytes = writers.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
-  const named = [...left].map(([{ account, stream }, text]) => ({ account, stream, text }));
-  const unreleased = kept.map(({ account, stream }) => ({ account, stream }));
-  return { repack: { packs: packs.size, bytes, left: named, kept: unreleased }, packs, moved };
+  return { repack, packs, moved: mover.moved };
 }
 
-/** The entry keeps its moment, so this works however busy the stream is, and for one that the run has not seen. */
+/** Moves streams out of a set of packs, one stream at a time. */
+class StreamMover {
+  readonly #options: RepackOptions;
+  readonly #packs: ReadonlySet<string>;
+  readonly #writers: PieceWriter[] = [];
+  /** For the streams that are too small for packs of their own. */
+  #sharedWriter: PieceWriter | undefined;
+  readonly moved = new Map<string, Moved>();
+  /** The streams that still need the old packs, each with the reason. */
+  readonly failures = new Map<StreamEntry, string>();
+
+  constructor(options: RepackOptions, packs: ReadonlySet<string>) {
+    this.#options = options;
+    this.#packs = packs;
+  }
+
+  get storedBytes(): number {
+    return this.#writers.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
+  }
+
+  async moveAll(moves: readonly StreamMove[]): Promise<void> {
+    const { repository, run } = this.#options;
+    if (repository.readsMessages) await this.#moveFromRepository(moves);
+    else await this.#moveFromServer(moves);
+    await this.#sharedWriter?.finish();
+    await run.flush();
+
+    for (const { entry } of moves) {
+      if (this.failures.has(entry) || (await this.#hasLeftOldPacks(entry))) continue;
+      this.failures.set(
+        entry,
+        "the repository key is write-only, and this backup did not read the messages from the server",
+      );
+    }
+  }
+
+  async #moveFromRepository(moves: readonly StreamMove[]): Promise<void> {
+    const sieve = new SegmentSieve(this.#options.repository.hash);
+    const packs = this.#packs;
+    for (const move of moves)
+      await this.#move(move, (writer) => fromRepository(this.#options, move.entry, { packs, writer, sieve }));
+  }
+
+  async #moveFromServer(moves: readonly StreamMove[]): Promise<void> {
+    const reachable = moves.filter(({ entry }) => this.#options.isStored(entry));
+    const byAccount = Map.groupBy(reachable, ({ entry }) => entry.account);
+    const packs = this.#packs;
+    await this.#options.revisit([...byAccount.keys()], async (context) => {
+      for (const move of byAccount.get(context.account) ?? [])
+        await this.#move(move, (writer) => fromServer({ ...context, leaving: { packs, writer } }, move.entry));
+    });
+  }
+
+  async #move(move: StreamMove, copy: (writer: PieceWriter) => Promise<Moved | undefined>): Promise<void> {
+    this.#sharedWriter ??= this.#newWriter();
+    const writer = needsOwnPacks(move) ? this.#newWriter() : this.#sharedWriter;
+    try {
+      const result = await copy(writer);
+      if (result) this.moved.set(keyOf(move.entry), result);
+    } catch (error) {
+      this.#options.signal?.throwIfAborted();
+      // The backup is complete without the move. If a pack could not be written, the commit fails.
+      if (!isRelightError(error)) throw error;
+      this.failures.set(move.entry, error.message);
+    }
+    if (writer !== this.#sharedWriter) await writer.finish();
+  }
+
+  #newWriter(): PieceWriter {
+    const writer = this.#options.run.newWriter();
+    this.#writers.push(writer);
+    return writer;
+  }
+
+  async #hasLeftOldPacks(entry: StreamEntry): Promise<boolean> {
+    const newEntry = this.moved.get(keyOf(entry))?.entry;
+    if (!newEntry) return false;
+    return this.#options.repository.readsMessages || !(await needsOneOf(this.#options, newEntry, this.#packs));
+  }
+}
+
+/** The entry keeps its point in time, so this also works for a busy stream, and for one that the run has not read. */
 async function fromRepository(
   { repository, run, progress, signal }: RepackOptions,
   entry: StreamEntry,
@@ -111,8 +162,8 @@ async function fromRepository(
   progress.expect(leaving.reduce((sum, { bytes }) => sum + bytes, 0));
   for await (const [segment, stored] of repository.readPieces(leaving, { isShared: true })) {
     signal?.throwIfAborted();
-    const { content, ...about } = sieve.keep(segment, stored, record.live);
-    replaced.set(segment, about.messages > 0 ? [{ ...about, ...(await writer.add(content)) }] : []);
+    const { content, ...metadata } = sieve.keep(segment, stored, record.live);
+    replaced.set(segment, metadata.messages > 0 ? [{ ...metadata, ...(await writer.add(content)) }] : []);
     progress.read(segment.bytes);
     await progress.room();
   }

@@ -22,20 +22,23 @@ export interface WatchOptions {
   readonly isSafety?: boolean | undefined;
 }
 
-const attempts = 3;
+const maxListAttempts = 3;
 
 /**
- * What a run knows of restores. Those that had ended before it asked the server can explain a stream. Of a stream that
- * was restored meanwhile, the run may have seen any stage.
+ * Tracks restores during a backup run, so that their effects are not mistaken for data loss.
+ *
+ * A restore that ended before the first refresh can explain a stream's state. One that overlaps the run is a race:
+ * the run may have seen any intermediate state. Its stream is marked as busy, and postponed to the next run.
  */
 export class RestoreWatch {
   readonly #repository: Repository;
   readonly #options: WatchOptions;
   /** Streams that a restore has worked on since the first refresh, by "ACCOUNT/STREAM". */
   readonly #busy = new Set<string>();
-  #earlier: ReadonlySet<RestoreRecord> | undefined;
-  #reading: Promise<void> = Promise.resolve();
-  #next: Promise<void> | undefined;
+  /** The records of the first refresh. */
+  #initialRecords: ReadonlySet<RestoreRecord> | undefined;
+  #currentRead: Promise<void> = Promise.resolve();
+  #queuedRead: Promise<void> | undefined;
   /** As of the last refresh. */
   records: readonly RestoreRecord[] = [];
   reports: readonly ReportName[] = [];
@@ -54,17 +57,17 @@ export class RestoreWatch {
   }
 
   /**
-   * Reads the repository. Call it before the server is asked, and again before a stream is judged. Streams that ask
-   * together share one listing. Throws the store's errors.
+   * Reloads the restores. Call it before the first request to the server, and again before a loss is reported. The read
+   * always starts after the call, and concurrent callers share it. Throws the store's errors.
    */
   refresh(): Promise<void> {
     const begin = (): Promise<void> => {
-      this.#next = undefined;
-      this.#reading = this.#read();
-      return this.#reading;
+      this.#queuedRead = undefined;
+      this.#currentRead = this.#read();
+      return this.#currentRead;
     };
-    this.#next ??= this.#reading.then(begin, begin);
-    return this.#next;
+    this.#queuedRead ??= this.#currentRead.then(begin, begin);
+    return this.#queuedRead;
   }
 
   /** Whether a restore has worked on the stream during this run. */
@@ -72,7 +75,7 @@ export class RestoreWatch {
     return this.#busy.has(keyOf(stream));
   }
 
-  /** The same, and the stream then counts as postponed. */
+  /** Like `isBusy`, but also adds a busy stream to `postponed`. */
   postpones({ account, stream }: Named): boolean {
     const isBusy = this.isBusy({ account, stream });
     if (isBusy) this.postponed.set(keyOf({ account, stream }), { account, stream });
@@ -84,7 +87,7 @@ export class RestoreWatch {
    * restore is returned as if it had just vanished. `isExpected` leaves out the deletions that are no loss. Throws the
    * store's errors.
    */
-  async reallyGone(
+  async findLostStreams(
     unlisted: readonly StreamEntry[],
     isExpected: (entry: StreamEntry) => Promise<boolean>,
   ): Promise<readonly StreamEntry[]> {
@@ -94,36 +97,45 @@ export class RestoreWatch {
     const expected = await Array.fromAsync(readAhead(missing, 8, isExpected));
     const gone = missing
       .filter((_entry, index) => !expected[index])
-      .map((entry) => (this.since(entry).some(this.#isHere) ? { ...entry, vanishedAt: null } : entry));
-    const fresh = gone.filter(({ vanishedAt }) => vanishedAt === null);
+      .map((entry) => (this.since(entry).some(this.#isOnThisSite) ? { ...entry, vanishedAt: null } : entry));
+    const newlyMissing = gone.filter(({ vanishedAt }) => vanishedAt === null);
     // A copy that vanishes with other streams was not deleted on purpose.
-    if (fresh.length === 0 || !(await areSpareCopies(this.#repository, fresh, this.reports))) return gone;
-    this.deletedCopies.push(...fresh);
+    if (newlyMissing.length === 0 || !(await areSpareCopies(this.#repository, newlyMissing, this.reports))) return gone;
+    this.deletedCopies.push(...newlyMissing);
     return gone.filter(({ vanishedAt }) => vanishedAt !== null);
   }
 
-  readonly #isHere = ({ site }: Pick<RestoreRecord, "site">): boolean => !isOtherSite(site, this.#options.site);
+  readonly #isOnThisSite = ({ site }: Pick<RestoreRecord, "site">): boolean => !isOtherSite(site, this.#options.site);
 
   async #read(): Promise<void> {
-    const { known, now, isSafety } = this.#options;
-    let reports = await listReports(this.#repository);
-    for (let attempt = 1; !isSafety && attempt <= attempts; attempt++) {
-      const underWay = await readUnderWay(this.#repository, reports, new Date(now()));
-      for (const { account, streams } of underWay?.filter(this.#isHere) ?? []) {
-        for (const stream of streams) this.#busy.add(keyOf({ account, stream }));
-      }
-      if (underWay) break;
-      reports = await listReports(this.#repository);
-    }
+    const { known, isSafety } = this.#options;
+    const reports = isSafety ? await listReports(this.#repository) : await this.#markRunningRestores();
     this.reports = reports;
     this.records = await readRestores(this.#repository, { after: [...known.values()], withOpenLosses: true, reports });
-    if (this.#earlier === undefined) {
-      this.#earlier = new Set(this.records);
+    if (this.#initialRecords === undefined) {
+      this.#initialRecords = new Set(this.records);
       this.since = restoresSince(this.records);
       this.tails = restoredTails(this.records);
     }
-    for (const one of isSafety ? [] : this.records) {
-      if (!this.#earlier.has(one) && this.#isHere(one)) this.#busy.add(keyOf(one));
+    if (isSafety) return;
+    for (const restore of this.records) {
+      const hasEndedDuringRun = !this.#initialRecords.has(restore);
+      if (hasEndedDuringRun && this.#isOnThisSite(restore)) this.#busy.add(keyOf(restore));
     }
+  }
+
+  /** Marks the streams of running restores as busy, and returns the listing of the reports. */
+  async #markRunningRestores(): Promise<readonly ReportName[]> {
+    for (let attempt = 1; attempt <= maxListAttempts; attempt++) {
+      const reports = await listReports(this.#repository);
+      const running = await readUnderWay(this.#repository, reports, new Date(this.#options.now()));
+      // A notice was renewed or withdrawn after the listing, which therefore lacks its successor.
+      if (running === undefined) continue;
+      for (const { account, streams } of running.filter(this.#isOnThisSite)) {
+        for (const stream of streams) this.#busy.add(keyOf({ account, stream }));
+      }
+      return reports;
+    }
+    return await listReports(this.#repository);
   }
 }

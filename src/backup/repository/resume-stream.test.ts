@@ -4,7 +4,7 @@ import { BackupScene } from "../../../test/support/backup-scene.ts";
 import { Run } from "../../repository/runs/run.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { ProgressNotes } from "./progress-notes.ts";
-import { resumeAfter, resumeAnew } from "./resume-stream.ts";
+import { resumeFull, resumeIncremental } from "./resume-stream.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** A backup up to sequence 11, a checkpoint that adds 12 in a second pack, and a stream that ends at 13. */
@@ -33,7 +33,7 @@ async function interruptBackup(scene: BackupScene) {
       damaged: new Set(),
       ...fields,
     };
-    return [context as StoreContext, { info: server.streamInfo("S"), takenAt: now() }] as const;
+    return [context as unknown as StoreContext, { info: server.streamInfo("S"), takenAt: now() }] as const;
   };
   return { backup, checkpoint, inputs };
 }
@@ -48,17 +48,17 @@ describe("a checkpoint", () => {
     using scene = await BackupScene.start();
     const { backup, checkpoint, inputs } = await interruptBackup(scene);
     const stored = { through: 13, added: { messages: 1 }, segments: checkpoint.segments };
-    assert.partialDeepStrictEqual(await resumeAfter(...inputs(checkpoint), backup), { kind: "stored", stored });
-    assert.partialDeepStrictEqual(await resumeAnew(...inputs(checkpoint), undefined), stored);
-    assert.partialDeepStrictEqual(await resumeAnew(...inputs(checkpoint), { ...backup, segments: [] }), stored);
+    assert.partialDeepStrictEqual(await resumeIncremental(...inputs(checkpoint), backup), { kind: "stored", stored });
+    assert.partialDeepStrictEqual(await resumeFull(...inputs(checkpoint), undefined), stored);
+    assert.partialDeepStrictEqual(await resumeFull(...inputs(checkpoint), { ...backup, segments: [] }), stored);
   });
 
   it("is discarded if any of its packs is damaged or being repacked, or if it is of another stream", async () => {
     using scene = await BackupScene.start();
     const { backup, checkpoint, inputs } = await interruptBackup(scene);
     const assertDiscarded = async (...args: Parameters<typeof inputs>): Promise<void> => {
-      assert.equal(await resumeAfter(...inputs(...args), backup), undefined);
-      assert.equal(await resumeAnew(...inputs(...args), undefined), undefined);
+      assert.equal(await resumeIncremental(...inputs(...args), backup), undefined);
+      assert.equal(await resumeFull(...inputs(...args), undefined), undefined);
     };
     const packs = new Set(checkpoint.segments.map(({ pack }) => pack));
     assert.equal(packs.size, 2);
@@ -74,8 +74,8 @@ describe("a checkpoint", () => {
   it("must be ahead of the last backup, and neither hides nor continues a diverged one", async () => {
     using scene = await BackupScene.start();
     const { backup, checkpoint, inputs } = await interruptBackup(scene);
-    assert.equal(await resumeAfter(...inputs(checkpoint), checkpoint), undefined);
-    assert.equal((await resumeAfter(...inputs(checkpoint), withOtherMessages(backup)))?.kind, "diverged");
-    assert.equal(await resumeAnew(...inputs(checkpoint), backup), undefined);
+    assert.equal(await resumeIncremental(...inputs(checkpoint), checkpoint), undefined);
+    assert.equal((await resumeIncremental(...inputs(checkpoint), withOtherMessages(backup)))?.kind, "diverged");
+    assert.equal(await resumeFull(...inputs(checkpoint), backup), undefined);
   });
 });

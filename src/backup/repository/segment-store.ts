@@ -10,14 +10,17 @@ import type { ProgressNotes } from "./progress-notes.ts";
 /** A smaller segment joins its neighbours when they are written. */
 export const smallSegmentBytes = 256 * 1024;
 /** How many segments may wait to be compressed and written. */
-const waitingAtMost = 4;
+const maxPendingWrites = 4;
 
 type Progress = Pick<ProgressNotes, "read" | "storing" | "stored" | "room">;
 
-/** Cuts the messages of one stream into segments, and stores the new ones. */
+/**
+ * Cuts the messages of one stream into segments, and stores them. Segments are content-addressed, so existing ones
+ * are reused. Writes can finish out of order.
+ */
 export class SegmentStore {
   readonly #writer: PieceWriter;
-  readonly #known: ReadonlyMap<string, Segment>;
+  readonly #existingByName: ReadonlyMap<string, Segment>;
   readonly #cutter: SegmentCutter;
   readonly #stored: Promise<Segment>[] = [];
   readonly #progress: Progress | undefined;
@@ -35,7 +38,7 @@ export class SegmentStore {
   ) {
     this.#writer = writer;
     this.#progress = progress;
-    this.#known = new Map(known.map((segment) => [segment.name, segment]));
+    this.#existingByName = new Map(known.map((segment) => [segment.name, segment]));
     this.#cutter = new SegmentCutter(hash, (segment) => this.#store(segment));
   }
 
@@ -43,10 +46,10 @@ export class SegmentStore {
     this.#cutter.messages(batch);
   }
 
-  /** Resolves when there is room for more. Throws what the repository's store throws. */
+  /** Backpressure: resolves when more messages can be accepted. Throws the store's errors. */
   async room(): Promise<void> {
-    const most = this.#writer.isLean ? 1 : waitingAtMost;
-    while (this.#waiting.size >= most) await Promise.race(this.#waiting);
+    const limit = this.#writer.isLean ? 1 : maxPendingWrites;
+    while (this.#waiting.size >= limit) await Promise.race(this.#waiting);
     await this.#progress?.room();
   }
 
@@ -57,7 +60,7 @@ export class SegmentStore {
   /** The marks of the last messages, and of those that end the segment before. */
   get marks(): readonly MessageMark[] {
     const { marks } = this.#cutter;
-    const before = this.#cutMarks.findLast((one) => (one.at(-1)?.sequence ?? 0) < (marks[0]?.sequence ?? 0));
+    const before = this.#cutMarks.findLast((endMarks) => (endMarks.at(-1)?.sequence ?? 0) < (marks[0]?.sequence ?? 0));
     return [...(before ?? []), ...marks];
   }
 
@@ -69,7 +72,7 @@ export class SegmentStore {
   /** The stored segments up to the first gap, and the marks of their last messages. */
   get placed(): { readonly segments: readonly Segment[]; readonly marks: readonly MessageMark[] } {
     const gap = this.#placed.indexOf(undefined);
-    const placed = this.#placed.slice(0, gap < 0 ? undefined : gap).filter((one) => one !== undefined);
+    const placed = this.#placed.slice(0, gap < 0 ? undefined : gap).filter((slot) => slot !== undefined);
     return { segments: placed.map(({ segment }) => segment), marks: placed.at(-1)?.marks ?? [] };
   }
 
@@ -80,11 +83,13 @@ export class SegmentStore {
   }
 
   #store(segment: CutSegment): void {
-    const { content, marks, ...about } = segment;
+    const { content, marks, ...metadata } = segment;
     this.#progress?.read(segment.bytes);
     this.#cutMarks = [...this.#cutMarks.slice(-1), marks];
-    const known = this.#known.get(segment.name);
-    const stored = known ? Promise.resolve(known) : this.#writer.add(content).then((place) => ({ ...about, ...place }));
+    const existing = this.#existingByName.get(segment.name);
+    const stored = existing
+      ? Promise.resolve(existing)
+      : this.#writer.add(content).then((place) => ({ ...metadata, ...place }));
     const index = this.#stored.push(stored) - 1;
     this.#placed.push(undefined);
     this.#waiting.add(stored);
@@ -94,7 +99,7 @@ export class SegmentStore {
         this.#waiting.delete(stored);
         reuse(content);
         this.#placed[index] = { segment: placed, marks };
-        if (!known) this.#progress?.stored(segment.bytes);
+        if (!existing) this.#progress?.stored(segment.bytes);
       },
       () => {},
     );

@@ -26,16 +26,22 @@ const accountConcurrency = 6;
 const cutOffHint = (domain: string): string =>
   `Check the domain's leaf node connection. If the domain was removed permanently, skip it with ${Flag.exclude} ${shellCommand`${`*@${domain}/*`}`}.`;
 
-/** The accounts that the system account sees. Each is open only while its streams are read. */
+/**
+ * The accounts of an all-accounts backup. A survey through the system account discovers them and their streams, and
+ * also cross-checks what each account lists. An account is identified as "ACCOUNT" or "ACCOUNT@domain", and is
+ * connected only while its streams are read.
+ */
 export class SiteAccounts implements AccountsOfRun {
   readonly #source: SiteSource;
   readonly #survey: SiteSurvey;
   readonly #signal: AbortSignal | undefined;
-  readonly #seen: ReadonlyMap<string, readonly string[]>;
+  /** Stream names by account, from the survey. */
+  readonly #surveyed: ReadonlyMap<string, readonly string[]>;
   /** The survey, with what the last record knows of the parts that do not answer. */
   readonly #site: RecordedSite;
   /** The ids of the accounts that the site no longer has. */
   readonly #deleted: ReadonlySet<string>;
+  /** Stream names by account, including those last seen on servers that do not respond. */
   readonly #recorded: ReadonlyMap<string, readonly string[]>;
   readonly names: AccountNames;
 
@@ -44,7 +50,7 @@ export class SiteAccounts implements AccountsOfRun {
     this.#survey = survey;
     this.#signal = signal;
     this.#deleted = new Set(site.accounts.filter(({ vanishedAt }) => vanishedAt).map(({ id }) => id));
-    this.#seen = streamsOfSite({ accounts: survey.accounts.filter(({ id }) => !this.#deleted.has(id)) });
+    this.#surveyed = streamsOfSite({ accounts: survey.accounts.filter(({ id }) => !this.#deleted.has(id)) });
     this.#site = site;
     this.#recorded = streamsOfSite(site);
     this.names = new AccountNames(site.accounts);
@@ -64,7 +70,7 @@ export class SiteAccounts implements AccountsOfRun {
   readonly streamsOf = (account: string): readonly string[] => this.#recorded.get(account) ?? [];
 
   async serverTime(): Promise<Date | undefined> {
-    for (const identity of [...this.#seen.keys()].slice(0, 3)) {
+    for (const identity of [...this.#surveyed.keys()].slice(0, 3)) {
       await using session = await this.#open(identity).catch(ignoring());
       if (session) return await serverTime(session.api);
     }
@@ -76,7 +82,7 @@ export class SiteAccounts implements AccountsOfRun {
   }
 
   async visit<Result extends AccountWork>(
-    known: ReadonlyMap<string, StreamEntry>,
+    lastEntries: ReadonlyMap<string, StreamEntry>,
     selection: BackupSelection,
     work: (account: NamedSession) => Promise<Result>,
     { concurrency = accountConcurrency } = {},
@@ -87,9 +93,10 @@ export class SiteAccounts implements AccountsOfRun {
     const failedAccounts: FailedAccount[] = this.#survey.gaps.map(({ about, text }) => {
       return { account: about, error: new RelightError("SITE_INCOMPLETE", text) };
     });
-    failedAccounts.push(...this.#misnamed(existing, selection));
-    const stored = Map.groupBy(known.values(), ({ account }) => account);
-    const wanted = this.#wanted(stored, selection);
+    failedAccounts.push(...this.#findMisnamedAccounts(existing, selection));
+
+    const stored = Map.groupBy(lastEntries.values(), ({ account }) => account);
+    const wanted = this.#accountsToOpen(stored, selection);
     const accounts = [...wanted.keys()];
     const { done, failed } = await inEachAccount(
       { signal: this.#signal },
@@ -101,15 +108,17 @@ export class SiteAccounts implements AccountsOfRun {
         return result;
       },
     );
+
     for (const { account, error } of failed) {
-      // A deleted account lets nobody in, so the system account has to bear witness.
+      // A deleted account rejects every login, so only the survey can show that its streams are gone.
       // Servers without a meta leader may not have loaded the account's streams, so they prove nothing.
       if (this.#isEmpty(account) && error.code !== "STREAM_OFFLINE") {
-        vanished.push(...(stored.get(account) ?? []).filter((one) => isInShard(one, selection.shard)));
-      } else failedAccounts.push({ account, error: this.#unread(account, wanted.get(account) ?? [], error) });
+        vanished.push(...(stored.get(account) ?? []).filter((stream) => isInShard(stream, selection.shard)));
+      } else failedAccounts.push({ account, error: this.#describeFailure(account, wanted.get(account) ?? [], error) });
     }
-    const present = done.flatMap((one) => one.present);
-    const hidden = await this.#hidden(listed, present, selection);
+
+    const present = done.flatMap((result) => result.present);
+    const hidden = await this.#findHiddenStreams(listed, present, selection);
     failedAccounts.sort((a, b) => (this.names.nameOf(a.account) < this.names.nameOf(b.account) ? -1 : 1));
     return {
       done,
@@ -117,16 +126,10 @@ export class SiteAccounts implements AccountsOfRun {
       vanished,
       accounts: [...wanted.keys(), ...stored.keys()].map((account) => ({ account })),
       goneAccounts: [...new Set(vanished.map(({ account }) => account))].filter(
-        (one) => !existing.has(splitIdentity(one).account),
+        (identity) => !existing.has(splitIdentity(identity).account),
       ),
-      present: [...present, ...hidden, ...streamsIn(this.#recorded).filter((one) => !listed.has(one.account))],
-      failed: hidden.map((one) => {
-        const error = new RelightError(
-          "SITE_INCOMPLETE",
-          "the stream is visible to the system account but is not listed in its own account",
-        );
-        return { ...one, status: "failed", error };
-      }),
+      present: [...present, ...hidden, ...streamsIn(this.#recorded).filter((stream) => !listed.has(stream.account))],
+      failed: hidden.map((stream) => ({ ...stream, status: "failed", error: hiddenStreamError() })),
     };
   }
 
@@ -150,8 +153,8 @@ export class SiteAccounts implements AccountsOfRun {
   }
 
   /** A configuration file may name an account "A@B". Without a domain, that reads as the account A in the domain B. */
-  #misnamed(ids: ReadonlySet<string>, selection: BackupSelection): FailedAccount[] {
-    return [...this.#seen].flatMap(([account, all]) => {
+  #findMisnamedAccounts(ids: ReadonlySet<string>, selection: BackupSelection): FailedAccount[] {
+    return [...this.#surveyed].flatMap(([account, all]) => {
       if (ids.has(splitIdentity(account).account)) return [];
       const streams = all.filter((stream) => isSelected({ account, stream }, selection));
       const error = new RelightError(
@@ -161,12 +164,15 @@ export class SiteAccounts implements AccountsOfRun {
           hint: `Back up this account separately with its own credentials and without ${Flag.allAccounts}. Skip it in this backup with ${Flag.exclude}.`,
         },
       );
-      return streams.length > 0 ? { account, error: this.#unread(account, streams, error) } : [];
+      return streams.length > 0 ? { account, error: this.#describeFailure(account, streams, error) } : [];
     });
   }
 
   /** The accounts to open, each with the selected streams that it is known to have. */
-  #wanted(stored: ReadonlyMap<string, readonly StreamEntry[]>, selection: BackupSelection): Map<string, string[]> {
+  #accountsToOpen(
+    stored: ReadonlyMap<string, readonly StreamEntry[]>,
+    selection: BackupSelection,
+  ): Map<string, string[]> {
     const ids = new Set(this.#site.accounts.map(({ id }) => id));
     const served = this.#site.accounts.flatMap(({ id, domains, vanishedAt }) =>
       vanishedAt ? [] : domains.map(({ domain }) => accountIdentity(id, domain)),
@@ -174,24 +180,24 @@ export class SiteAccounts implements AccountsOfRun {
     const wanted = new Map<string, string[]>();
     for (const account of new Set([...served, ...stored.keys()])) {
       if (!ids.has(splitIdentity(account).account)) continue;
-      const last = (stored.get(account) ?? []).filter((one) => !one.vanishedAt).map(({ stream }) => stream);
-      const seen = new Set(this.#seen.get(account));
-      const streams = [...new Set([...this.streamsOf(account), ...last])].filter((stream) =>
+      const backedUp = (stored.get(account) ?? []).filter((stream) => !stream.vanishedAt).map(({ stream }) => stream);
+      const surveyed = new Set(this.#surveyed.get(account));
+      const streams = [...new Set([...this.streamsOf(account), ...backedUp])].filter((stream) =>
         isSelected({ account, stream }, selection),
       );
       const isExcluded = !isSelected({ account, stream: "*" }, { exclude: selection.exclude });
-      const isUnknown = !this.#isSeenWhole(account) && served.includes(account) && !isExcluded;
+      const isUnknown = !this.#isFullySurveyed(account) && served.includes(account) && !isExcluded;
       // Every run notices the streams that are gone, selected or not.
-      const hasLost =
-        this.#isSeenWhole(account) &&
-        last.some((stream) => !seen.has(stream) && isInShard({ account, stream }, selection.shard));
-      if (streams.length > 0 || isUnknown || hasLost) wanted.set(account, streams.sort());
+      const hasMissingStreams =
+        this.#isFullySurveyed(account) &&
+        backedUp.some((stream) => !surveyed.has(stream) && isInShard({ account, stream }, selection.shard));
+      if (streams.length > 0 || isUnknown || hasMissingStreams) wanted.set(account, streams.sort());
     }
     return wanted;
   }
 
   /** Whether all servers that may hold streams of the account have answered. */
-  #isSeenWhole(identity: string): boolean {
+  #isFullySurveyed(identity: string): boolean {
     const { account, domain } = splitIdentity(identity);
     const { gaps, servers } = this.#survey;
     // The leaf node of a deleted account never answers again.
@@ -200,13 +206,13 @@ export class SiteAccounts implements AccountsOfRun {
   }
 
   #isEmpty(identity: string): boolean {
-    return this.#isSeenWhole(identity) && !this.#seen.has(identity);
+    return this.#isFullySurveyed(identity) && !this.#surveyed.has(identity);
   }
 
-  #unread(identity: string, streams: readonly string[], error: RelightError): RelightError {
+  #describeFailure(identity: string, streams: readonly string[], error: RelightError): RelightError {
     const { domain } = splitIdentity(identity);
     const isCutOff =
-      isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT") && !this.#seen.has(identity) && domain !== null;
+      isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT") && !this.#surveyed.has(identity) && domain !== null;
     const why = isCutOff ? `JetStream domain ${domain} did not respond` : error.message;
     const which = `failed to back up ${countText(streams.length, "stream")} (${shortNameList(streams)}). Cause: `;
     return new RelightError(error.code, `${streams.length > 0 ? which : ""}${why}`, {
@@ -217,17 +223,29 @@ export class SiteAccounts implements AccountsOfRun {
   }
 
   /** Selected streams that their account did not list, although the system account saw them before and after. */
-  async #hidden(listed: ReadonlySet<string>, present: readonly Named[], selection: BackupSelection): Promise<Named[]> {
-    const found = new Set(present.map(keyOf));
-    const lacking = streamsIn(this.#seen).filter(
-      (one) => listed.has(one.account) && !found.has(keyOf(one)) && isSelected(one, selection),
+  async #findHiddenStreams(
+    listed: ReadonlySet<string>,
+    present: readonly Named[],
+    selection: BackupSelection,
+  ): Promise<Named[]> {
+    const presentKeys = new Set(present.map(keyOf));
+    const lacking = streamsIn(this.#surveyed).filter(
+      (stream) => listed.has(stream.account) && !presentKeys.has(keyOf(stream)) && isSelected(stream, selection),
     );
     if (lacking.length === 0) return [];
-    const again = await this.#source.survey(this.#signal).catch(ignoring("CONNECTION_LOST", "PERMISSION_DENIED"));
-    const still = new Set(streamsIn(streamsOfSite(again ?? this.#survey)).map(keyOf));
-    return lacking.filter((one) => still.has(keyOf(one)));
+    const secondSurvey = await this.#source
+      .survey(this.#signal)
+      .catch(ignoring("CONNECTION_LOST", "PERMISSION_DENIED"));
+    const stillVisible = new Set(streamsIn(streamsOfSite(secondSurvey ?? this.#survey)).map(keyOf));
+    return lacking.filter((stream) => stillVisible.has(keyOf(stream)));
   }
 }
 
 const streamsIn = (streams: ReadonlyMap<string, readonly string[]>): Named[] =>
   [...streams].flatMap(([account, names]) => names.map((stream) => ({ account, stream })));
+
+const hiddenStreamError = (): RelightError =>
+  new RelightError(
+    "SITE_INCOMPLETE",
+    "the stream is visible to the system account but is not listed in its own account",
+  );

@@ -6,9 +6,9 @@ import type { LastBackup } from "./check-backup.ts";
 const pinMs = 30 * dayMs;
 
 /**
- * Whether a stream's pinned backups from before its losses and restores have served their time. Without an end, one undo
- * would keep a stream's old messages past every policy. They end together, because a pinned record names the older pins.
- * Pure.
+ * Whether a stream's pins have expired. A pin protects a backup from before a loss or a restore. Without an expiry,
+ * one undo would keep old messages past every retention policy. All pins expire together, because a pinned record
+ * refers to the older pins. Pure.
  */
 export function hasSpentPins({ entry, record }: LastBackup, now: string): boolean {
   const [newest] = record.before;

@@ -1,26 +1,27 @@
 import { AccountBackup, type AccountInRun, type AccountOptions } from "./account-backup.ts";
 import type { AccountServers } from "./account-servers.ts";
-import type { AccountsOfRun, NamedSession, Visited } from "./named-accounts.ts";
+import type { AccountsOfRun, Visited } from "./named-accounts.ts";
 import { readOrder } from "./read-order.ts";
-import type { StoreContext } from "./store-context.ts";
+import type { RunContext } from "./store-context.ts";
 
 /**
  * Stores the streams of all accounts in the {@link readOrder}. Each phase ends in all accounts before the next begins,
  * because a worker may publish its result in another account. Throws what `visit` throws.
  */
 export async function storeAccounts(
-  shared: Omit<StoreContext, keyof NamedSession>,
-  { ofRun, servers }: { readonly ofRun: AccountsOfRun; readonly servers: AccountServers },
+  shared: RunContext,
+  { accounts, servers }: { readonly accounts: AccountsOfRun; readonly servers: AccountServers },
   options: AccountOptions,
 ): Promise<Visited<AccountInRun>> {
-  const visited = await ofRun.visit(shared.run.known, options, (named) =>
+  const visited = await accounts.visit(shared.run.known, options, (named) =>
     servers.track(named, () => AccountBackup.begin({ ...shared, ...named }, options)),
   );
+  // A stream's state must be newer than all consumer positions and earlier phases, or the snapshot is inconsistent.
   let isListOutdated = shared.positions.size > 0;
   for (const phase of readOrder) {
     const due = new Map(visited.done.filter((backup) => backup.has(phase)).map((backup) => [backup.account, backup]));
     if (due.size === 0) continue;
-    const failed = await ofRun.revisit([...due.keys()], (named) =>
+    const failed = await accounts.revisit([...due.keys()], (named) =>
       servers.track(named, async () => {
         await due.get(named.account)?.store({ ...shared, ...named }, phase, isListOutdated);
       }),

@@ -12,7 +12,7 @@ import type { ProgressNotes } from "./progress-notes.ts";
 import type { Positions } from "./read-positions.ts";
 import type { RestoreWatch } from "./restore-watch.ts";
 
-/** Shared by all streams of a run. */
+/** What the backup of one stream needs: the state of the run, and the session of the stream's account. */
 export interface StoreContext extends Context {
   readonly session: Session;
   readonly repository: Repository;
@@ -49,3 +49,6 @@ export interface StoreContext extends Context {
   /** Directory for snapshots of large streams. */
   readonly scratch: string;
 }
+
+/** The part that all accounts of a run share. */
+export type RunContext = Omit<StoreContext, "session" | "account">;

@@ -15,15 +15,18 @@ interface FollowedState {
   readonly isGone: boolean;
 }
 
-/** Stores a followed state as an ordinary backup, with its messages in packs. Throws the repository's errors. */
+/**
+ * Turns a followed state, which is a backup plus the log of `--follow`, into an ordinary backup. It copies the log's
+ * messages into packs, so that they outlive the log. Throws the repository's errors.
+ */
 export async function storeFollowedState(
   { repository, run, now, signal }: Storing,
   { entry, base, isGone }: FollowedState,
 ): Promise<StreamEntry> {
   const reader = await StreamReader.openToRestore(repository, { entry, coveredAcksOnly: isGone });
   const { followed: _followed, ...state } = reader.record;
-  const isOwn = ({ isPart, first }: Segment): boolean => isPart === undefined && first <= base.lastSequence;
-  const kept = state.segments.filter(isOwn);
+  const isInBaseBackup = ({ isPart, first }: Segment): boolean => isPart === undefined && first <= base.lastSequence;
+  const kept = state.segments.filter(isInBaseBackup);
   const store = new SegmentStore(run.messages, repository.hash, { known: [] });
   const only = state.live.above(kept.at(-1)?.last ?? 0);
   for await (const _segment of reader.read((batch) => store.messages(batch), { only, signal })) await store.room();
@@ -32,7 +35,7 @@ export async function storeFollowedState(
   const takenAt = new Date(Math.max(ms, Date.parse(base.takenAt) + 1)).toISOString();
   const record = { ...state, takenAt, exactThrough: undefined, segments: [...kept, ...(await store.finish())] };
   const { record: place, packs } = await storeRecord(run, record);
-  // The run reads them like those of any last backup.
+  // Flush, because this run reads the new record as its last backup.
   for (const writer of [run.messages, run.records, ...run.pages]) await writer.finish();
   return { ...entry, takenAt, record: place, packs, messages: record.live.count };
 }

@@ -1,3 +1,7 @@
+// Reads a stream's messages into segments, either incrementally or in full. It normally reads by sequence, and falls
+// back to a server snapshot. `live` is the set of sequences that the stream has, and `sink.taken` the set that is
+// stored.
+
 import { isRelightError, RelightError } from "../../errors.ts";
 import { sequenceDifference } from "../../formats/compare-outlines.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -29,23 +33,31 @@ export type NewMessages =
 /** Stores the messages that came since the last backup. `spare`: further segments that are not stored again. */
 export async function storeNewMessages(
   context: StoreContext,
-  first: SeenStream,
+  startState: SeenStream,
   known: StreamRecord,
   spare?: readonly Segment[],
 ): Promise<NewMessages> {
-  const other = otherStream(known, first.info);
-  if (other !== undefined) return { kind: "diverged", reason: other };
+  const divergence = otherStream(known, startState.info);
+  if (divergence !== undefined) return { kind: "diverged", reason: divergence };
   try {
-    const exact = await exactState(context.session, first, { known, now: context.now });
-    const live = exact?.live ?? (await survivors(context, first, known));
+    const exact = await exactState(context.session, startState, { known, now: context.now });
+    const live = exact?.live ?? (await probeSurvivors(context, startState, known));
     const plan = continuationOf(known, live);
     const check = new ContinuityCheck(known, context.repository.hash);
-    const openSink = (): StreamSink => new StreamSink(context, first.info, { known, plan, check, spare });
-    const { sink, ...read } = await readIntoSegments(context, exact ?? first, { from: plan.from, known, openSink });
-    const again = otherStream(known, read.info) ?? check.verdict(read.info);
-    if (again !== undefined) return { kind: "diverged", reason: again };
+    const openSink = (): StreamSink => new StreamSink(context, startState.info, { known, plan, check, spare });
+    const { sink, ...read } = await readIntoSegments(context, exact ?? startState, {
+      from: plan.from,
+      known,
+      openSink,
+    });
+
+    const lateDivergence = otherStream(known, read.info) ?? check.verdict(read.info);
+    if (lateDivergence !== undefined) return { kind: "diverged", reason: lateDivergence };
     const kept = read.live.upTo(plan.keptThrough);
-    if (kept.last > check.confirmed || read.live.difference(sink.taken).count > 0) return { kind: "unconfirmed" };
+    const keepsUnverifiedMessages = kept.last > check.confirmed;
+    const lacksMessages = read.live.difference(sink.taken).count > 0;
+    if (keepsUnverifiedMessages || lacksMessages) return { kind: "unconfirmed" };
+
     const through = Math.max(known.through, read.through);
     const finished = await sink.finish(read.live);
     return {
@@ -59,7 +71,7 @@ export async function storeNewMessages(
 }
 
 /** Finds out which of its last messages a stream still has, if it has too many gaps to list. */
-async function survivors(
+async function probeSurvivors(
   context: StoreContext,
   { info }: SeenStream,
   known: StreamRecord,
@@ -76,11 +88,11 @@ async function survivors(
 /** Reads all messages. `known`: the last backup, whose segments are not stored again. */
 export async function storeAllMessages(
   context: StoreContext,
-  first: SeenStream,
+  startState: SeenStream,
   known: StreamRecord | undefined,
 ): Promise<StoredMessages> {
-  const openSink = (): StreamSink => new StreamSink(context, first.info, { known, plan: fromTheStart });
-  const { sink, ...read } = await readIntoSegments(context, first, { from: 0, openSink });
+  const openSink = (): StreamSink => new StreamSink(context, startState.info, { known, plan: fromTheStart });
+  const { sink, ...read } = await readIntoSegments(context, startState, { from: 0, openSink });
   const live = read.live.intersection(sink.taken);
   return { ...read, ...(await sink.finish(live)), live, isAllRead: true, added: sink.added };
 }
@@ -102,18 +114,24 @@ interface Reading {
  */
 export async function readIntoSegments(
   context: StoreContext,
-  first: SeenStream,
+  startState: SeenStream,
   reading: Reading,
 ): Promise<ReadStream> {
+  if (!isSnapshotFaster(context, startState.info, reading.from)) {
+    const read = await unlessTooLarge(readBySequence(context, startState, reading));
+    if (read) return read;
+  }
+  return await readFromSnapshot(context, startState, reading);
+}
+
+async function readFromSnapshot(context: StoreContext, startState: SeenStream, reading: Reading): Promise<ReadStream> {
   const { session, signal, scratch, now } = context;
-  const { info } = first;
-  const bySequence =
-    !isSnapshotFaster(context, info, reading.from) && (await unlessTooLarge(readBySequence(context, first, reading)));
-  if (bySequence) return bySequence;
+  const { info } = startState;
   const takenAt = now();
   const { sink, live, lastSequence } = await readBySnapshot(session, info, { ...reading, signal, scratch });
-  // The server's time has gone on as much since it was asked.
-  const ts = info.ts && new Date(Date.parse(info.ts) + Date.parse(takenAt) - Date.parse(first.takenAt)).toISOString();
+  // Extrapolate the server's clock to the start of the snapshot.
+  const elapsedMs = Date.parse(takenAt) - Date.parse(startState.takenAt);
+  const ts = info.ts && new Date(Date.parse(info.ts) + elapsedMs).toISOString();
   const taken = { info: { ...info, ...(ts && { ts }) }, takenAt, live, sink, through: lastSequence };
   const read = await readTrailingWrites(context, taken, { hasMissed: true });
   const missing = await undelivered(context, info, { arrived: live, through: lastSequence });
@@ -127,12 +145,12 @@ export async function readIntoSegments(
 /** Returns undefined if the result would lack messages. */
 async function readBySequence(
   context: StoreContext,
-  first: SeenStream,
+  startState: SeenStream,
   { from, known, openSink }: Reading,
 ): Promise<ReadStream | undefined> {
   const { session, signal, now } = context;
   const sink = openSink();
-  const exact = await readExactly(session, first, { from, known, sink, signal, now, stored: () => sink.taken });
+  const exact = await readExactly(session, startState, { from, known, sink, signal, now, stored: () => sink.taken });
   if (exact === undefined) return undefined;
   const missing = exact.live.difference(sink.taken);
   const through = exact.info.state.last_seq;
@@ -140,7 +158,8 @@ async function readBySequence(
   if (missing.count === 0) return await readTrailingWrites(context, read, { hasMissed: false });
   if (!overwritesMessages(exact.info.config) || missing.first < from) return undefined;
   // A message that did not arrive was overwritten only if the leader no longer has it.
-  if ((await undelivered(context, exact.info, { arrived: read.live, through }))?.count !== 0) return undefined;
+  const stillOnLeader = await undelivered(context, exact.info, { arrived: read.live, through });
+  if (stillOnLeader === undefined || stillOnLeader.count > 0) return undefined;
   return await readTrailingWrites(context, read, { hasMissed: true });
 }
 

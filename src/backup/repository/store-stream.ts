@@ -1,3 +1,7 @@
+// Backs up one stream in three steps. `inspectStream` compares it with its last backup. If it has changed,
+// `readChanges` stores its messages and looks for data loss. The pure `decideBackup` then builds the new record, which
+// describes the stream, and the snapshot entry that points to it.
+
 import { isHeld as isHeldConsumer } from "../../jetstream/held-consumer.ts";
 import { markDifference } from "../../repository/reports/differences.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
@@ -11,13 +15,13 @@ import { classifyHistory } from "./classify-history.ts";
 import { classifyKeys } from "./classify-keys.ts";
 import { compactSegments } from "./compact-segments.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
-import { decideBackup, notesOf, type Reading } from "./decide-backup.ts";
+import { collectStreamFindings, decideBackup, type Reading } from "./decide-backup.ts";
 import {
-  type FirstLook,
   hasDoubt,
   isStale,
   lastBackupOf,
   recordToContinue,
+  type StreamInspection,
   sameStreamBackup,
   unchangedEntry,
   waitsForRestore,
@@ -25,12 +29,12 @@ import {
 import { sizeDisagrees } from "./disagreement.ts";
 import { expiredHistories } from "./expired-history.ts";
 import type { Loss } from "./find-loss.ts";
-import type { JudgedBy } from "./followed-losses.ts";
+import type { Baseline } from "./followed-losses.ts";
 import { readIntact } from "./intact-record.ts";
 import { type SeenStream, seeStream } from "./live-messages.ts";
 import { mergeSegments } from "./merge-segments.ts";
 import { fitsStream, type Positions, readPositions, validatePositions } from "./read-positions.ts";
-import { resumeAfter, resumeAnew } from "./resume-stream.ts";
+import { resumeFull, resumeIncremental } from "./resume-stream.ts";
 import { hasSpentPins } from "./spent-pins.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type StoredMessages, storeAllMessages, storeNewMessages } from "./store-messages.ts";
@@ -40,68 +44,75 @@ export interface StoredInRun {
   /** "unchanged": no messages were stored. "continued": only new ones. "whole": all of them. */
   readonly how: "unchanged" | "continued" | "whole";
   readonly unexpected: readonly Unexpected[];
-  /** A swap holds some of its consumers. */
+  /** A restore has put some of its consumers on hold. */
   readonly isHeld: boolean;
 }
 
 /**
- * Stores the current state of one stream. `listed`: its state from after `context.positions` were read. `judgedBy`: its last backup.
- * Returns undefined if a restore is changing the stream.
+ * `listed` is the stream's state from after `context.positions` were read, and `baseline` is its last backup. Returns
+ * undefined if the stream is postponed because a restore is changing it.
  *
  * Throws what reading the stream and writing to the repository throw.
  */
 export async function storeStream(
   context: StoreContext,
   listed: SeenStream,
-  judgedBy: JudgedBy | undefined,
+  baseline: Baseline | undefined,
 ): Promise<StoredInRun | undefined> {
   const { session, account } = context;
   const stream = listed.info.config.name;
-  const look = await lookAt(context, listed, judgedBy);
-  if (!look) return undefined;
-  const isHeld = look.consumers.some(({ config }) => isHeldConsumer(config));
-  const named = (note: Loss): Unexpected => ({ account, stream, ...note });
+  const inspection = await inspectStream(context, listed, baseline);
+  if (!inspection) return undefined;
+  const isHeld = inspection.consumers.some(({ config }) => isHeldConsumer(config));
+  const withStreamName = (note: Loss): Unexpected => ({ account, stream, ...note });
 
-  const unchanged = unchangedEntry(look, context);
-  // The last backup may have seen a purge before its event was stored.
+  const unchanged = unchangedEntry(inspection, context);
+  // An unchanged stream can still have an unchecked purge, if the event was stored after the last backup.
   if (unchanged && pendingPurges(context, stream).length === 0) {
-    return { entry: unchanged, how: "unchanged", unexpected: notesOf(look, look.intact?.record).map(named), isHeld };
+    return {
+      entry: unchanged,
+      how: "unchanged",
+      unexpected: collectStreamFindings(inspection, inspection.intact?.record).map(withStreamName),
+      isHeld,
+    };
   }
 
-  const reading = await readChanges(context, look);
+  const reading = await readChanges(context, inspection);
   if (!reading) return undefined;
   const server = { serverVersion: session.api.serverVersion.text, serverId: session.api.connection.info?.server_id };
-  const backup = decideBackup({ ...context, stream, ...server }, look, reading);
+  const backup = decideBackup({ ...context, stream, ...server }, inspection, reading);
   const addedBytes = storedBytesOf(reading.stored.segments.filter(({ pack }) => !context.run.isUsable(pack)));
   const { record, packs } = await storeRecord(context.run, backup.record, addedBytes);
   const entry = { ...backup.entry, record, packs };
-  const unexpected = notesOf(look, backup.record, reading).map(named);
+  const unexpected = collectStreamFindings(inspection, backup.record, reading).map(withStreamName);
   context.progress.finish(entry, unexpected.length > 0);
   return { entry, how: reading.how, unexpected, isHeld };
 }
 
 /** Compares a stream with its last backup. Returns undefined if a restore is changing the stream. */
-async function lookAt(
+async function inspectStream(
   context: StoreContext,
   listed: SeenStream,
-  judgedBy: JudgedBy | undefined,
-): Promise<FirstLook | undefined> {
+  baseline: Baseline | undefined,
+): Promise<StreamInspection | undefined> {
   const { repository, account, restores } = context;
-  const { entry: before, loss } = judgedBy ?? {};
-  const intact = before && (await readIntact(repository, before.record, context.damaged));
-  const { positions, state } = await positionsOf(context, listed, intact?.record.consumers ?? []);
+  const { entry: lastEntry, loss } = baseline ?? {};
+  const intact = lastEntry && (await readIntact(repository, lastEntry.record, context.damaged));
+  const { positions, state } = await resolvePositions(context, listed, intact?.record.consumers ?? []);
   const compared = await compareWithBackup(context, { listed: state, consumers: positions.consumers }, intact?.record);
-  const { info } = compared.seen;
-  if (waitsForRestore({ before, ...compared }) && restores.postpones({ account, stream: info.config.name }))
-    return undefined;
+  const { info } = compared.observed;
+  const isPostponed =
+    waitsForRestore({ lastEntry, ...compared }) && restores.postpones({ account, stream: info.config.name });
+  if (isPostponed) return undefined;
+
   const checkedPositions = compared.isUnchanged ? positions : await validatePositions(context, info, positions);
-  const current = { before, intact, loss, ...compared, ...checkedPositions };
+  const current = { lastEntry, intact, loss, ...compared, ...checkedPositions };
   const last = lastBackupOf(current);
   const isInDoubt = hasDoubt(current, context.isSuspect);
-  const checked: CheckedBackup | undefined =
-    last && loss?.diverged !== undefined
-      ? { kind: "diverged", reason: loss.diverged }
-      : last && (await checkBackup(context, last, { info, isInDoubt }));
+  let checked: CheckedBackup | undefined;
+  if (last && loss?.diverged !== undefined) checked = { kind: "diverged", reason: loss.diverged };
+  else if (last) checked = await checkBackup(context, last, { info, isInDoubt });
+
   const expired = expiredHistories(context, info);
   const arePinsSpent = last && context.run.hasPerStreamRetention && hasSpentPins(last, context.started);
   return {
@@ -110,50 +121,60 @@ async function lookAt(
     checked,
     expired,
     hasSpentPins: arePinsSpent,
-    restores: before ? restores.since(before) : [],
+    restores: lastEntry ? restores.since(lastEntry) : [],
   };
 }
 
 /**
- * The positions that the run has read before any stream, and a state of the stream that is later than they are.
+ * Returns the consumer positions from the start of the run, and a state of the stream that is newer than they are.
  *
  * A stream that had no consumers then is stored without any. A new consumer may have acknowledged work whose result is
  * in a stream that the run has already stored.
  */
-async function positionsOf(
+async function resolvePositions(
   context: StoreContext,
   listed: SeenStream,
-  stored: readonly StoredConsumer[],
+  storedConsumers: readonly StoredConsumer[],
 ): Promise<{ readonly positions: Positions; readonly state: SeenStream }> {
   const { info } = listed;
-  const early = context.positions.get(keyOf({ account: context.account, stream: info.config.name }));
-  if (early && fitsStream(early, info)) return { positions: early, state: listed };
+  const initialPositions = context.positions.get(keyOf({ account: context.account, stream: info.config.name }));
+  if (initialPositions && fitsStream(initialPositions, info)) return { positions: initialPositions, state: listed };
+
   // A safety backup must have every consumer, and a count of 0 does not prove that stored consumers were deleted.
-  if (early === undefined && stored.length === 0 && !(context.isSafety && info.state.consumer_count > 0))
+  const needsNewConsumers = context.isSafety && info.state.consumer_count > 0;
+  const hadNoConsumers = initialPositions === undefined && storedConsumers.length === 0;
+  if (hadNoConsumers && !needsNewConsumers)
     return { positions: { consumers: [], missing: [], ahead: [], beforeConsumers: info, readAt: 0 }, state: listed };
-  const positions = await readPositions(context, info, async () => stored);
+  const positions = await readPositions(context, info, async () => storedConsumers);
   return { positions, state: await seeStream(context.session, info.config.name, context.now, context) };
 }
 
-/** Stores the messages of a stream that has changed, and judges its history. Returns undefined as `lookAt` does. */
+/** Stores the messages of a changed stream, and checks it for losses. Returns undefined if it is postponed. */
 async function readChanges(
   context: StoreContext,
-  look: FirstLook,
+  inspection: StreamInspection,
 ): Promise<(Reading & Pick<StoredChanges, "how">) | undefined> {
-  const { seen, isInDoubt } = look;
-  const last = lastBackupOf(look);
-  const first = isStale(look) ? await seeStream(context.session, seen.info.config.name, context.now, context) : seen;
+  const { observed, isInDoubt } = inspection;
+  const last = lastBackupOf(inspection);
+  const startState = isStale(inspection)
+    ? await seeStream(context.session, observed.info.config.name, context.now, context)
+    : observed;
   const { stored, how, checked } =
-    last && look.checked
-      ? await storeChanges(context, first, { last, checked: look.checked, isInDoubt })
-      : await storeFirst(context, first);
+    last && inspection.checked
+      ? await storeChanges(context, startState, { last, checked: inspection.checked, isInDoubt })
+      : await storeFirst(context, startState);
   const keys = await classifyKeys(context, sameStreamBackup(last, checked), stored);
-  const judged = { ...stored, checked, keys, isContinued: how === "continued", lostOfLog: look.loss?.lost };
-  const history = last && (await classifyHistory(context, last, judged));
-  if (last && !history) return undefined;
-  if (history?.difference) await ifWritable(markDifference(context.repository, history.difference));
-  const hasDiverged = checked?.kind === "diverged";
-  const purges = last && history && (await checkPurges(context, { last, history, stored, hasDiverged }));
+
+  let history: Reading["history"];
+  let purges: Reading["purges"];
+  if (last) {
+    const current = { ...stored, checked, keys, isContinued: how === "continued", followedLoss: inspection.loss?.lost };
+    history = await classifyHistory(context, last, current);
+    if (!history) return undefined;
+    if (history.difference) await ifWritable(markDifference(context.repository, history.difference));
+    purges = await checkPurges(context, { last, history, stored, hasDiverged: checked?.kind === "diverged" });
+  }
+
   const segments = await compactSegments(context, stored);
   const merged = await mergeSegments(context, { ...stored, segments }, last?.record);
   return { stored, how, checked, keys, history, purges, merged };
@@ -162,7 +183,7 @@ async function readChanges(
 interface StoredChanges {
   readonly stored: StoredMessages;
   readonly how: "continued" | "whole";
-  /** What the server says about the last backup, now that the stream was read. */
+  /** The verdict on the last backup, which reading the stream may have changed. */
   readonly checked?: CheckedBackup;
 }
 
@@ -173,33 +194,37 @@ interface CheckedBase {
   readonly isInDoubt: boolean;
 }
 
-/** Stores a stream that has no backup. An earlier run may have stored a part of it. */
-async function storeFirst(context: StoreContext, first: SeenStream): Promise<StoredChanges> {
-  const resumed = await resumeAnew(context, first, undefined);
+/** Stores a stream that has no backup. An interrupted run may have left a checkpoint of it. */
+async function storeFirst(context: StoreContext, startState: SeenStream): Promise<StoredChanges> {
+  const resumed = await resumeFull(context, startState, undefined);
   if (resumed) return { stored: resumed, how: "continued" };
-  return { stored: await storeAllMessages(context, first, undefined), how: "whole" };
+  return { stored: await storeAllMessages(context, startState, undefined), how: "whole" };
 }
 
 /** Continues the last backup if the server confirms it, and stores the whole stream otherwise. */
 async function storeChanges(
   context: StoreContext,
-  first: SeenStream,
+  startState: SeenStream,
   { last, checked, isInDoubt }: CheckedBase,
 ): Promise<StoredChanges> {
-  const see = (): Promise<SeenStream> => seeStream(context.session, first.info.config.name, context.now, context);
-  const storeAll = async (seen: SeenStream, verdict: CheckedBackup): Promise<StoredChanges> => {
-    // After any other verdict, a part may share the faults of the last backup.
-    const resumed = verdict.kind === "diverged" ? await resumeAnew(context, seen, last.record) : undefined;
-    return { stored: resumed ?? (await storeAllMessages(context, seen, last.record)), how: "whole", checked: verdict };
+  const fetchState = (): Promise<SeenStream> =>
+    seeStream(context.session, startState.info.config.name, context.now, context);
+  const storeAll = async (state: SeenStream, verdict: CheckedBackup): Promise<StoredChanges> => {
+    // After any other verdict, a checkpoint may have inherited the last backup's errors.
+    const resumed = verdict.kind === "diverged" ? await resumeFull(context, state, last.record) : undefined;
+    return { stored: resumed ?? (await storeAllMessages(context, state, last.record)), how: "whole", checked: verdict };
   };
   const base = recordToContinue(last, checked);
-  if (!base) return await storeAll(first, checked);
-  // A part still names the segments that the check has replaced.
-  const resumed = base === last.record ? await resumeAfter(context, first, base) : undefined;
-  const result = resumed ?? (await storeNewMessages(context, first, base));
-  if (result.kind !== "stored") return await storeAll(await see(), result);
+  if (!base) return await storeAll(startState, checked);
+
+  // If the check has replaced segments, a checkpoint would bring the old ones back.
+  const resumed = base === last.record ? await resumeIncremental(context, startState, base) : undefined;
+  const result = resumed ?? (await storeNewMessages(context, startState, base));
+  if (result.kind !== "stored") return await storeAll(await fetchState(), result);
   const { stored } = result;
   if (isInDoubt || !sizeDisagrees(last.record, stored)) return { stored, how: "continued", checked };
-  const inFull = await checkBackup(context, last, { info: stored.info, isInDoubt: true });
-  return await storeChanges(context, await see(), { last, checked: inFull, isInDoubt: true });
+
+  // The byte counts do not add up. Compare every stored message, and start over once.
+  const fullCheck = await checkBackup(context, last, { info: stored.info, isInDoubt: true });
+  return await storeChanges(context, await fetchState(), { last, checked: fullCheck, isInDoubt: true });
 }

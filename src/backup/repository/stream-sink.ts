@@ -22,57 +22,63 @@ export interface SinkBase {
   readonly check?: ContinuityCheck | undefined;
 }
 
-/** Receives the messages of one stream during a backup, and stores those that the plan does not keep. */
+/**
+ * Receives the messages of one stream during a backup. Those up to `plan.keptThrough` are only verified, and the rest
+ * are stored. It also chooses the marks: the message hashes by which the next backup recognizes the stream.
+ */
 export class StreamSink implements MessageSink {
   readonly #base: SinkBase;
   readonly #info: StreamInfo;
   readonly #store: SegmentStore;
   readonly #keptLive: SequenceRanges | undefined;
   /** Marks of the last messages that have outlived the last backup; undefined until a newer message arrives. */
-  #lasting: readonly MessageMark[] | undefined;
+  #survivorMarks: readonly MessageMark[] | undefined;
   readonly writes: UnfinishedWrites;
   /** The messages after the last backup, with their size as the server counts it. */
   readonly added = { messages: 0, bytes: 0 };
 
   constructor(context: StoreContext, info: StreamInfo, base: SinkBase) {
-    const { account, progress, repository, run, session } = context;
-    const { check, known, plan, spare = [] } = base;
+    const { account, progress, repository, run } = context;
+    const { known, plan, spare = [] } = base;
     const stream = info.config.name;
     this.#base = base;
     this.#info = info;
     this.#keptLive = known?.live.upTo(plan.keptThrough);
-    // A segment is named by its content, so those of a part can be used even if the part cannot be continued.
-    const parts = [run.findPart(account, stream), progress.partOf({ account, stream })];
-    const staying = [...parts.flatMap((part) => part?.segments ?? []), ...spare, ...(known?.segments ?? [])].filter(
-      (segment) => mayStay(context, segment),
-    );
-    this.#store = new SegmentStore(isLasting(info, known) ? context.lasting : run.messages, repository.hash, {
-      known: staying,
-      progress,
-    });
+    // Segments are content-addressed, so those of a checkpoint are reusable even if it cannot be resumed.
+    const checkpoints = [run.findPart(account, stream), progress.partOf({ account, stream })];
+    const checkpointed = checkpoints.flatMap((checkpoint) => checkpoint?.segments ?? []);
+    const existing = [...checkpointed, ...spare, ...(known?.segments ?? [])];
+    const reusable = existing.filter((segment) => isSegmentReusable(context, segment));
+    const writer = isLargeAppendOnly(info, known) ? context.lasting : run.messages;
+    this.#store = new SegmentStore(writer, repository.hash, { known: reusable, progress });
     this.writes = new UnfinishedWrites(info.config);
-    progress.begin({ account, stream }, () => {
-      const { segments, marks } = this.#store.placed;
-      const through = segments.at(-1)?.last;
-      // The next run checks only the end of a part, so new messages must not follow old ones that are unconfirmed.
-      if (through === undefined || (check?.confirmed ?? 0) < plan.anchor) return undefined;
-      return {
-        account,
-        stream,
-        takenAt: context.started,
-        created: info.created,
-        config: info.config,
-        through,
-        marks,
-        serverVersion: session.api.serverVersion.text,
-        consumers: [],
-        before: [],
-        serverTime: info.ts,
-        state: { ...info.state, deleted: undefined, last_seq: through },
-        segments: [...plan.kept, ...segments],
-        live: this.taken.upTo(through),
-      };
-    });
+    progress.begin({ account, stream }, () => this.#checkpoint(context));
+  }
+
+  /** A record of what is stored so far, from which another run can resume. */
+  #checkpoint({ account, session, started }: StoreContext): StreamRecord | undefined {
+    const { check, plan } = this.#base;
+    const info = this.#info;
+    const { segments, marks } = this.#store.placed;
+    const through = segments.at(-1)?.last;
+    // The next run checks only the end of a checkpoint, so new messages must not follow old ones that are unconfirmed.
+    if (through === undefined || (check?.confirmed ?? 0) < plan.anchor) return undefined;
+    return {
+      account,
+      stream: info.config.name,
+      takenAt: started,
+      created: info.created,
+      config: info.config,
+      through,
+      marks,
+      serverVersion: session.api.serverVersion.text,
+      consumers: [],
+      before: [],
+      serverTime: info.ts,
+      state: { ...info.state, deleted: undefined, last_seq: through },
+      segments: [...plan.kept, ...segments],
+      live: this.taken.upTo(through),
+    };
   }
 
   /** Throws HISTORY_DIVERGED. */
@@ -80,16 +86,18 @@ export class StreamSink implements MessageSink {
     const { check, known, plan } = this.#base;
     check?.messages(batch);
     this.writes.messages(batch);
-    const start = firstRowAfter(batch, plan.keptThrough);
-    const fresh = Math.max(start, check && known ? firstRowAfter(batch, known.through) : 0);
-    this.#store.messages(rowsOf(batch, start, fresh));
-    if (fresh === batch.count) return;
-    if (this.#lasting === undefined) {
-      this.#lasting = this.#store.marks.slice(-marked);
+    const firstStoredRow = firstRowAfter(batch, plan.keptThrough);
+    const firstNewRow = Math.max(firstStoredRow, check && known ? firstRowAfter(batch, known.through) : 0);
+    this.#store.messages(rowsOf(batch, firstStoredRow, firstNewRow));
+    if (firstNewRow === batch.count) return;
+    if (this.#survivorMarks === undefined) {
+      this.#survivorMarks = this.#store.marks.slice(-marked);
       this.cut();
     }
-    const added = rowsOf(batch, fresh, batch.count);
-    for (let row = 0; check && row < added.count; row++) this.added.bytes += storedBytes(added, row, this.#info.config);
+    const added = rowsOf(batch, firstNewRow, batch.count);
+    if (check) {
+      for (let row = 0; row < added.count; row++) this.added.bytes += storedBytes(added, row, this.#info.config);
+    }
     this.added.messages += added.count;
     this.#store.messages(added);
   }
@@ -113,26 +121,27 @@ export class StreamSink implements MessageSink {
     const { check, known, plan } = this.#base;
     const segments = [...plan.kept, ...(await this.#store.finish())];
     // Busy keys overwrite the newest messages. Those that have lasted since the last backup are likely to last longer.
-    const older = lastOf([...((check && known?.marks) || []), ...(this.#lasting ?? [])], live);
-    return { segments, marks: inOrder([...older, ...lastOf(this.#store.marks, live)]) };
+    const inherited = check && known ? known.marks : [];
+    const older = lastLiveMarks([...inherited, ...(this.#survivorMarks ?? [])], live);
+    return { segments, marks: inOrder([...older, ...lastLiveMarks(this.#store.marks, live)]) };
   }
 }
 
 /** Whether a new record may name a segment that is stored already. */
-export const mayStay = ({ damaged, leaving }: StoreContext, { pack }: Segment): boolean =>
+export const isSegmentReusable = ({ damaged, leaving }: StoreContext, { pack }: Segment): boolean =>
   !damaged.has(pack) && !leaving?.packs.has(pack);
 
 /** Less than this is merged later, and so written again anyway. */
 const lastingBytes = 4 * 1024 * 1024;
 
-/** Whether the stream adds so much that it should not be repacked for the deletions of buckets and queues. */
-const isLasting = (info: StreamInfo, known: StreamRecord | undefined): boolean =>
+/** Large append-only streams get separate packs, so that deletions in buckets and queues do not repack them. */
+const isLargeAppendOnly = (info: StreamInfo, known: StreamRecord | undefined): boolean =>
   !overwritesMessages(info.config) &&
   !removesAcknowledged(info.config) &&
   bytesAbove(info, known?.through ?? 0) >= lastingBytes;
 
-const lastOf = (marks: readonly MessageMark[], live: SequenceRanges): readonly MessageMark[] =>
+const lastLiveMarks = (marks: readonly MessageMark[], live: SequenceRanges): readonly MessageMark[] =>
   inOrder(marks.filter(({ sequence }) => live.has(sequence))).slice(-2 * marked);
 
 const inOrder = (marks: readonly MessageMark[]): readonly MessageMark[] =>
-  [...new Map(marks.map((one) => [one.sequence, one])).values()].sort((a, b) => a.sequence - b.sequence);
+  [...new Map(marks.map((mark) => [mark.sequence, mark])).values()].sort((a, b) => a.sequence - b.sequence);

@@ -4,29 +4,35 @@ import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapsho
 import { readAhead } from "../../system/in-parallel.ts";
 import { lostAtRestart, type MemoryCase } from "../loss/lost-at-restart.ts";
 
-export interface JudgedVanished {
+export interface VanishedStreams {
   readonly vanished: readonly StreamEntry[];
   readonly warnings: readonly Unexpected[];
 }
 
 /**
- * Marks the streams that a restart has taken since the last run. If others have vanished too, more than a restart has
- * happened, and all are one loss. Throws the store's errors.
+ * Marks newly missing memory streams that a server restart explains, so that they are not reported as data loss. This
+ * is all or nothing: if any other stream has vanished too, more than a restart has happened. Throws the store's
+ * errors.
  */
 export async function vanishedAtRestart(
   repository: Repository,
   vanished: readonly StreamEntry[],
   run: Omit<MemoryCase, "kind">,
-): Promise<JudgedVanished> {
-  const fresh = vanished.filter(({ vanishedAt }) => vanishedAt === null);
-  const judge = async ({ account, stream, record: place }: StreamEntry) => {
+): Promise<VanishedStreams> {
+  const newlyMissing = vanished.filter(({ vanishedAt }) => vanishedAt === null);
+  const explainByRestart = async ({ account, stream, record: place }: StreamEntry) => {
     const record = await repository.readRecord(place).catch(unlessUnreadable);
-    return record && lostAtRestart(record, { ...run, kind: "vanished" })?.map((one) => ({ account, stream, ...one }));
+    return (
+      record && lostAtRestart(record, { ...run, kind: "vanished" })?.map((warning) => ({ account, stream, ...warning }))
+    );
   };
   const warnings: Unexpected[] = [];
-  for await (const own of readAhead(fresh, 8, judge)) {
-    if (!own) return { vanished, warnings: [] };
-    warnings.push(...own);
+  for await (const explanation of readAhead(newlyMissing, 8, explainByRestart)) {
+    if (!explanation) return { vanished, warnings: [] };
+    warnings.push(...explanation);
   }
-  return { vanished: vanished.map((one) => (one.vanishedAt === null ? { ...one, isRestart: true } : one)), warnings };
+  return {
+    vanished: vanished.map((entry) => (entry.vanishedAt === null ? { ...entry, isRestart: true } : entry)),
+    warnings,
+  };
 }
