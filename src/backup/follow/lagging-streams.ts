@@ -25,7 +25,7 @@ export const unexplained = "INTERNAL";
 /** The streams that are behind, or may be, and have not moved since that time. */
 export function* unmovedSince(state: FollowerState, since: number): Generator<Lagging> {
   const { accounts, attempts, writer } = state;
-  const unstored = writer.owedSince < since ? writer.owedStreams : undefined;
+  const unstored = writer.uploadingSince < since ? writer.pendingStreams : undefined;
   for (const [account, owner] of accounts) {
     const { isListedInTime, standing } = owner;
     for (const [stream, chain] of owner.streams) {
@@ -76,7 +76,7 @@ export function* withoutChain(state: FollowerState): Generator<Lagging> {
 }
 
 const silentStore = ({ writer }: FollowerState): RelightError | undefined =>
-  writer.isSilent ? writer.fault : undefined;
+  writer.isStoreFailing ? writer.fault : undefined;
 
 function causeOfAccount({ attempts }: FollowerState, one: Named, owner: FollowedAccount): RelightError | undefined {
   const fault = owner.standing.faultOf(owner.session);
