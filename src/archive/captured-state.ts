@@ -22,7 +22,8 @@ const never = "0001-01-01T00:00:00Z";
 /** `state.json` of a captured stream: the last sequence is the one from before the reading. */
 export function capturedState(state: StreamState, content: CapturedContent, consumers: number): Description {
   const empty = content.messages === 0;
-  const first = empty ? (state.last_seq > 0 ? state.last_seq + 1 : state.first_seq) : content.first;
+  const firstIfEmpty = state.last_seq > 0 ? state.last_seq + 1 : state.first_seq;
+  const first = empty ? firstIfEmpty : content.first;
   const deleted = empty ? 0 : state.last_seq - content.first + 1 - content.messages;
   return describeState({
     messages: content.messages,

@@ -27,7 +27,7 @@ const buffer = new Uint8Array(1024 * 1024);
 function check({ path, shared, options, hashes }: CheckOrder): CheckAnswer {
   const counters = new BigInt64Array(shared.counters);
   const flags = new Int32Array(shared.flags);
-  const tell = (count: number, value: number): void => void Atomics.store(counters, count, BigInt(value));
+  const setCounter = (count: number, value: number): void => void Atomics.store(counters, count, BigInt(value));
   const hash = hashes ? createHash("sha256") : undefined;
   const file = openSync(path, "r");
   const inspector = options && new ArchiveInspector(options, taskKernels());
@@ -35,8 +35,9 @@ function check({ path, shared, options, hashes }: CheckOrder): CheckAnswer {
   let position = 0;
   try {
     for (;;) {
+      // Read the state before the size. Otherwise the last write could be missed between the two loads.
       const state = Atomics.load(flags, Flag.state);
-      const seen = Atomics.load(flags, Flag.ticks);
+      const lastTick = Atomics.load(flags, Flag.ticks);
       const written = Number(Atomics.load(counters, Count.written));
       if (state === Flag.cancelled) return { kind: "cancelled" };
       if (position < written) {
@@ -45,19 +46,20 @@ function check({ path, shared, options, hashes }: CheckOrder): CheckAnswer {
         const bytes = buffer.subarray(0, length);
         hash?.update(bytes);
         position += length;
-        tell(Count.readBack, position);
+        setCounter(Count.readBack, position);
         if (inspector) {
           inspector.push(bytes);
-          tell(Count.decoded, inspector.decodedBytes);
-          tell(Count.messages, inspector.messages);
+          setCounter(Count.decoded, inspector.decodedBytes);
+          setCounter(Count.messages, inspector.messages);
         }
+        // A restore may send these bytes already, because a server commits nothing before the archive's end.
         const beforeEnd = inspector ? !inspector.complete && position : hopping?.advance(position);
-        if (beforeEnd) tell(Count.beforeEnd, beforeEnd);
+        if (beforeEnd) setCounter(Count.beforeEnd, beforeEnd);
       } else if (state === Flag.ended) {
         const report = inspector && packReport(inspector.end());
         return { kind: "report", report, sha256: hash?.digest("hex") ?? "", bytes: position };
       } else {
-        Atomics.wait(flags, Flag.ticks, seen, 500);
+        Atomics.wait(flags, Flag.ticks, lastTick, 500);
       }
     }
   } finally {

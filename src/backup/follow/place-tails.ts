@@ -34,7 +34,8 @@ export function placeTails(
     if (isStepping || feed.needsProof) continue;
     const messages = isBusy(stream) ? activity.messages : 0;
     const mayOwn = messages >= laneMessages.own && own < maxOwnLanes;
-    const lane = mayOwn ? "own" : messages >= laneMessages.shared ? "shared" : "api";
+    const fallbackLane = messages >= laneMessages.shared ? "shared" : "api";
+    const lane = mayOwn ? "own" : fallbackLane;
     if (!chosen.has(stream)) feed.closeTail();
     else if (!feed.tail || lanes.indexOf(lane) > lanes.indexOf(feed.tail.lane)) {
       feed.openTail(session, info, lane);

@@ -145,12 +145,16 @@ export class StreamFeed {
     const clock = clockOf(this.#options);
     const toldAt = clock.monotonic();
     this.backlog.see(info.state);
-    for (let [seen, quietMs] = [buffer.last, 0]; this.tail && buffer.last < last && quietMs < stallMs; ) {
+    let previousLast = buffer.last;
+    let quietMs = 0;
+    while (this.tail && buffer.last < last && quietMs < stallMs) {
       await clock.sleep(10);
       await writer.room();
       signal.throwIfAborted();
-      if (buffer.last > seen) this.readAt = clock.monotonic();
-      [seen, quietMs] = [buffer.last, buffer.last > seen ? 0 : quietMs + 10];
+      const hasAdvanced = buffer.last > previousLast;
+      if (hasAdvanced) this.readAt = clock.monotonic();
+      quietMs = hasAdvanced ? 0 : quietMs + 10;
+      previousLast = buffer.last;
     }
     if (!this.tail) this.closeTail();
     this.#checkTail();

@@ -98,7 +98,8 @@ describe("following each kind of stream", () => {
     await createStream(nc, { name: "S", subjects: ["S"], allow_atomic: true });
     await using following = await Following.start(story.repository, session);
     const size = 400;
-    for (let [batch, until] = [0, Date.now() + 5_000]; Date.now() < until; batch++) {
+    const deadline = Date.now() + 5_000;
+    for (let batch = 0; Date.now() < deadline; batch++) {
       const fields = (place: number) =>
         [
           ["Nats-Batch-Id", `b${batch}`],

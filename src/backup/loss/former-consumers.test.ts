@@ -15,12 +15,14 @@ interface Backup extends Partial<Omit<ConsumersNow, "at">>, Partial<Pick<Consume
 /** What the last of these backups remembers. They are ten minutes apart, unless they say otherwise. */
 function remembered(first: readonly ConsumerInfo[], ...later: readonly Backup[]): readonly FormerConsumer[] {
   const state = { last_seq: 200, last_ts: time(9) } as StreamState;
-  let [record, takenAt]: [ConsumersBefore["record"], string] = [{ consumers: first, state }, time(10)];
+  let record: ConsumersBefore["record"] = { consumers: first, state };
+  let takenAt = time(10);
   for (const [index, { at = 20 + index * 10, restores = [], consumers = [], ...rest }] of later.entries()) {
     const sequences = SequenceRanges.from([[1, 300]]);
     const now = { config: { name: "ORDERS" }, ahead: [], isContinued: true, sequences, ...rest, consumers };
     const former = formerConsumers({ record, takenAt, restores }, { ...now, at: time(at) });
-    [record, takenAt] = [{ consumers, former, state }, time(at)];
+    record = { consumers, former, state };
+    takenAt = time(at);
   }
   return record.former ?? [];
 }

@@ -99,6 +99,7 @@ function describeConsumer(info: ConsumerInfo, archived: readonly ArchivedConsume
   const delivered = inside?.state?.delivered.stream ?? 0;
   // The consumer was read before the snapshot, so an archive that has the same or a later position is complete.
   const behind = floor < info.ack_floor.stream_seq || delivered < info.delivered.stream_seq;
+  const accuracy = behind ? "behind" : "exact";
   return {
     name: info.name,
     config: info.config,
@@ -107,6 +108,6 @@ function describeConsumer(info: ConsumerInfo, archived: readonly ArchivedConsume
     num_ack_pending: info.num_ack_pending,
     num_redelivered: info.num_redelivered,
     num_pending: info.num_pending,
-    archived: inside === undefined ? "absent" : behind ? "behind" : "exact",
+    archived: inside === undefined ? "absent" : accuracy,
   };
 }

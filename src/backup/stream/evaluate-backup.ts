@@ -39,6 +39,7 @@ export function evaluateBackup(evidence: BackupEvidence): BackupVerdict {
   for (const problem of report.problems) {
     (problem.severity === "fatal" ? problems : notes).push(problem.message);
   }
+
   const lastAtStart = state.last_seq;
   const upToStart = report.live.ranges.countUpTo(lastAtStart);
   if (after === undefined) {
@@ -54,6 +55,7 @@ export function evaluateBackup(evidence: BackupEvidence): BackupVerdict {
         "the server will reuse the sequence numbers in between",
     );
   }
+
   const arrived = Math.max(0, after.state.last_seq - lastAtStart);
   const required = Math.max(0, Math.min(state.messages, after.state.messages - arrived));
   const firstAtEnd = Math.min(after.state.first_seq, lastAtStart + 1);
@@ -66,6 +68,7 @@ export function evaluateBackup(evidence: BackupEvidence): BackupVerdict {
         `(sequences ${firstAtEnd} to ${lastAtStart})${missing}`,
     );
   }
+
   if (upToStart > state.messages) {
     notes.push(
       `the archive contains ${countText(upToStart - state.messages, "more message")} than the server reported at the start of the backup`,

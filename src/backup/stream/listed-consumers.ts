@@ -46,7 +46,8 @@ export function missingConsumers({ missing, offline = {} }: Omit<ListedConsumers
   const reasons = new Set(missing.map((name) => offline[name]));
   return [...reasons].map((reason) => {
     const names = missing.filter((name) => offline[name] === reason).map((name) => `"${name}"`);
-    const [who, was] = names.length === 1 ? ["consumer", "was"] : ["consumers", "were"];
+    const who = names.length === 1 ? "consumer" : "consumers";
+    const was = names.length === 1 ? "was" : "were";
     const why = reason === undefined ? "" : `: ${reason}`;
     return `${who} ${nameList(names)} did not respond and ${was} not backed up${why}`;
   });

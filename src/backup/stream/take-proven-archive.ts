@@ -40,7 +40,7 @@ const unreadableHint =
 const restartErrors = ["STREAM_OFFLINE", "TIMEOUT", "JETSTREAM_UNAVAILABLE"] as const;
 
 /** Chunk and window sizes for attempts after a stall: less and less data in flight, for slow links and disks. */
-const smaller: readonly { readonly chunkSize: number; readonly windowSize: number }[] = [
+const reducedWindows: readonly { readonly chunkSize: number; readonly windowSize: number }[] = [
   { chunkSize: 30 * 1024, windowSize: 1 * 1024 * 1024 },
   { chunkSize: 16 * 1024, windowSize: 256 * 1024 },
   { chunkSize: 8 * 1024, windowSize: 64 * 1024 },
@@ -56,111 +56,137 @@ export interface Taken {
   readonly consumers: ListedConsumers;
 }
 
+interface AttemptPlan {
+  /** Counts from 1. */
+  readonly attempt: number;
+  /** The stream right before this attempt. */
+  readonly before: StreamInfo;
+  /** How many earlier attempts have stalled. */
+  readonly stalls: number;
+  /** Why the server makes no snapshot. If set, the stream is read message by message. */
+  readonly captureReason?: string;
+  /** Archive the consumers from the API's list instead of the snapshot's. Default: `receive` decides. */
+  readonly insertListed?: boolean;
+}
+
+type Download = Pick<Taken, "consumers" | "received">;
+
 /**
  * Takes snapshots of a stream until one is verified as complete, or another attempt makes no sense. `firstInfo`: the
  * stream before the first attempt. Throws what {@link receiveArchive} throws, STREAM_NOT_FOUND, SOURCE_CHANGED,
  * SNAPSHOT_INCOMPLETE.
  */
 export async function takeProvenArchive(session: Session, options: TakeOptions, firstInfo: StreamInfo): Promise<Taken> {
-  const { stream } = options;
   const clock = clockOf(options);
-  const limit = Math.max(1, options.attempts ?? 4);
-  let before = firstInfo;
-  let stalls = 0;
-  let { connection: given } = options;
-  let busyUntil: number | undefined;
-  let noSnapshots: string | undefined;
-  // Undefined: `receive` decides.
-  let insertListed: boolean | undefined;
-  for (let attempt = 1; ; attempt++) {
+  const maxAttempts = Math.max(1, options.attempts ?? 4);
+  let plan: AttemptPlan = { attempt: 1, before: firstInfo, stalls: 0 };
+  let unusedConnection = options.connection;
+  let busyDeadline: number | undefined;
+  for (;;) {
     try {
-      const connection = given;
-      given = undefined;
-      const { consumers, received } =
-        noSnapshots !== undefined || needsCapture(session, before)
-          ? await capture(session, options, { connection, before, attempt, why: noSnapshots })
-          : await receive(session, options, { connection, before, stalls, insertListed });
-      const { state, checked } = received;
-      if (insertListed === undefined && lacksConsumers(checked.report, consumers)) {
-        await rm(join(options.path, received.fileName), { force: true });
-        insertListed = true;
-        attempt--;
-        continue;
-      }
-      const after = await session.api.findStream(stream);
-      const verdict = evaluateBackup({ before, after, state, report: checked.report });
-      if (!verdict.complete || after === undefined) {
-        // The next archive may have the other format and so another name, and a backup has one archive.
-        await rm(join(options.path, received.fileName), { force: true });
-        const code = after === undefined || after.created !== before.created ? "SOURCE_CHANGED" : "SNAPSHOT_INCOMPLETE";
-        throw new RelightError(code, `the backup of "${stream}" is incomplete: ${verdict.problems.join("; ")}`, {
-          context: { stream, problems: verdict.problems },
-          hint: after && streamMovements(before, after).length === 0 ? unreadableHint : undefined,
-        });
-      }
-      return { received, verdict, before, after, attempts: attempt, consumers };
-    } catch (error) {
-      const known = await explain(session, before, error);
-      if (isInProgress(known)) {
-        busyUntil ??= clock.monotonic() + timings.otherSnapshot.withinMs;
-        if (clock.monotonic() >= busyUntil) throw known;
-        attempt--;
+      const connection = unusedConnection;
+      unusedConnection = undefined;
+      const mustCapture = plan.captureReason !== undefined || needsCapture(session, plan.before);
+      const download = mustCapture
+        ? await capture(session, options, plan, connection)
+        : await receive(session, options, plan, connection);
+      const shouldInsertConsumers =
+        plan.insertListed === undefined && lacksConsumers(download.received.checked.report, download.consumers);
+      if (!shouldInsertConsumers) return await verifyComplete(session, options, plan, download);
+      await discard(options, download);
+      plan = { ...plan, insertListed: true };
+    } catch (thrown) {
+      const error = await diagnoseFailure(session, plan.before, thrown);
+      // Waiting for another client's snapshot does not count as an attempt.
+      if (isInProgress(error)) {
+        busyDeadline ??= clock.monotonic() + timings.otherSnapshot.withinMs;
+        if (clock.monotonic() >= busyDeadline) throw error;
         await pause(options, timings.otherSnapshot.everyMs);
         continue;
       }
-      busyUntil = undefined;
-      const why = noSnapshots === undefined ? whyNoSnapshots(session.api.serverVersion, before, known) : undefined;
-      if (why !== undefined) {
-        // Repeat this attempt, but read message by message.
-        noSnapshots = why;
-        attempt--;
-        continue;
-      }
-      const insertNext = mustInsertConsumers(known);
-      if (insertNext !== undefined && insertListed === undefined) {
-        insertListed = insertNext;
-        attempt--;
-        continue;
-      }
-      const transient = attempt > 1 ? [...retryableErrors, ...restartErrors] : retryableErrors;
-      if (attempt >= limit || !isRelightError(known, ...transient)) throw known;
-      if (isRelightError(known, "SNAPSHOT_STALLED")) stalls++;
-      options.onEvent?.({ kind: "retry", stream, attempt: attempt + 1, reason: (known as Error).message });
-      await pause(options, 250 * attempt);
-      before = await waitForStream(session, options, known);
+      busyDeadline = undefined;
+      const fallback = planFallback(session, plan, error);
+      if (!fallback && plan.attempt >= maxAttempts) throw error;
+      plan = fallback ?? (await prepareRetry(session, options, plan, error));
     }
   }
 }
 
-interface Given {
-  /** A new connection for this attempt, if there is one already. */
-  readonly connection: Promise<Wire> | undefined;
-  readonly before: StreamInfo;
+/** Compares the archive with the stream before and after. Deletes it and throws if it lacks messages. */
+async function verifyComplete(
+  session: Session,
+  options: TakeOptions,
+  { before, attempt }: AttemptPlan,
+  download: Download,
+): Promise<Taken> {
+  const { stream } = options;
+  const { received, consumers } = download;
+  const after = await session.api.findStream(stream);
+  const verdict = evaluateBackup({ before, after, state: received.state, report: received.checked.report });
+  if (verdict.complete && after !== undefined)
+    return { received, verdict, before, after, attempts: attempt, consumers };
+
+  await discard(options, download);
+  const isSameStream = after !== undefined && after.created === before.created;
+  const code = isSameStream ? "SNAPSHOT_INCOMPLETE" : "SOURCE_CHANGED";
+  throw new RelightError(code, `the backup of "${stream}" is incomplete: ${verdict.problems.join("; ")}`, {
+    context: { stream, problems: verdict.problems },
+    hint: after && streamMovements(before, after).length === 0 ? unreadableHint : undefined,
+  });
 }
 
-interface Receiving {
-  readonly stalls: number;
-  /** Insert the listed consumers into the archive, instead of those from the server. */
-  readonly insertListed: boolean | undefined;
+/** The next attempt may write the other format under another file name, and a backup must have only one archive. */
+function discard({ path }: TakeOptions, { received }: Download): Promise<void> {
+  return rm(join(path, received.fileName), { force: true });
+}
+
+/** Switches to a method that avoids the error. Each fallback is tried once, and does not count as an attempt. */
+function planFallback({ api }: Session, plan: AttemptPlan, error: unknown): AttemptPlan | undefined {
+  if (plan.captureReason === undefined) {
+    const captureReason = whyNoSnapshots(api.serverVersion, plan.before, error);
+    if (captureReason !== undefined) return { ...plan, captureReason };
+  }
+  if (plan.insertListed === undefined) {
+    const insertListed = mustInsertConsumers(error);
+    if (insertListed !== undefined) return { ...plan, insertListed };
+  }
+  return undefined;
+}
+
+/** Backs off, and waits until the stream responds. Rethrows an error that is not transient. */
+async function prepareRetry(
+  session: Session,
+  options: TakeOptions,
+  plan: AttemptPlan,
+  error: unknown,
+): Promise<AttemptPlan> {
+  const transientErrors = plan.attempt > 1 ? [...retryableErrors, ...restartErrors] : retryableErrors;
+  if (!isRelightError(error, ...transientErrors)) throw error;
+  const attempt = plan.attempt + 1;
+  const stalls = error.code === "SNAPSHOT_STALLED" ? plan.stalls + 1 : plan.stalls;
+  options.onEvent?.({ kind: "retry", stream: options.stream, attempt, reason: error.message });
+  await pause(options, 250 * plan.attempt);
+  return { ...plan, attempt, stalls, before: await waitForStream(session, options, error) };
 }
 
 /** Receives a snapshot from the server. */
 async function receive(
   session: Session,
   options: TakeOptions,
-  { connection = session.dedicate(), before, stalls, insertListed }: Given & Receiving,
-): Promise<Pick<Taken, "consumers" | "received">> {
-  const less = stalls > 0 ? smaller[Math.min(stalls, smaller.length) - 1] : undefined;
+  { before, stalls, insertListed }: AttemptPlan,
+  connection = session.dedicate(),
+): Promise<Download> {
+  const reduced = stalls > 0 ? reducedWindows[Math.min(stalls, reducedWindows.length) - 1] : undefined;
   const consumers = await whileConnecting(connection, () => listedConsumers(session, options));
-  // Decide this now, because the server would only fail after some seconds.
+  // A v2 snapshot fails if a consumer does not respond, but only after some seconds, so do not try it.
   const insert =
     insertListed ?? (consumers.missing.length > 0 && versionRules(session.api.serverVersion).writes === "v2");
   const received = await receiveArchive(session, {
     ...options,
     connection,
     listedConsumers: insert && options.consumers !== false ? consumers.consumers : undefined,
-    chunkSize: less ? Math.min(options.chunkSize ?? less.chunkSize, less.chunkSize) : options.chunkSize,
-    windowSize: less ? Math.min(options.windowSize ?? less.windowSize, less.windowSize) : options.windowSize,
+    chunkSize: reduced ? Math.min(options.chunkSize ?? reduced.chunkSize, reduced.chunkSize) : options.chunkSize,
+    windowSize: reduced ? Math.min(options.windowSize ?? reduced.windowSize, reduced.windowSize) : options.windowSize,
     expectedBytes: before.state.bytes,
   });
   return { consumers, received };
@@ -170,10 +196,11 @@ async function receive(
 async function capture(
   session: Session,
   options: TakeOptions,
-  { connection, before, attempt, why }: Given & { readonly attempt: number; readonly why: string | undefined },
-): Promise<Pick<Taken, "consumers" | "received">> {
-  connection?.then(
-    (made) => made.close(),
+  { before, attempt, captureReason }: AttemptPlan,
+  unusedConnection: Promise<Wire> | undefined,
+): Promise<Download> {
+  unusedConnection?.then(
+    (connection) => connection.close(),
     () => {},
   );
   const consumers = await listedConsumers(session, options);
@@ -181,24 +208,21 @@ async function capture(
     ...options,
     consumerInfos: consumers.consumers,
     exact: attempt > 1,
-    why,
+    why: captureReason,
     expectedBytes: before.state.bytes,
   });
   return { consumers, received };
 }
 
-/**
- * Waits until a restarted server or a new leader answers, and returns the stream's information. Throws `lost`, the
- * original error, if none does.
- */
-async function waitForStream({ api }: Session, options: TakeOptions, lost: unknown): Promise<StreamInfo> {
+/** Waits until a restarted server or a new leader responds. Throws `originalError` if none does. */
+async function waitForStream({ api }: Session, options: TakeOptions, originalError: unknown): Promise<StreamInfo> {
   const { stream, comingBackMs: withinMs = timings.comingBack.withinMs } = options;
   const isAway = (error: unknown): boolean => isRelightError(error, ...restartErrors, "CONNECTION_LOST");
   const mayComeBack = (error: unknown): boolean => isAway(error) && !api.connection.isClosed();
   try {
     return await retry(options, { ...timings.comingBack, withinMs }, () => api.streamInfo(stream), mayComeBack);
   } catch (error) {
-    throw isAway(error) ? lost : error;
+    throw isAway(error) ? originalError : error;
   }
 }
 
@@ -207,23 +231,23 @@ function isInProgress(error: unknown): boolean {
 }
 
 /** Finds the cause if a server stops sending or gives up: the stream may have been deleted or purged. */
-async function explain(session: Session, before: StreamInfo, error: unknown): Promise<unknown> {
+async function diagnoseFailure(session: Session, before: StreamInfo, error: unknown): Promise<unknown> {
   if (!isRelightError(error, "SNAPSHOT_STALLED", "SNAPSHOT_FAILED")) return error;
   const stream = before.config.name;
-  let now: StreamInfo | undefined;
+  let current: StreamInfo | undefined;
   try {
-    now = await session.api.findStream(stream);
+    current = await session.api.findStream(stream);
   } catch {
     return error;
   }
-  if (!now) {
+  if (!current) {
     return new RelightError("STREAM_NOT_FOUND", `stream "${stream}" was deleted during the backup`, {
       cause: error,
     });
   }
   // A block that is deleted while it is read ends a v1 snapshot. Without deletions, another attempt would fail too.
   const gaveUp = error.code === "SNAPSHOT_FAILED" && error.context.status !== undefined;
-  const moved = now.created !== before.created || now.state.first_seq > before.state.first_seq;
+  const moved = current.created !== before.created || current.state.first_seq > before.state.first_seq;
   if (!gaveUp || !moved) return error;
   return new RelightError("SNAPSHOT_INCOMPLETE", `messages were removed during the snapshot: ${error.message}`, {
     cause: error,

@@ -10,8 +10,8 @@ import { asRestored } from "./as-restored.ts";
 it("a drill expects no pending job that a worker finished while the backup ran, and every other one", () => {
   const pending = new PendingColumns(3);
   for (const sequence of [62, 63, 64]) pending.add(sequence, sequence, 1_700_000_000_000_000_000n);
-  const [delivered, ackFloor] = [64, 61].map((sequence) => ({ consumer: sequence, stream: sequence }));
-  assert.ok(delivered && ackFloor);
+  const delivered = { consumer: 64, stream: 64 };
+  const ackFloor = { consumer: 61, stream: 61 };
   const state = encodeConsumerState({ delivered, ackFloor, pending: pending.build(), redelivered: redelivered([]) });
   const consumer = {
     ...sketchConsumer({ position: 64 }),

@@ -9,17 +9,21 @@ import type { PlannedStream } from "./planned-stream.ts";
 import type { Rest } from "./read-rest.ts";
 
 export interface BatchRequest {
-  /** Shared by all batches of an account: see `restoreStreams`. */
+  /** The streams restored so far. All batches of an account share it, so that mirrors find their origins. */
   readonly restored: Map<string, number>;
   readonly liftMaxAge: boolean;
   readonly tool: string;
+  /** Called for a partly restored stream, once its other messages were read from the repository. */
   readonly onRead: (stream: string, rest: Rest) => void;
   readonly onRestored: (stream: RestoredStream) => void;
 }
 
 /**
- * Restores streams into an empty account, by the route of a real restore. Nothing in them expires, so that they can be
- * compared later. A stream that is restored in part must be alone in its batch. Throws CANCELLED.
+ * Restores one batch of a drill into an empty account, with the same code as a real restore. Nothing in the streams
+ * expires, so that they can be compared with their backups afterwards.
+ *
+ * A drill may restore a large stream only from `firstSequence` on. Such a stream must be alone in its batch, because
+ * the cut applies to every stream of a restore. Throws CANCELLED.
  */
 export async function restoreBatch(
   context: Context,
@@ -28,29 +32,36 @@ export async function restoreBatch(
   batch: readonly PlannedStream[],
   { restored, liftMaxAge, tool, onRead, onRestored }: BatchRequest,
 ): Promise<void> {
-  const options = { version: session.api.serverVersion, liftMaxAge };
-  const backups = new Map(batch.map((planned) => [planned.record.stream, new DrilledBackup(planned, options)]));
-  const sources = [...backups.values()].map((one) => one.wrap(new RepositorySource(repository, one.planned.state)));
-  const common = { sources, tool, signal: context.signal, accountChoice: "flag" } as const;
+  const drillOptions = { version: session.api.serverVersion, liftMaxAge };
+  const backups = batch.map((planned) => new DrilledBackup(planned, drillOptions));
+  const backupsByStream = new Map(backups.map((backup) => [backup.planned.record.stream, backup]));
+  // The wrapper records what the restore reads, for the later comparison.
+  const sources = backups.map((backup) => backup.wrap(new RepositorySource(repository, backup.planned.state)));
+  const request = { sources, tool, signal: context.signal, accountChoice: "flag" } as const;
+  // Streams are restored one at a time, so that each can be timed.
   const choices = { ifExists: "fail", parallel: 1, liftInactiveThreshold: true } as const;
-  const [first] = backups.values();
-  const firstSequence = first?.planned.firstSequence;
-  if (first && firstSequence !== undefined) {
-    const [whole] = await restoreStreams(session, { ...common, choices: { ...choices, dryRun: true } });
-    if (whole) first.plannedWhole(whole);
-    const rest = await first.readRest(context, repository);
-    if (rest) onRead(first.planned.record.stream, rest);
+
+  const [firstBackup] = backups;
+  const firstSequence = firstBackup?.planned.firstSequence;
+  const isPartial = firstBackup !== undefined && firstSequence !== undefined;
+  if (isPartial) {
+    // Check what the cut skips: a full restore must be plannable, and the skipped messages must be readable.
+    const [fullDryRun] = await restoreStreams(session, { ...request, choices: { ...choices, dryRun: true } });
+    if (fullDryRun) firstBackup.plannedWhole(fullDryRun);
+    const skippedPart = await firstBackup.readRest(context, repository);
+    if (skippedPart) onRead(firstBackup.planned.record.stream, skippedPart);
   }
-  let seconds = stopwatch(context);
-  // One at a time, so that each stream has a time of its own.
+
+  const cut = isPartial ? { select: { firstSequence } } : undefined;
+  let elapsedSeconds = stopwatch(context);
   await restoreStreams(session, {
-    ...common,
+    ...request,
     shared: { restored },
-    choices: { ...choices, cut: firstSequence === undefined ? undefined : { select: { firstSequence } } },
+    choices: { ...choices, cut },
     onResult: (result) => {
-      const one = backups.get(result.stream)?.restored(result, seconds());
-      seconds = stopwatch(context);
-      if (one) onRestored(one);
+      const restoredStream = backupsByStream.get(result.stream)?.restored(result, elapsedSeconds());
+      elapsedSeconds = stopwatch(context);
+      if (restoredStream) onRestored(restoredStream);
     },
   });
   throwIfCancelled(context);

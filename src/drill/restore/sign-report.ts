@@ -35,8 +35,9 @@ export async function signedReport(repository: Repository, typed: string): Promi
   }
   const { id, time } = name;
   const report = (await readReport(repository, name)) as RestoreDrillReport;
-  const [own, given] = [signatureOf(repository, { id, report }), signature].map((text) => Buffer.from(text));
-  if (own && given && own.length === given.length && timingSafeEqual(own, given)) {
+  const expected = Buffer.from(signatureOf(repository, { id, report }));
+  const actual = Buffer.from(signature);
+  if (expected.length === actual.length && timingSafeEqual(expected, actual)) {
     return { id, at: time.toISOString(), report };
   }
   throw new RelightError("SIGNATURE_WRONG", `the signature does not match the drill report from ${time.toISOString()}`);

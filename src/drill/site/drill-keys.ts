@@ -69,7 +69,8 @@ export async function makeDrillKeys(
   const systemJwt = isAdopted(system.id) ? await own.adopt(system.jwt) : system.jwt;
   const needed = accounts.filter(({ id, jwt }) => jwt !== null || withStreams.has(id));
   const pushed = await Array.fromAsync(needed, async ({ id, name, jwt }) => {
-    return { id, name, jwt: id === system.id ? systemJwt : jwt !== null && isAdopted(id) ? await own.adopt(jwt) : jwt };
+    if (id === system.id) return { id, name, jwt: systemJwt };
+    return { id, name, jwt: jwt !== null && isAdopted(id) ? await own.adopt(jwt) : jwt };
   });
   const linkCreds = (account: string): string => join(directory, `${encodeURIComponent(account)}.creds`);
   for (const id of withUser) await writeFile(linkCreds(id), await own.creds(id), { mode: 0o600 });

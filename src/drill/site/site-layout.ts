@@ -28,11 +28,16 @@ export function siteLayout(site: Site, streams: readonly Stream[]): SiteLayout {
   const hub = byDomain.has(null) ? null : ((accepting ?? site.servers[0])?.domain ?? null);
   const describe = (domain: string | null): DrillDomain => {
     const own = byDomain.get(domain) ?? [];
-    const most = own.reduce((count, stream) => Math.max(count, replicas(stream)), 1);
+    const maxReplicas = own.reduce((count, stream) => Math.max(count, replicas(stream)), 1);
     const accounts = [...new Set(own.map(({ account }) => splitIdentity(account).account))];
-    return { domain, servers: most > 3 ? 5 : most > 1 ? 3 : 1, accounts };
+    return { domain, servers: clusterSizeFor(maxReplicas), accounts };
   };
   return { hub: describe(hub), leaves: [...byDomain.keys()].filter((domain) => domain !== hub).map(describe) };
+}
+
+function clusterSizeFor(replicas: number): DrillDomain["servers"] {
+  if (replicas > 3) return 5;
+  return replicas > 1 ? 3 : 1;
 }
 
 /** A stream gets one replica in a drill, unless the limits of its account depend on the number of replicas. Pure. */

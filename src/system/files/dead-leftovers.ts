@@ -20,19 +20,23 @@ export async function removeDeadLeftovers(
   base?: string,
   isWhole: (target: string) => boolean = () => false,
 ): Promise<void> {
-  const middle = `.relight-${await hostMark()}-`;
-  const siblings = await readdir(directory).catch((): string[] => []);
-  for (const name of siblings) {
-    const at = name.lastIndexOf(middle);
-    const ours = name.startsWith(".") && at > 0 && (base === undefined || name.slice(1, at) === base);
-    const match = ours
-      ? /^(\d+)-[0-9a-f]{8}\.partial(?:\.removing|(\.replaced))?$/.exec(name.slice(at + middle.length))
-      : null;
-    // It may be the only copy of a good backup: keep it unless a complete one is in its place.
-    if (match?.[2] !== undefined && !isWhole(join(directory, name.slice(1, at)))) continue;
+  const hostTag = `.relight-${await hostMark()}-`;
+  for (const name of await readdir(directory).catch((): string[] => [])) {
+    const leftover = parseLeftover(name, hostTag);
+    if (!leftover || (base !== undefined && leftover.base !== base)) continue;
+    // A replaced directory may be the only copy of a good backup: keep it unless a complete one is in its place.
+    if (leftover.isReplaced && !isWhole(join(directory, leftover.base))) continue;
+    if (await isAlive({ pid: leftover.pid })) continue;
     // Best effort: a leftover that we cannot delete must not stop the backup.
-    if (match && !(await isAlive({ pid: Number(match[1]) }))) {
-      await rm(join(directory, name), { recursive: true, force: true }).catch(() => {});
-    }
+    await rm(join(directory, name), { recursive: true, force: true }).catch(() => {});
   }
+}
+
+/** Parses a {@link partialName} of this host, with an optional ".removing" or ".replaced" suffix. */
+function parseLeftover(name: string, hostTag: string) {
+  const tagIndex = name.lastIndexOf(hostTag);
+  if (!name.startsWith(".") || tagIndex <= 0) return undefined;
+  const match = /^(\d+)-[0-9a-f]{8}\.partial(\.removing|\.replaced)?$/.exec(name.slice(tagIndex + hostTag.length));
+  if (!match) return undefined;
+  return { base: name.slice(1, tagIndex), pid: Number(match[1]), isReplaced: match[2] === ".replaced" };
 }

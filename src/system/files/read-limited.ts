@@ -46,7 +46,8 @@ export function readLimitedSync(path: string, file: LimitedFile): Buffer {
   requirePath(path, file.code, labels[file.kind]);
   const { onError = fileSystemFailure(`cannot read ${path}`) } = file;
   const bytes = Buffer.allocUnsafe(limitOf(file) + 1);
-  let [length, handle]: [number, number | undefined] = [0, undefined];
+  let length = 0;
+  let handle: number | undefined;
   try {
     handle = openSync(path, "r");
     for (let read = 1; read > 0 && length < bytes.length; length += read) {
