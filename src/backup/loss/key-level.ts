@@ -16,7 +16,7 @@ export interface MassDeletion {
 }
 
 /** A mass deletion takes so many of the usual keys, and this share of them between two backups or over several. */
-const least = { keys: 10, concurrency: 0.2, inSteps: 0.5 };
+const least = { keys: 10, inOneStep: 0.2, inSteps: 0.5 };
 /** This share of the keys may come and go on any day. */
 const noise = 0.025;
 /** A fall has ended after this time without another deletion. */
@@ -92,7 +92,7 @@ export function nextLevel(last: LastLevel, now: Counted): { level: KeyLevel; del
   // The undo finds the end of a reported deletion by key name. This only updates its count, and prevents a second loss.
   const isMass = isReported
     ? step >= least.keys
-    : isBelow(before.keys, step, least.concurrency) || isBelow(fall.keys, fall.deleted, least.inSteps);
+    : isBelow(before.keys, step, least.inOneStep) || isBelow(fall.keys, fall.deleted, least.inSteps);
   if (!isMass) return { level: { ...level, fall: isReported ? earlier : fall } };
   const deletion = { deleted: fall.deleted, of: fall.keys, backup: fall.backup, isReported };
   return { level: { ...level, fall: { ...fall, isReported: true } }, deletion };
@@ -109,9 +109,9 @@ function usualAt({ level, backup }: LastLevel, now: string): KeyLevel["usual"] {
   const { usual, fall } = level;
   // The application may have added keys since the fall's end.
   const keys = Math.min(level.keys, fall?.lowest ?? level.keys);
-  if (keys <= usual.keys * (1 + least.concurrency)) {
-    const fellFrom = fall && keys <= fall.keys * (1 - least.concurrency) ? fall.keys : undefined;
-    const since = fellFrom || keys < usual.keys * (1 - least.concurrency) ? backup.takenAt : usual.since;
+  if (keys <= usual.keys * (1 + least.inOneStep)) {
+    const fellFrom = fall && keys <= fall.keys * (1 - least.inOneStep) ? fall.keys : undefined;
+    const since = fellFrom || keys < usual.keys * (1 - least.inOneStep) ? backup.takenAt : usual.since;
     return { keys: Math.min(keys, usual.keys), since, seenAt: backup.takenAt, fellFrom: fellFrom ?? usual.fellFrom };
   }
   // More keys are a burst, until they have stayed for as long as the level before them, or for a day.
