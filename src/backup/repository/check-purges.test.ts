@@ -246,7 +246,7 @@ describe("the purge of a queue, with its audit event", () => {
     );
   });
 
-  it("is undone from the log if the backup's key cannot read messages", widens, async () => {
+  it("is undone from the log if the backup's key cannot read messages", async () => {
     await using story = await startQueue("workqueue", { encrypted: true });
     const writeOnly = await story.openWriteOnly();
     await story.publish("JOBS", 10);

@@ -335,6 +335,22 @@ describe("an audited purge", () => {
     });
   }
 
+  it("is found after an earlier loss of an ordinary stream, even if no backup has the purged messages", async () => {
+    using scene = await BackupScene.start();
+    await loseMessages(scene);
+    scene.server.publish("S", 10);
+    await purge(scene);
+    assert.deepEqual(await scene.backUp(), lost);
+    assert.equal(scene.entry().beforeLosses?.length, 2);
+  });
+
+  it("is left to the next run if it happened after the queue was read", async () => {
+    using scene = await BackupScene.start(queue);
+    scene.duringBackup(() => purge(scene, { at: new Date(Date.now() + 30_000).toISOString() }));
+    assert.deepEqual(await scene.backUp(), []);
+    assert.equal(scene.entry().auditedUntil, undefined);
+  });
+
   it("is ignored if purges are expected", async () => {
     using scene = await BackupScene.start(queue);
     await purge(scene);
@@ -345,5 +361,50 @@ describe("an audited purge", () => {
     using scene = await BackupScene.start();
     await purge(scene);
     assert.deepEqual(await scene.backUp(), lost);
+
+    scene.server.publish("S", 10);
+    await scene.backUp();
+    const at = new Date().toISOString();
+    await loseMessages(scene);
+    await purge(scene, { at });
+    assert.deepEqual(await scene.backUp(), [], "also if the event is stored late");
+  });
+});
+
+describe("a repack", () => {
+  const options = { repack: true, expectPurges: ["S"] };
+  /** The pack that the three streams share then holds a deleted message. */
+  async function startWithDeletion(): Promise<BackupScene> {
+    const scene = await BackupScene.start({ S: {}, T: {}, U: {} });
+    scene.server.purge("S", 1);
+    return scene;
+  }
+
+  it("moves live streams, and leaves pinned and vanished backups in their packs", async () => {
+    using scene = await startWithDeletion();
+    const { record, packs } = scene.entry("T");
+    scene.server.streams.delete("T");
+    await scene.backUp(options);
+    assert.partialDeepStrictEqual(scene.entry("T"), { record, packs });
+    assert.notDeepEqual(scene.entry("U").packs, packs);
+    assert.partialDeepStrictEqual((await scene.record("U")).segments, [{ messages: 10 }]);
+
+    const beforeLoss = scene.entry("U");
+    scene.server.purge("U", 5);
+    scene.server.purge("S", 1);
+    await scene.backUp({ expectPurges: ["S"] });
+    scene.server.purge("S", 1);
+    await scene.backUp(options);
+    assert.equal(scene.lastBackup.repack.packs, 1);
+    assert.partialDeepStrictEqual(scene.entry("U"), { beforeLosses: [beforeLoss.takenAt], packs: beforeLoss.packs });
+  });
+
+  it("keeps the entry of a stream that it cannot read, and reports it", async () => {
+    using scene = await startWithDeletion();
+    const { record, packs } = scene.entry("T");
+    await scene.corruptPack((await scene.record("T")).segments[0]!.pack);
+    await scene.backUp(options);
+    assert.partialDeepStrictEqual(scene.entry("T"), { record, packs });
+    assert.ok(scene.lastBackup.repack.left.some(({ stream }) => stream === "T"));
   });
 });

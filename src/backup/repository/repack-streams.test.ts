@@ -160,7 +160,7 @@ describe("a repack", () => {
     await erasure.assertRestores(["S"]);
   });
 
-  it("RP-66: with a write-only key, reports and keeps what a purge takes while it runs", widens, async () => {
+  it("RP-66: with a write-only key, reports and keeps what a purge takes while it runs", async () => {
     await using erasure = await ErasureStory.start("2.15");
     const { repository, story } = erasure;
     const erased = await erasure.fill("S", { text: secret });

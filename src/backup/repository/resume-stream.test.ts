@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { BackupScene } from "../../../test/support/backup-scene.ts";
+import { sketchEntry } from "../../../test/support/sketch-backup.ts";
 import { Run } from "../../repository/runs/run.ts";
+import type { RunProgress } from "../../repository/runs/run-progress.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { ProgressNotes } from "./progress-notes.ts";
 import { resumeFull, resumeIncremental } from "./resume-stream.ts";
@@ -78,4 +80,32 @@ describe("a checkpoint", () => {
     assert.equal((await resumeIncremental(...inputs(checkpoint), withOtherMessages(backup)))?.kind, "diverged");
     assert.equal(await resumeFull(...inputs(checkpoint), backup), undefined);
   });
+});
+
+it("a checkpoint has no finished entry for a stream with a finding, or from unconfirmed servers", async () => {
+  let saved: RunProgress | undefined;
+  let isConfirmed = true;
+  const run = {
+    end: async (progress: Promise<RunProgress>) => {
+      saved = await progress;
+    },
+  } as unknown as Run;
+  const progress = new ProgressNotes(run, {}, () => isConfirmed);
+  progress.stored(1024 * 1024);
+  progress.finish(sketchEntry(), false);
+  progress.finish(sketchEntry({ stream: "PURGED" }), true);
+  isConfirmed = false;
+  progress.finish(sketchEntry({ stream: "ELSEWHERE" }), false);
+  await progress.end();
+  assert.deepEqual(saved?.entries, [sketchEntry()]);
+});
+
+it("the next run reports a loss that an interrupted run has found", async () => {
+  using scene = await BackupScene.start();
+  scene.server.purge("S");
+  scene.server.publish("S", 2, "x".repeat(600_000));
+  // The reconnection comes after the stream is finished, so only its finding keeps it out of the checkpoint.
+  const interruption = { onResult: () => scene.server.restart(), confirmSite: () => Promise.reject(new Error("stop")) };
+  await assert.rejects(scene.backUp(interruption), /stop/);
+  assert.deepEqual(await scene.backUp(), ["APP/S messages-lost"]);
 });
