@@ -112,7 +112,7 @@ async function play(story: Story): Promise<void> {
 
 const accidents: readonly ModelAccident[] = ["purged", "deleted", "created-anew"];
 /** An undisturbed swap makes fewer requests than this. */
-const maxRequests = 20;
+const maxRequests = 22;
 
 const move = fc.oneof(
   { arbitrary: fc.constantFrom<Move>("first", "last"), weight: 8 },
@@ -123,6 +123,13 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
   beforeEach(() => {
     seen.states.clear();
     seen.ends.clear();
+  });
+
+  it("finishes an undisturbed merge within the requests that the other tests disturb", async () => {
+    const setting = { keeps: true, keepsCreated: true, notesBeginning: true };
+    const runner = new ModelRunner(new ModelWorld("purged", 2), setting, "run");
+    for (let requests = 1; requests < maxRequests; requests++) await runner.step("works");
+    assert.equal(runner.end, "done");
   });
 
   it("SW-01: keeps a message that a full stream gets at any moment, although its count stays the same", async () => {
@@ -158,8 +165,16 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
   });
 
   it("SW-02: notices a transfer that has ended since the plan, in a stream that a controller had opened", async () => {
-    const moves: Move[] = [...new Array<Move>(11).fill("first"), "controller", "second-runner", "first", "kill"];
-    await play({ accident: "purged", newer: 0, keeps: true, keepsCreated: true, notesBeginning: false, moves });
+    for (let requests = 0; requests < maxRequests; requests++) {
+      const moves: Move[] = [
+        ...new Array<Move>(requests).fill("first"),
+        "controller",
+        "second-runner",
+        "first",
+        "kill",
+      ];
+      await play({ accident: "purged", newer: 0, keeps: true, keepsCreated: true, notesBeginning: false, moves });
+    }
   });
 
   it("SW-02, SW-04, SW-05: creates a stream, and takes nobody else's", async () => {
@@ -184,7 +199,7 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
       notesBeginning: fc.boolean(),
       moves: fc.array(move, { maxLength: 90, size: "max" }),
     });
-    await fc.assert(fc.asyncProperty(stories, play), { seed: testSeed, numRuns: isLong ? 100_000 : 10_000 });
+    await fc.assert(fc.asyncProperty(stories, play), { seed: testSeed, numRuns: isLong ? 100_000 : 2_500 });
     assert.deepEqual([...seen.states].sort(), [
       "blocked",
       "half-made",

@@ -30,7 +30,7 @@ import type { SwapSteps } from "./run-swap.ts";
 import { isSameRestore, toStreamMark } from "./stream-mark.ts";
 import { causeOf, isUnanswered, stillChanging } from "./swap-errors.ts";
 import { allOf, findPlannedFact, hasDeleted, hasGivenUp, savedStreams, since } from "./swap-facts.ts";
-import { plannedFact, type ServerFact, type SwapJob, takenStreams } from "./swap-job.ts";
+import { plannedFact, type ServerFact, type SwapArchives, type SwapJob, takenStreams } from "./swap-job.ts";
 import type { Latecomer, Sending, SwapContent, SwapOrder, TakenStream } from "./swap-order.ts";
 import { Workers } from "./workers.ts";
 
@@ -44,6 +44,7 @@ export class ServerSteps implements SwapSteps {
   #live: LiveStream | undefined;
   readonly #context: SwapContext;
   readonly #job: SwapJob;
+  readonly #archives: SwapArchives;
   readonly #stream: string;
   readonly #keeper: NameKeeper;
   readonly #workers: Workers;
@@ -54,6 +55,7 @@ export class ServerSteps implements SwapSteps {
     this.facts = [plannedFact(order)];
     this.#context = context;
     this.#job = job;
+    this.#archives = job.archives ?? { executeRestore, prepareRollback };
     this.#stream = order.entry.config.name;
     this.#keeper = new NameKeeper(job.session.api, order.entry.config, job.placeholders?.get(this.#stream));
     this.#workers = new Workers(context, job.session.api, this.#stream);
@@ -150,7 +152,7 @@ export class ServerSteps implements SwapSteps {
       findLatecomer: async () => (isFree && isStreamed ? await this.#latecomer() : undefined),
     };
     let prepared = isPutBack
-      ? await prepareRollback(request, content.target, this.order.entry.keepOrder)
+      ? await this.#archives.prepareRollback(request, content.target, this.order.entry.keepOrder)
       : await content.prepare(request);
     if (prepared.plan.action === "refuse") throw refusal(prepared);
     this.#noteHeld(prepared);
@@ -169,7 +171,7 @@ export class ServerSteps implements SwapSteps {
     // A backup that is verified while it is sent frees the name only when its first piece is ready.
     const isStreamed = verifiesWhileSending(session, prepared);
     if (!isStreamed) await free();
-    const done = await executeRestore(session, prepared, {
+    const done = await this.#archives.executeRestore(session, prepared, {
       ...sending,
       ...(keeps && state !== "missing" ? uncancelled(this.#context) : this.#cancellable),
       // The progress that people see is that of the backup, and not of the way back.
@@ -193,7 +195,11 @@ export class ServerSteps implements SwapSteps {
     if (prepared.plan.action === "refuse") throw refusal(prepared);
     this.#noteHeld(prepared);
     try {
-      const done = await executeRestore(session, prepared, { ...sending, ...this.#cancellable, isSent: true });
+      const done = await this.#archives.executeRestore(session, prepared, {
+        ...sending,
+        ...this.#cancellable,
+        isSent: true,
+      });
       this.facts.push({ kind: "restored", stream: toStreamMark(done.info), done });
     } catch (error) {
       if (!isRelightError(error, "RESTORE_MISMATCH")) throw error;

@@ -2,8 +2,9 @@ import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamLock } from "../../jetstream/stream-lock.ts";
-import type { ExecutedRestore } from "../send/execute-restore.ts";
+import type { ExecutedRestore, executeRestore } from "../send/execute-restore.ts";
 import type { SendBackupOptions } from "../send/send-backup.ts";
+import type { prepareRollback } from "./rollback.ts";
 import { toStreamMark } from "./stream-mark.ts";
 import { type OfKind, type Planned, type Saved, type SwapFact, savedStreams } from "./swap-facts.ts";
 import type { SwapOrder, TakenStream } from "./swap-order.ts";
@@ -17,6 +18,14 @@ export interface SwapJob extends SwapSafety {
   readonly sending?: Pick<SendBackupOptions, "connections" | "restored" | "chunkSize" | "inFlight"> | undefined;
   /** By stream: the temporary stream with which a killed swap still holds its name. */
   readonly placeholders?: ReadonlyMap<string, string> | undefined;
+  /** Defaults to the real functions. Tests replace them to run a swap without archives. */
+  readonly archives?: SwapArchives | undefined;
+}
+
+/** The operations of a swap that read or send an archive. */
+export interface SwapArchives {
+  readonly executeRestore: typeof executeRestore;
+  readonly prepareRollback: typeof prepareRollback;
 }
 
 /** The facts of a swap on a server, with what its steps and its result need. */

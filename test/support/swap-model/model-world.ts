@@ -1,5 +1,5 @@
-import type { LiveStream } from "../../../src/restore/swap/next-step.ts";
-import type { StreamMark } from "../../../src/restore/swap/stream-mark.ts";
+import type { StreamConfig, StreamInfo } from "../../../src/jetstream/api-types.ts";
+import { setAside } from "../../../src/jetstream/set-aside-config.ts";
 
 /** A message is known by its time, which it keeps through every restore. */
 export interface ModelMessage {
@@ -9,7 +9,7 @@ export interface ModelMessage {
 
 export interface ModelStream {
   readonly created: number;
-  stage: LiveStream["stage"];
+  stage: "open" | "blocked" | "closed";
   /** Publishers could reach it until it was blocked. */
   wasOpen?: boolean;
   messages: readonly ModelMessage[];
@@ -93,11 +93,35 @@ export class ModelWorld {
   }
 }
 
-export const markOfModel = ({ created, messages, last }: ModelStream): StreamMark => ({
-  created: new Date(created).toISOString(),
-  messages: messages.length,
-  firstSequence: messages[0]?.seq ?? (last && last + 1),
-  firstTimeMs: messages[0]?.time ?? 0,
-  lastSequence: last,
-  isMirror: false,
+const openConfig: StreamConfig = { name: "S", subjects: ["s"], storage: "memory" };
+
+/** The stream's configuration in each stage. */
+export const modelConfigs = {
+  open: openConfig,
+  blocked: setAside(openConfig, "blocked"),
+  closed: setAside(openConfig, "restored"),
+} as const;
+
+const formattedTimes = new Map<number, string>();
+
+/** Cached, because all stories use the same few times. */
+export function formatTime(ms: number): string {
+  if (!formattedTimes.has(ms)) formattedTimes.set(ms, new Date(ms).toISOString());
+  return formattedTimes.get(ms) as string;
+}
+
+/** The server's response to a request for the stream's information. */
+export const describeStream = ({ created, stage, messages, last }: ModelStream, now: number): StreamInfo => ({
+  config: modelConfigs[stage],
+  created: formatTime(created),
+  ts: formatTime(now),
+  state: {
+    messages: messages.length,
+    bytes: 0,
+    first_seq: messages[0]?.seq ?? (last && last + 1),
+    first_ts: formatTime(messages[0]?.time ?? 0),
+    last_seq: last,
+    last_ts: formatTime(messages.at(-1)?.time ?? 0),
+    consumer_count: 0,
+  },
 });
