@@ -29,7 +29,7 @@ import { noSafety } from "../swap/swap-safety.ts";
 import { isMarkOf, markFor } from "./creation-mark.ts";
 
 /** What the creations of one job share. */
-export interface CreateJob extends Pick<SwapJob, "session" | "sending"> {
+export interface CreateJob extends Pick<SwapJob, "session" | "sending" | "archives"> {
   /** Gets a note if a kill could leave the stream half-made. */
   readonly pending: PendingRestores;
   /** How long to wait for replicas, for all streams together. */
@@ -70,7 +70,11 @@ export async function createStream(
     planAgain: () => Promise.reject(outdatedSwapError(stream)),
   };
   try {
-    const swapped = await new Swap(context, { session, sending: job.sending, ...noSafety }, order).run();
+    const swapped = await new Swap(
+      context,
+      { session, sending: job.sending, archives: job.archives, ...noSafety },
+      order,
+    ).run();
     const done = swapped.sent as ExecutedRestore;
     // The result tells the stream as it was proven. Publishers may have added to it since it is open.
     const info = { ...done.info, config: (swapped.info as StreamInfo).config };

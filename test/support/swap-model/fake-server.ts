@@ -3,7 +3,7 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../../src/errors.ts";
 import { apiError } from "../../../src/jetstream/api-error.ts";
 import { ApiErrorCode } from "../../../src/jetstream/api-error-codes.ts";
-import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../../src/jetstream/api-types.ts";
+import type { AccountInfo, ConsumerInfo, StreamConfig, StreamInfo } from "../../../src/jetstream/api-types.ts";
 import { JetStreamApi } from "../../../src/jetstream/jetstream-api.ts";
 import type { Session } from "../../../src/jetstream/session.ts";
 import { systemClock } from "../../../src/system/clock.ts";
@@ -39,6 +39,9 @@ export const withState = (info: StreamInfo, state: Partial<StreamInfo["state"]>)
   ...info,
   state: { ...info.state, ...state },
 });
+
+const limits = { max_memory: -1, max_storage: -1, max_streams: -1, max_consumers: -1 };
+export const unlimitedAccount = { memory: 0, storage: 0, streams: 0, consumers: 0, limits } as AccountInfo;
 
 /** Runs before a request. It may throw, change the server, or return a response that replaces the server's. */
 type Hook = (body: Record<string, unknown>) => unknown;
@@ -140,6 +143,7 @@ export class FakeServer {
 
   #respond(subject: string, body: Record<string, unknown>): unknown {
     const [kind, verb = "", stream = "", consumer = ""] = subject.replace("MSG.GET", "GET").split(".");
+    if (kind === "INFO") return unlimitedAccount;
     if (kind === "STREAM") return this.#respondForStream(verb, stream, body);
     if (kind === "CONSUMER") return this.#respondForConsumer(verb, stream, consumer, body);
     // Any other request is a publish that expects a wrong last sequence.

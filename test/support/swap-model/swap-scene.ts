@@ -9,6 +9,7 @@ import { nameTaken, outdatedSwapError } from "../../../src/restore/swap/swap-err
 import type { SwapJob } from "../../../src/restore/swap/swap-job.ts";
 import type { Sending, SwapContent, SwapOrder } from "../../../src/restore/swap/swap-order.ts";
 import { noSafety } from "../../../src/restore/swap/swap-safety.ts";
+import { backupOf } from "./fake-backup.ts";
 import { FakeServer, second, streamInfo } from "./fake-server.ts";
 
 /**
@@ -108,6 +109,7 @@ export class SwapScene extends FakeServer {
     const place = { directory: `saved-${this.only("save").length}` };
     return {
       place,
+      source: backupOf(this.get()),
       created,
       messages: state.messages,
       streamLastSequence: state.last_seq,
@@ -142,6 +144,10 @@ export class SwapScene extends FakeServer {
       if (this.streams.has("S")) throw nameTaken("S");
       this.put(prepared.result ?? streamInfo(prepared.plan.config, 20, 10));
     }
-    return { info: this.get(), outcome: this.record("verify") ?? { notes: [] } } as ExecutedRestore;
+    return {
+      plan: prepared.plan,
+      info: this.get(),
+      outcome: this.record("verify") ?? { notes: [] },
+    } as ExecutedRestore;
   }
 }
