@@ -4,6 +4,7 @@ import { backupOf, planFor, targetOf } from "../../../test/support/swap-model/fa
 import {
   FakeServer,
   permissionError,
+  second,
   serverError,
   streamInfo,
   timedOut,
@@ -96,6 +97,17 @@ describe("a replacement", () => {
       scene.once("confirm lock", () => scene.put(stream)).on("read journal", () => isByRestore, 1);
       await assert.rejects(replace(scene), { code: "PLAN_OUTDATED" });
       assert.deepEqual(scene.only(deletion, "end"), []);
+    }
+  });
+
+  it("continues after a race for the lock, but only if the stream is unchanged", async () => {
+    const contested = () => new SwapScene().on("check lock", () => true, 1);
+    assert.equal((await replace(contested())).info.state.messages, 20);
+    await assert.rejects(replace(contested().fail("keep", timedOut())), /nothing was changed/);
+    for (const stream of [streamInfo({}, 6), streamInfo({ max_msgs: 9 }), { ...streamInfo(), created: second(99) }]) {
+      const scene = contested();
+      await assert.rejects(replace(scene.once("confirm lock", () => scene.put(stream))), { code: "PLAN_OUTDATED" });
+      assert.deepEqual(scene.writes, []);
     }
   });
 

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
@@ -150,10 +151,14 @@ export class Replacement implements SwapContent {
       live,
       content: this,
       mayGoUnblocked: true,
-      planAgain: async (found, change) => {
-        // An open stream is somebody else's work, and may have new messages.
-        if (change === "foreign" || (found && !holderOf(found).stage)) throw outdatedSwapError(plan.stream);
-        return this.#order(found, true);
+      planAgain: async (current, change) => {
+        if (change === "foreign") throw outdatedSwapError(plan.stream);
+        // Another restore has deleted, blocked or closed the stream, so this run finishes its work.
+        if (!current || holderOf(current).stage) return this.#order(current, true);
+        // Processes that race for the lock all see it contested. If each gave up, none would replace the stream.
+        if (live && isUnchanged(live, current)) return this.#order(current, isContinued);
+        // Any other open stream may be the result of another restore, with new messages.
+        throw outdatedSwapError(plan.stream);
       },
     };
   }
@@ -168,6 +173,11 @@ export class Replacement implements SwapContent {
     }
   }
 }
+
+const isUnchanged = (planned: StreamInfo, current: StreamInfo): boolean =>
+  planned.created === current.created &&
+  isDeepStrictEqual(planned.config, current.config) &&
+  isDeepStrictEqual(planned.state, current.state);
 
 const lateNote = (messages: number): string =>
   `the restored stream does not include ${countText(messages, "message")} published while the restore was being prepared. They are in the safety backup, unless the old stream had already removed them`;
