@@ -64,8 +64,9 @@ for (const version of testedVersions(["2.10"], "2.11", "2.15")) {
       [inShop, { ...amongGuests, permissions: silenced }],
       [{ ...inShop, permissions: silenced }, amongGuests],
     ] as const) {
-      const how =
-        "permissions" in first ? "that could not ask at first" : "permissions" in next ? "that may not ask" : "";
+      let how = "";
+      if ("permissions" in first) how = "that could not ask at first";
+      else if ("permissions" in next) how = "that may not ask";
       it(`sends nothing after a reconnect into another account ${how}`, async () => {
         await using guest = await connect({ servers: server.url, user: "guest", pass: "p" });
         const heard: string[] = [];

@@ -18,9 +18,10 @@ export function pairConsumers(
   before: readonly ConsumerInfo[],
   after: readonly ConsumerInfo[],
 ): readonly (readonly [name: string, was: ConsumerInfo | undefined, is: ConsumerInfo | undefined])[] {
-  const [old, now] = [before, after].map((all) => new Map(all.map((one) => [one.name, one])));
+  const old = new Map(before.map((consumer) => [consumer.name, consumer]));
+  const now = new Map(after.map((consumer) => [consumer.name, consumer]));
   const names = new Set([...before, ...after].map(({ name }) => name));
-  return [...names].sort().map((name) => [name, old?.get(name), now?.get(name)]);
+  return [...names].sort().map((name) => [name, old.get(name), now.get(name)]);
 }
 
 /** `isReported` decides which changes of an acknowledgement floor are listed. Pure. */

@@ -15,13 +15,13 @@ interface LockMessage {
 
 /** How long other processes get to answer. */
 const answerMs = 250;
-/** A process repeats its claims this often. Those of one that is dead or asleep end after three times as long. */
+/** The renewal interval. A claim expires after three intervals, so a dead or stalled process loses it. */
 const renewMs = 2_000;
-const namesInMessage = 200;
+const maxNamesPerMessage = 200;
 
 /**
- * Tells the other processes of an account which names this one claims, and hears theirs. It needs no storage and reaches
- * every host. A user who may not use its subject hears nobody.
+ * Broadcasts this process's claims to its peers, the other Relight processes in the account, and tracks theirs. It uses
+ * a core NATS subject, so it needs no storage. A user without permission for the subject sees no peers.
  */
 export class LockChannel implements Disposable {
   /** Resolves when the processes that were there before have answered. Never rejects. */
@@ -30,9 +30,9 @@ export class LockChannel implements Disposable {
   readonly #clock: Clock;
   readonly #id = randomBytes(8).toString("hex");
   readonly #subscriptions = new Map<string, Subscription>();
-  readonly #own = new Set<string>();
-  /** For each other process, when each of its claims ends. */
-  readonly #others = new Map<string, Map<string, number>>();
+  readonly #localClaims = new Set<string>();
+  /** By peer and name, when the claim expires. */
+  readonly #peerClaims = new Map<string, Map<string, number>>();
   /** Names that another process has claimed while this one had them. */
   readonly #contested = new Set<string>();
   readonly #stopRenewing: () => void;
@@ -41,21 +41,21 @@ export class LockChannel implements Disposable {
     this.#api = api;
     this.#clock = clock;
     this.greeted = this.#greet();
-    this.#stopRenewing = clock.every(renewMs, () => this.#tell("claim", [...this.#own]));
+    this.#stopRenewing = clock.every(renewMs, () => this.#announce("claim", [...this.#localClaims]));
   }
 
   /** Whether another process has been heard. */
   get hasCompany(): boolean {
-    return this.#others.size > 0;
+    return this.#peerClaims.size > 0;
   }
 
   has(name: string): boolean {
-    return this.#own.has(name);
+    return this.#localClaims.has(name);
   }
 
   isClaimedElsewhere(name: string): boolean {
     const now = this.#clock.monotonic();
-    return [...this.#others.values()].some((claims) => (claims.get(name) ?? now) > now);
+    return [...this.#peerClaims.values()].some((claims) => (claims.get(name) ?? now) > now);
   }
 
   /** Whether another process has claimed a name of this one since the last call. */
@@ -63,22 +63,25 @@ export class LockChannel implements Disposable {
     return this.#contested.delete(name);
   }
 
-  /** A server passes a claim on before it answers the flush. So of two that claim together, one hears the other. */
+  /**
+   * The server forwards a claim before it answers the flush. Of two racing peers, at least one therefore sees the
+   * other.
+   */
   async claim(names: readonly string[]): Promise<void> {
-    for (const name of names) this.#own.add(name);
-    this.#tell("claim", names);
+    for (const name of names) this.#localClaims.add(name);
+    this.#announce("claim", names);
     if (this.hasCompany) await this.#flush();
   }
 
   free(names: readonly string[]): void {
-    const freed = names.filter((name) => this.#own.delete(name));
-    this.#tell("free", freed);
+    const freed = names.filter((name) => this.#localClaims.delete(name));
+    this.#announce("free", freed);
   }
 
   [Symbol.dispose](): void {
     this.#stopRenewing();
-    this.free([...this.#own]);
-    for (const subject of this.#subscriptions.keys()) this.#leave(subject);
+    this.free([...this.#localClaims]);
+    for (const subject of this.#subscriptions.keys()) this.#unsubscribe(subject);
   }
 
   async #greet(): Promise<void> {
@@ -88,56 +91,57 @@ export class LockChannel implements Disposable {
     const subjects = [...new Set(["_INBOX", inboxPrefix])].map((prefix) => `${prefix}.relight-turn`);
     const unanswered = new Set(subjects);
     for (const subject of subjects) {
-      // Nobody replies. But the server says at once if nobody listens, and then there is nothing to wait for.
+      // This request only detects subscribers. After "no responders", there are no peers to wait for.
       connection.request(subject, "", { timeout: answerMs }).catch((error: Error) => {
         if (error.name !== "TimeoutError") unanswered.delete(subject);
-        if ((error.cause as Error | undefined)?.name === "PermissionViolationError") this.#leave(subject);
+        if ((error.cause as Error | undefined)?.name === "PermissionViolationError") this.#unsubscribe(subject);
       });
       const subscription = connection.subscribe(subject, {
-        callback: (error, message) => (error ? this.#leave(subject) : this.#hear(message.string())),
+        callback: (error, message) => (error ? this.#unsubscribe(subject) : this.#receive(message.string())),
       });
       this.#subscriptions.set(subject, subscription);
     }
-    this.#say("hello", []);
+    this.#publish("hello", []);
     await this.#flush();
     await this.#clock.sleep(0);
     if (unanswered.size > 0) await this.#clock.sleep(answerMs);
   }
 
-  #hear(text: string): void {
+  #receive(text: string): void {
     const message = parseMessage(text);
     if (!message || message.relightLock === this.#id || message.api !== this.#api.prefix) return;
-    const claims = this.#others.get(message.relightLock) ?? new Map<string, number>();
-    this.#others.set(message.relightLock, claims);
+    const claims = this.#peerClaims.get(message.relightLock) ?? new Map<string, number>();
+    this.#peerClaims.set(message.relightLock, claims);
     for (const name of message.names) {
       if (message.word === "claim") claims.set(name, this.#clock.monotonic() + 3 * renewMs);
       else claims.delete(name);
-      if (message.word === "claim" && this.#own.has(name)) this.#contested.add(name);
+      if (message.word === "claim" && this.#localClaims.has(name)) this.#contested.add(name);
     }
     if (message.word !== "hello") return;
-    if (this.#own.size === 0) this.#say("claim", []);
-    else this.#tell("claim", [...this.#own]);
+    if (this.#localClaims.size === 0) this.#publish("claim", []);
+    else this.#announce("claim", [...this.#localClaims]);
   }
 
-  /** A process that is alone says nothing, until another one asks. */
-  #tell(word: "claim" | "free", names: readonly string[]): void {
+  /** Publishes nothing until a peer is known. A new peer asks for the claims with `hello`. */
+  #announce(word: "claim" | "free", names: readonly string[]): void {
     if (!this.hasCompany) return;
-    for (let at = 0; at < names.length; at += namesInMessage) this.#say(word, names.slice(at, at + namesInMessage));
+    for (let offset = 0; offset < names.length; offset += maxNamesPerMessage)
+      this.#publish(word, names.slice(offset, offset + maxNamesPerMessage));
   }
 
-  #say(word: LockMessage["word"], names: readonly string[]): void {
+  #publish(word: LockMessage["word"], names: readonly string[]): void {
     const { connection, prefix } = this.#api;
     if (connection.isClosed() || connection.isDraining()) return;
     const message: LockMessage = { relightLock: this.#id, api: prefix, word, names };
     for (const subject of this.#subscriptions.keys()) connection.publish(subject, JSON.stringify(message));
   }
 
-  #leave(subject: string): void {
+  #unsubscribe(subject: string): void {
     if (!this.#api.connection.isClosed()) this.#subscriptions.get(subject)?.unsubscribe();
     this.#subscriptions.delete(subject);
   }
 
-  /** The work itself notices a lost connection. */
+  /** Ignores a lost connection, which the restore's next request reports. */
   #flush(): Promise<void> {
     return this.#api.connection.flush().catch(() => {});
   }

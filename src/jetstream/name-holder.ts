@@ -15,19 +15,22 @@ export type HolderKind =
   | "blocked"
   /** A swap has restored it, and has not opened it yet. */
   | "closed"
-  /** A restore is creating it under a name that was free, or was killed at that. */
+  /** A restore is creating it under a free name, or was interrupted while doing so. */
   | "creating"
-  /** A restore by messages, or one that adds replicas, has not ended. */
+  /** A restore that republishes messages or adds replicas has not finished. */
   | "incomplete"
-  /** A restore of another stream has made it for itself. */
+  /** A helper stream of the restore of another stream. */
   | "temporary";
 
-/** What has a stream's name now. */
+/**
+ * What currently occupies a stream's name. A restore leaves markers in the subjects and the description of the streams
+ * that it works on, so that any host can recognise unfinished work after a crash.
+ */
 export interface Holder {
   readonly kind: HolderKind;
-  /** Set if its subjects are set aside. An incomplete stream can be blocked or closed too. */
+  /** Set if its subjects are renamed to keep publishers out. An incomplete stream can also be blocked or closed. */
   readonly stage?: AsideStage | undefined;
-  /** Tells which restore is creating it. */
+  /** Identifies the restore that is creating the stream. */
   readonly mark?: string | undefined;
   /** Set if it is `incomplete` or `temporary`. */
   readonly leftover?: RestoreLeftover | undefined;
@@ -35,10 +38,10 @@ export interface Holder {
   readonly hasOnlyBackup: boolean;
 }
 
-/** The one place that reads the marks which restores leave on streams. `seen`: what the server has answered. Pure. */
-export function holderOf(seen: Pick<StreamInfo, "config"> | "silent" | "stub" | undefined): Holder {
-  if (typeof seen !== "object") return { kind: seen ?? "nobody", hasOnlyBackup: false };
-  const { config } = seen;
+/** Classifies a name from the server's response. No other code interprets the markers. Pure. */
+export function holderOf(response: Pick<StreamInfo, "config"> | "silent" | "stub" | undefined): Holder {
+  if (typeof response !== "object") return { kind: response ?? "nobody", hasOnlyBackup: false };
+  const { config } = response;
   const stage = asideStage(config);
   const mark = creationMark(config);
   const leftover = restoreLeftover(config);
@@ -48,20 +51,20 @@ export function holderOf(seen: Pick<StreamInfo, "config"> | "silent" | "stub" | 
   return { ...marks, kind: stage === "restored" ? "closed" : (stage ?? "open") };
 }
 
-/** Whether a restore has made the stream and has not filled it, so that nobody wants its messages. Pure. */
+/** Whether the stream is an incomplete or temporary product of a restore, whose messages are disposable. Pure. */
 export const isUnfilled = ({ kind }: Holder): boolean => kind === "incomplete" || kind === "temporary";
 
-/** Whether a restore has made the stream, and has not handed it over to its publishers. Pure. */
+/** Whether a restore has created the stream and not yet opened it to publishers. Pure. */
 export const isUnopened = (holder: Holder): boolean => holder.stage === "restored" || isUnfilled(holder);
 
 type Configured = readonly { readonly config: StreamConfig }[];
 
-/** Cache: each list is searched once, and not for each of thousands of streams. */
+/** Caches the leftovers of each list, to avoid a quadratic search over thousands of streams. */
 const leftovers = new WeakMap<Configured, readonly RestoreLeftover[]>();
 
 /** Returns the leftovers that belong to one stream. The list must not change afterwards. */
 export function leftoversOf(streams: Configured, stream: string): readonly RestoreLeftover[] {
-  const all = leftovers.get(streams) ?? streams.flatMap((one) => holderOf(one).leftover ?? []);
+  const all = leftovers.get(streams) ?? streams.flatMap((info) => holderOf(info).leftover ?? []);
   leftovers.set(streams, all);
   return all.filter(({ of, kind }) => of === (kind === "origin" ? stemOf(stream) : stream));
 }

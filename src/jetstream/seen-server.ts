@@ -92,6 +92,7 @@ export const areRivals = (some: Servers, others: Servers): boolean =>
 export function serversText([first]: Servers): string {
   if (first === undefined) return "an unknown server";
   const { cluster, name, addresses } = first;
-  const what = cluster && cluster !== name ? `cluster ${cluster}` : name ? `server ${name}` : "the server";
+  const server = name ? `server ${name}` : "the server";
+  const what = cluster && cluster !== name ? `cluster ${cluster}` : server;
   return addresses.length > 0 ? `${what} at ${addresses.at(-1)}` : what;
 }

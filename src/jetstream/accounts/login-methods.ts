@@ -135,9 +135,10 @@ export class LoginMethods {
         ? []
         : [`one of the specified users could not be matched to an account: ${failure.message}`]),
     ];
+    const defaultHint = isInJwt ? undefined : configuredHint;
     return new RelightError("NO_CREDENTIALS", reasons.join(". Also, "), {
       context: { account: id },
-      hint: calloutOf(jwt) ? calloutHint : isInJwt ? undefined : configuredHint,
+      hint: calloutOf(jwt) ? calloutHint : defaultHint,
     });
   }
 

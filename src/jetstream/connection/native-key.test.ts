@@ -10,6 +10,8 @@ it("a native key has the library's keys and signatures, and refuses a damaged se
     assert.equal(key.getPublicKey(), pair.getPublicKey());
     assert.deepEqual([...key.getPrivateKey()], [...pair.getPrivateKey()]);
     assert.deepEqual([...key.sign(input)], [...pair.sign(input)]);
-    assert.throws(() => nativeKey(pair.getSeed().map((byte, at) => (at === 9 ? (byte === 65 ? 66 : 65) : byte))));
+    const seed = pair.getSeed();
+    const corrupted = seed.with(9, seed[9] === 65 ? 66 : 65);
+    assert.throws(() => nativeKey(corrupted));
   }
 });

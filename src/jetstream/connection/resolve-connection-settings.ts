@@ -185,7 +185,7 @@ function resolveTls(
   const cert = given("tlscert") ?? inContext("cert");
   const key = given("tlskey") ?? inContext("key");
   const ca = given("tlsca") ?? inContext("ca");
-  const alone = cert && !key ? cert : key && !cert ? key : undefined;
+  const alone = cert && key ? undefined : (cert ?? key);
   if (alone) {
     const [has, lacks] = cert ? ["certificate", `key (${Flag.tlskey})`] : ["key", `certificate (${Flag.tlscert})`];
     throw new RelightError("USAGE", `a TLS ${has} was specified (${alone.origin}) without a ${lacks}`);

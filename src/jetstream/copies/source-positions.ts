@@ -53,8 +53,10 @@ export async function sourcePositions(
   const { first_seq: first, last_seq: last, messages } = info.state;
   const wanted = new Set(sources.map(sourceKey));
   const positions = new Map<string, SourcePosition>();
-  const keysOf = ({ key, origin }: SourceHeader): string[] =>
-    key === undefined ? [...wanted].filter((one) => one.startsWith(`${origin} `)) : wanted.has(key) ? [key] : [];
+  const keysOf = ({ key, origin }: SourceHeader): string[] => {
+    if (key === undefined) return [...wanted].filter((candidate) => candidate.startsWith(`${origin} `));
+    return wanted.has(key) ? [key] : [];
+  };
   let later = 0;
   let through = messages > 0 ? last : 0;
   for (let size = ranges.first; wanted.size > 0 && through >= Math.max(1, first); ) {
