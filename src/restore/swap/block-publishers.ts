@@ -10,32 +10,39 @@ import { isBlockable } from "./closed-config.ts";
 import { fetchLeaderInfo } from "./leader-info.ts";
 import { stillChanging } from "./swap-errors.ts";
 
-/** How long the messages that were on their way may take to be stored. */
+/** How long in-flight messages may take to be stored. */
 const drainMs = 15_000;
 
 /**
- * Makes a stream take no more messages, and returns it once it has stored those that were on their way. Publishers get
- * "no responders". A mirror cannot be blocked: its origin has acknowledged what it gets.
+ * Blocks publishers by renaming the subjects, and returns the stream once its in-flight messages are stored. Publishers
+ * get "no responders". A mirror cannot be blocked, but its origin has its messages.
  *
- * Throws SOURCE_CHANGED if it does not come to rest, and what the API throws. The stream may be blocked then.
+ * Throws SOURCE_CHANGED if the stream does not drain, and API errors. The stream may stay blocked in both cases.
  */
 export async function blockPublishers(context: Context, session: Session, { config }: StreamInfo): Promise<StreamInfo> {
-  const { api } = session;
+  if (!isBlockable(config)) return await awaitDrained(context, session, config, 0);
   const blocked = setAside(withoutAside(config), "blocked");
-  if (isBlockable(config)) await update(session, blocked);
-  const accepted = isBlockable(config) ? await lastAccepted(session, blocked) : 0;
-  const everyMs = accepted !== undefined ? 10 : api.topology === "standalone" ? 50 : 250;
-  let before: number | undefined;
-  const isAtRest = (info: StreamInfo | undefined): boolean => {
-    const earlier = before;
-    const last = info?.state.last_seq ?? 0;
-    before = last;
-    return Boolean(config.mirror) || (accepted === undefined ? last === earlier : last >= accepted);
-  };
+  await update(session, blocked);
+  return await awaitDrained(context, session, config, await lastAccepted(session, blocked));
+}
+
+/** Polls until the stream has stored the `accepted` sequence. If that is unknown, two readings must agree. */
+async function awaitDrained(
+  context: Context,
+  session: Session,
+  config: StreamConfig,
+  accepted: number | undefined,
+): Promise<StreamInfo> {
+  const quietMs = session.api.topology === "standalone" ? 50 : 250;
+  const everyMs = accepted === undefined ? quietMs : 10;
+  let previousSequence: number | undefined;
   const ask = async (): Promise<StreamInfo | undefined> => {
     const info = await fetchLeaderInfo(session, config.name, context);
     if (!info) throw stillChanging(config.name);
-    return isAtRest(info) ? info : undefined;
+    const { last_seq } = info.state;
+    const isDrained = accepted === undefined ? last_seq === previousSequence : last_seq >= accepted;
+    previousSequence = last_seq;
+    return isDrained ? info : undefined;
   };
   const info = await until(context, { withinMs: drainMs, everyMs }, ask);
   if (!info) throw stillChanging(config.name);
@@ -46,7 +53,7 @@ export async function blockPublishers(context: Context, session: Session, { conf
 export const openStream = (session: Session, config: StreamConfig): Promise<StreamInfo> =>
   retryUntilFound(session.api, () => update(session, config));
 
-/** An update does no harm if it is repeated, so a timeout is answered with another one. */
+/** Updates are idempotent, so a timeout is retried. */
 async function update({ api }: Session, config: StreamConfig): Promise<StreamInfo> {
   for (let attempt = 1; ; attempt++) {
     try {

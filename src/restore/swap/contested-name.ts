@@ -28,21 +28,27 @@ export async function findOrFree(context: Context, api: JetStreamApi, name: stri
   const began = clock.monotonic();
   const ask = async (): Promise<StreamInfo | "free" | undefined> => {
     if (!(await api.streamNames()).includes(name)) return "free";
-    const isLate = clock.monotonic() - began > firstLeaderMs;
-    const first = isLate ? undefined : await api.findStream(name).catch(ignoring("TIMEOUT"));
-    const answers = isLate ? await askReplicas(api, name) : first ? [first] : [];
-    const led = answers.find((one): one is StreamInfo => !isRelightError(one) && isLeaderResponse(one));
-    if (led || !isLate || !holdsNothing(answers)) return led;
+    const isLeaderOverdue = clock.monotonic() - began > firstLeaderMs;
+    if (!isLeaderOverdue) {
+      const info = await api.findStream(name).catch(ignoring("TIMEOUT"));
+      return info && isLeaderResponse(info) ? info : undefined;
+    }
+    const answers = await askReplicas(api, name);
+    const leaderInfo = answers.find(
+      (answer): answer is StreamInfo => !isRelightError(answer) && isLeaderResponse(answer),
+    );
+    if (leaderInfo) return leaderInfo;
+    if (!holdsNothing(answers)) return undefined;
     await api.deleteStream(name);
     return "free";
   };
-  const found = await until(context, timings.election, ask);
-  if (found === undefined) throw silentStream(name, "no stream leader");
-  if (found === "free") return undefined;
+  const stream = await until(context, timings.election, ask);
+  if (stream === undefined) throw silentStream(name, "no stream leader");
+  if (stream === "free") return undefined;
   // A controller goes on to create consumers, and a list of them would wait for seconds.
   const consumers = await api.consumerNames(name).catch(ignoring("STREAM_NOT_FOUND"));
   await awaitLeaders(api, name, consumers ?? []);
-  return found;
+  return stream;
 }
 
 /**
@@ -58,10 +64,10 @@ export async function freeIfSilent(api: JetStreamApi, name: string): Promise<boo
 
 /** Whether the answers show that no publisher got an acknowledgement from a stream without a leader. Pure. */
 export function holdsNothing(answers: readonly Answer[]): boolean {
-  const isUntouched = (one: Answer): boolean => {
-    if (isRelightError(one)) return isMissing(one);
+  const isUntouched = (answer: Answer): boolean => {
+    if (isRelightError(answer)) return isMissing(answer);
     // All replicas have one configuration. If one is still closed, the silent ones took no messages either.
-    return isUnopened(holderOf(one)) || ((one.config.num_replicas ?? 1) === 1 && one.state.last_seq === 0);
+    return isUnopened(holderOf(answer)) || ((answer.config.num_replicas ?? 1) === 1 && answer.state.last_seq === 0);
   };
   return answers.length > 0 && answers.every(isUntouched);
 }

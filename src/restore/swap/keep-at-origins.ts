@@ -14,8 +14,9 @@ import { configuredOrigins } from "../plan/copying-rules.ts";
 import type { Findings } from "../plan/fault.ts";
 
 /**
- * An interest stream drops what no consumer waits for, and a copy's consumer goes with the copy. So a further consumer
- * keeps the messages while the copy is away. It has one name for each copy, so that the run after a kill finds it.
+ * An interest stream discards messages that no consumer needs, and deleting a copy (a mirror or a sourcing stream)
+ * deletes its consumer. A temporary keeper consumer retains the messages meanwhile. Its name is deterministic, so that
+ * a resumed run finds it.
  */
 const keeperOf = (copy: string): string =>
   `relight_keeps_${createHash("sha256").update(copy).digest("hex").slice(0, 12)}`;
@@ -26,8 +27,8 @@ const keptNs = keptMs * 1_000_000;
 
 async function interestOrigins(api: JetStreamApi, copy: StreamConfig): Promise<StreamInfo[]> {
   const names = new Set(configuredOrigins(withoutAside(copy)).flatMap(({ name, external }) => (external ? [] : name)));
-  const found = await Promise.all([...names].map((name) => api.findStream(name).catch(ignoring("STREAM_OFFLINE"))));
-  return found.flatMap((info) => (info?.config.retention === "interest" ? info : []));
+  const origins = await Promise.all([...names].map((name) => api.findStream(name).catch(ignoring("STREAM_OFFLINE"))));
+  return origins.flatMap((info) => (info?.config.retention === "interest" ? info : []));
 }
 
 /** Creates the consumer that keeps the messages of `origin`. Returns for how long, in ms. Throws what the API throws. */
@@ -102,7 +103,7 @@ export async function releaseOrigins(context: Context, api: JetStreamApi, copy: 
   const notes: string[] = [];
   const name = keeperOf(copy.name);
   for (const { config: origin } of await interestOrigins(api, copy).catch(() => [])) {
-    const ask = (verb: string): Promise<boolean> =>
+    const requestSucceeds = (verb: string): Promise<boolean> =>
       api.request(`CONSUMER.${verb}.${origin.name}.${name}`).then(
         () => true,
         () => false,
@@ -110,11 +111,14 @@ export async function releaseOrigins(context: Context, api: JetStreamApi, copy: 
     const hasCaughtUp = async (): Promise<boolean> => {
       const info = await api.findStream(copy.name).catch(() => undefined);
       const links = [info?.mirror ?? [], info?.sources ?? []].flat() as { name: string; lag: number; active: number }[];
-      const own = links.filter((link) => link.name === origin.name);
-      return own.length > 0 && own.every(({ lag, active }) => lag === 0 && active >= 0 && active < freshNs);
+      const originLinks = links.filter((link) => link.name === origin.name);
+      return (
+        originLinks.length > 0 && originLinks.every(({ lag, active }) => lag === 0 && active >= 0 && active < freshNs)
+      );
     };
-    if (!(await ask("INFO"))) continue;
-    if ((await until(context, timings.reachOrigin, hasCaughtUp).catch(() => false)) && (await ask("DELETE"))) continue;
+    if (!(await requestSucceeds("INFO"))) continue;
+    const isCaughtUp = await until(context, timings.reachOrigin, hasCaughtUp).catch(() => false);
+    if (isCaughtUp && (await requestSucceeds("DELETE"))) continue;
     const remove = shellCommand`nats consumer rm ${origin.name} ${name} --force`;
     notes.push(
       `"${origin.name}" is still retaining messages for "${copy.name}". After "${copy.name}" catches up, run: ${remove}`,

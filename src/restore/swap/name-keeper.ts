@@ -13,9 +13,9 @@ import { limitsFor } from "../plan/account-limits.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { createdWithoutFiles, isUnanswered } from "./swap-errors.ts";
 
-/** A controller that is quick enough to meet the restore shows itself in this time. */
+/** A controller that is fast enough to race with the restore creates its stream within this time. */
 const headStartMs = 400;
-/** Where a restore cannot collide with a creation, it is simply tried again so often. */
+/** How many rivals it takes to create the placeholder, where a race is harmless. */
 const harmlessRivals = 3;
 const noRoomCodes: readonly unknown[] = [
   ApiErrorCode.streamsLimit,
@@ -24,9 +24,12 @@ const noRoomCodes: readonly unknown[] = [
 ];
 
 /**
- * Keeps a controller from creating a stream during its swap: a temporary stream overlaps the subjects, so that the
- * server refuses the creation. After a kill it keeps the applications out too. So it exists from the start only where a
- * creation can lose messages, and otherwise once a controller has taken the name.
+ * Reserves a stream's subjects during its swap, so that a controller cannot recreate the stream. A temporary
+ * placeholder stream overlaps the subjects, which makes the server reject the creation. A stream that a controller does
+ * create is called a rival.
+ *
+ * After a crash, the placeholder also locks out applications. It is therefore created up front only where a rival could
+ * lose messages, and otherwise after rivals have appeared.
  */
 export class NameKeeper {
   readonly #api: JetStreamApi;
@@ -43,8 +46,8 @@ export class NameKeeper {
   }
 
   /**
-   * `isCostly`: a rival wastes a whole transfer, because its messages cannot be added. Without the permission or room
-   * for another stream, it does nothing.
+   * Creates the placeholder if it is needed and permissions and limits allow it. `isCostly`: a rival wastes a whole
+   * transfer, because its messages cannot be appended.
    */
   async beforeDeletion({
     isRival,
@@ -96,8 +99,9 @@ export class NameKeeper {
   /** The error to end with, if the restore may have met a creation and left a broken stream. */
   collision(error: unknown): RelightError | undefined {
     const { name } = this.#config;
-    const hasMet = isRelightError(error, "STREAM_EXISTS") && error.context.errCode === ApiErrorCode.streamNameInUse;
-    if (hasMet && this.#mayLoseFiles) return createdWithoutFiles(name);
+    const hasCollided =
+      isRelightError(error, "STREAM_EXISTS") && error.context.errCode === ApiErrorCode.streamNameInUse;
+    if (hasCollided && this.#mayLoseFiles) return createdWithoutFiles(name);
     if (!isUnanswered(error, name) || !this.#mayCollide || !versionRules(this.#api.serverVersion).hangsAfterCollision)
       return undefined;
     const cause = "Another client may have created the stream at the same time";
@@ -114,7 +118,7 @@ export class NameKeeper {
     const config = placeholderOf(this.#config, nuid.next(), live && withoutAside(live).subjects);
     if (!config || this.#placeholder || !this.#hasRoom) return;
     try {
-      // A user who may not delete it must not create it.
+      // Tests the permission first: a user who cannot delete the placeholder must not create it.
       await this.#api.deleteStream(config.name);
       this.#placeholder = config.name;
       await this.#api.createStream(config);
@@ -141,12 +145,12 @@ export class NameKeeper {
 export const competesForStreams = ({ clustered, account }: RestoreTarget, config: StreamConfig): boolean =>
   !clustered && limitsFor(account, config).max_streams > 0;
 
-/** Tells it from the other temporary streams of a restore. Pure. */
+/** Distinguishes a placeholder from the other temporary streams of a restore. Pure. */
 const isPlaceholder = ({ no_ack, max_msgs }: StreamConfig): boolean => no_ack === true && max_msgs === 1;
 
 /**
- * It never acknowledges a message. Where a subject has a wildcard, it does not even get one. A controller may know
- * `liveSubjects` instead of those of the backup. Pure.
+ * The placeholder's configuration. It never acknowledges a message, and replaces wildcards with an unused token so that
+ * it receives none. It also covers `liveSubjects`, which a controller may use instead of the backup's. Pure.
  */
 export function placeholderOf(
   { name, subjects = [], placement }: StreamConfig,
@@ -154,9 +158,11 @@ export function placeholderOf(
   liveSubjects: readonly string[] = [],
 ): StreamConfig | undefined {
   const wildcard = /(?<=^|\.)[*>](?=\.|$)/g;
-  const overlapping = (all: readonly string[]): readonly string[] => {
-    const unused = all.filter((one) => one.search(wildcard) >= 0).map((one) => one.replace(wildcard, id));
-    return unused.length > 0 ? unused : all.slice(0, 1);
+  const overlapping = (candidates: readonly string[]): readonly string[] => {
+    const unused = candidates
+      .filter((subject) => subject.search(wildcard) >= 0)
+      .map((subject) => subject.replace(wildcard, id));
+    return unused.length > 0 ? unused : candidates.slice(0, 1);
   };
   const held = new Set([subjects, liveSubjects].flatMap(overlapping));
   if (held.size === 0) return undefined;

@@ -5,188 +5,235 @@ import {
   hasDeleted,
   hasGivenUp,
   isOfItsStream,
+  type Planned,
   type SetbackCause,
   type SwapFact,
   savedStreams,
   since,
 } from "./swap-facts.ts";
 
-/** The stream that has the name now. */
+// The state machine of a swap, described in docs/design/swap.md. All functions are pure: they decide from the swap's
+// event log (`facts`) and the current stream (`live`). After a "gave-up" fact, the same steps perform the rollback.
+
+/** The stream that currently has the name. */
 export interface LiveStream extends StreamMark {
   /**
-   * `closed`: a restore has made it, and no publisher has reached it. `transferred`: the same, and it has got all that
-   * this plan would send.
+   * `closed`: a restore created it, and no publisher has reached it. `transferred`: it is closed, and already has
+   * everything that this plan would send.
    */
   readonly stage: "open" | "blocked" | "closed" | "transferred";
-  /** Its settings, or the message at the planned last sequence, are not those that the plan has seen. */
+  /** Its configuration, or the message at the planned last sequence, has changed since planning. */
   readonly differsFromPlan: boolean;
 }
 
-/** Where a swap stands. docs/design/swap.md draws how one follows from the other. */
 export type SwapState =
-  /** A stream has the name, and may take messages. It is the planned one, or somebody has created it since. */
+  /** The stream may accept publishes. It is the planned one, or another client has created it since. */
   | "serving"
-  /** It takes none, and has messages that no safety backup has. */
+  /** The stream is blocked, but no safety backup has all its messages. */
   | "blocked"
-  /** It takes none, and all that it has is in a safety backup. */
+  /** The stream is blocked, and a safety backup has all its messages. It may be deleted. */
   | "saved"
-  /** It takes none, and has more messages than the plan has room for. */
+  /** The stream is blocked, and has more messages than the plan has capacity for. */
   | "outgrown"
   | "missing"
-  /** A restore has left it, and has not proven it. */
+  /** The unverified remains of a restore. They may be deleted. */
   | "half-made"
-  /** A killed run has sent all of it, and has not proven it. Its consumers may have begun, so it should stay. */
+  /** An interrupted run sent the whole backup, but did not verify it. Consumers may be using it, so it should stay. */
   | "transferred"
-  /** It is complete, and only has to be opened. */
+  /** The stream is verified, and only has to be opened. */
   | "restored"
-  /** The server or the journal has something that the plan does not know. */
+  /** The server or the journal has changed in a way that invalidates the plan. */
   | "overtaken";
 
-/**
- * `restore` first deletes a stream that is saved or half-made, at the last moment. `leave` ends a swap that has given up
- * before it deleted anything. `stop` leaves all as it is, for the next run.
- */
 export type SwapStep =
   | "block"
   | "save"
   | "delete"
+  /** Deletes a saved or half-made stream as late as possible, then sends and verifies the new one. */
   | "restore"
+  /** Verifies a transferred stream. */
   | "prove"
   | "open"
   | "plan"
+  /** Ends a rollback that has nothing to restore. */
   | "leave"
   | "end"
+  /** Starts the rollback. */
   | "give-up"
+  /** Exits without further changes, so that the next run can resume. */
   | "stop";
 
 /** `take-away` ends once the stream is deleted. */
 export type SwapAim = "swap" | "take-away";
 
-/** A controller may take the name again each time, and a cluster frees it a little after the deletion. */
+type Facts = readonly SwapFact[];
+type SetbackResponse = { readonly pauseMs: number } | "give-up" | "stop";
+
+/** Generous, because a controller may recreate the stream each time, and a cluster frees a name with some delay. */
 const maxAttempts = 12;
-/** So often a restore is tried that fails for another reason. */
+/** The limit for attempts that fail for other reasons than a race. */
 const maxFailures = 3;
-/** So often a stream is saved that goes on changing. */
+/** The limit for safety backups of a stream that keeps changing. */
 const maxSaves = 3;
 
-/** Pure. */
-export function classifySwapState(facts: readonly SwapFact[], live: LiveStream | undefined): SwapState {
+export function classifySwapState(facts: Facts, live: LiveStream | undefined): SwapState {
   const plan = findPlannedFact(facts);
-  const recent = since(facts, "planned");
-  const saved = savedStreams(facts);
-  const isPlannedThere = plan.live !== undefined && saved.length === 0;
-  if (recent.some(({ kind }) => kind === "news")) return "overtaken";
-  if (!live) return isPlannedThere ? "overtaken" : "missing";
+  // The swap deletes only what it has saved. Until then, the planned stream must still exist.
+  const expected = savedStreams(facts).length === 0 ? plan.live : undefined;
+  if (hasNews(facts)) return "overtaken";
+  if (!live) return expected ? "overtaken" : "missing";
 
-  const restored = allOf(since(facts, "planned", "gave-up", "deleting"), "restored").at(-1)?.stream;
-  if (restored && isSameRestore(restored, live)) return "restored";
-  const known = isPlannedThere ? plan.live : saved.at(-1)?.stream;
-  const isKnown = known !== undefined && continues(known, live, plan.newestMs);
-  const wasFilled = plan.wasClosed && live.lastSequence !== plan.live?.lastSequence;
-  if (isPlannedThere && (!isKnown || wasFilled || live.differsFromPlan)) return "overtaken";
-  if (isPlannedThere && plan.work === "open") return "restored";
-  if (!isPlannedThere && live.stage === "closed") return "half-made";
+  const verified = findVerifiedStream(facts);
+  if (verified && isSameRestore(verified, live)) return "restored";
+  if (expected && hasDiverged(plan, expected, live)) return "overtaken";
+  if (expected && plan.work === "open") return "restored";
+  if (!expected && live.stage === "closed") return "half-made";
   if (live.stage === "transferred") return allOf(facts, "setback").length > 0 ? "half-made" : "transferred";
+  // A creation never deletes a stream that publishers can have reached.
   if (plan.work === "create") return "overtaken";
-  // A controller creates an empty stream. One with old messages is somebody else's restore.
-  const isRestore = hasMessageUpTo(live, plan.newestMs) || saved.some(({ stream }) => stream.created === live.created);
-  if (!isKnown && isRestore) return "overtaken";
+  if (!expected && isForeignRestore(facts, live)) return "overtaken";
 
-  const blocked = allOf(recent, "blocked").at(-1);
-  if (blocked?.stream.created !== live.created || (blocked.isTight && live.stage !== "blocked")) return "serving";
-  const isOutgrown = isPlannedThere && live.lastSequence > (plan.holdsUpTo ?? Number.POSITIVE_INFINITY);
-  if (isOutgrown) return "outgrown";
-  const holds = allOf(since(recent, "blocked"), "saved").findLast(isOfItsStream)?.holds;
-  // What a mirror gets meanwhile stays in its origin.
-  const holdsAll =
-    holds && (live.isMirror || (live.lastSequence <= holds.lastSequence && live.messages <= holds.messages));
-  return holdsAll ? "saved" : "blocked";
+  if (!isBlockedByThisPlan(facts, live)) return "serving";
+  if (expected && live.lastSequence > (plan.holdsUpTo ?? Number.POSITIVE_INFINITY)) return "outgrown";
+  return isFullySaved(facts, live) ? "saved" : "blocked";
 }
 
-/** Names what to do now. Pure. */
-export function nextSwapStep(facts: readonly SwapFact[], live: LiveStream | undefined, aim: SwapAim): SwapStep {
-  const state = classifySwapState(facts, live);
-  const isGoingBack = hasGivenUp(facts);
-  if (isGoingBack && since(facts, "planned").some(({ kind }) => kind === "news")) return "stop";
-  if (isGoingBack && !hasToPutBack(facts, live)) return "leave";
-  if (findPlannedFact(facts).work === "none") return "end";
-  const unlessEndless = (step: SwapStep): SwapStep =>
-    !isEndless(facts, step) ? step : isGoingBack ? "stop" : "give-up";
-  switch (state) {
+/** Whether another process has written to the journal or held the lock since planning. */
+const hasNews = (facts: Facts): boolean => since(facts, "planned").some(({ kind }) => kind === "news");
+
+/** The restored stream, unless a new plan, a rollback or a deletion has invalidated its verification. */
+const findVerifiedStream = (facts: Facts): StreamMark | undefined =>
+  allOf(since(facts, "planned", "gave-up", "deleting"), "restored").at(-1)?.stream;
+
+function hasDiverged(plan: Planned, expected: StreamMark, live: LiveStream): boolean {
+  const wasStillBeingRestored = plan.wasClosed && live.lastSequence !== expected.lastSequence;
+  return wasStillBeingRestored || live.differsFromPlan || !continues(expected, live, plan.newestMs);
+}
+
+/** A controller creates an empty stream. One with old messages or an old creation time comes from another restore. */
+function isForeignRestore(facts: Facts, live: LiveStream): boolean {
+  const { newestMs } = findPlannedFact(facts);
+  const saved = savedStreams(facts);
+  const lastSaved = saved.at(-1);
+  if (lastSaved && continues(lastSaved.stream, live, newestMs)) return false;
+  return hasMessageUpTo(live, newestMs) || saved.some(({ stream }) => stream.created === live.created);
+}
+
+function isBlockedByThisPlan(facts: Facts, live: LiveStream): boolean {
+  const block = allOf(since(facts, "planned"), "blocked").at(-1);
+  if (block?.stream.created !== live.created) return false;
+  const wasReopened = block.isTight && live.stage !== "blocked";
+  return !wasReopened;
+}
+
+function isFullySaved(facts: Facts, live: LiveStream): boolean {
+  const backup = allOf(since(facts, "blocked"), "saved").findLast(isOfItsStream)?.holds;
+  if (!backup) return false;
+  // A mirror cannot be blocked, but its origin still has the messages that arrive meanwhile.
+  if (live.isMirror) return true;
+  return live.lastSequence <= backup.lastSequence && live.messages <= backup.messages;
+}
+
+export function nextSwapStep(facts: Facts, live: LiveStream | undefined, aim: SwapAim): SwapStep {
+  const { work } = findPlannedFact(facts);
+  const isRollback = hasGivenUp(facts);
+  if (isRollback && hasNews(facts)) return "stop";
+  if (isRollback && !needsRollbackRestore(facts, live)) return "leave";
+  if (work === "none") return "end";
+  const onlyDeletes = aim === "take-away" && !isRollback;
+  switch (classifySwapState(facts, live)) {
     case "serving":
-      return unlessEndless("block");
+      return withinRetryLimit(facts, "block");
     case "blocked":
-      return unlessEndless("save");
+      return withinRetryLimit(facts, "save");
     case "outgrown":
-      return unlessEndless("plan");
+      return withinRetryLimit(facts, "plan");
     case "saved":
-      return aim === "take-away" && !isGoingBack ? "delete" : "restore";
+      return onlyDeletes ? "delete" : "restore";
     case "missing":
     case "half-made":
-      return aim === "take-away" && !isGoingBack ? "end" : "restore";
+      return onlyDeletes ? "end" : "restore";
     case "transferred":
       return "prove";
     case "restored":
       return "open";
     case "overtaken":
-      return isGoingBack || findPlannedFact(facts).work === "create" ? "stop" : unlessEndless("plan");
+      return isRollback || work === "create" ? "stop" : withinRetryLimit(facts, "plan");
   }
 }
 
-/** Whether a stream that this run has saved is gone. */
-function hasToPutBack(facts: readonly SwapFact[], live: LiveStream | undefined): boolean {
-  const [first, second] = savedStreams(facts);
-  if (!first) return false;
-  const isThere = live && live.stage !== "closed" && continues(first.stream, live, findPlannedFact(facts).newestMs);
-  const isRestored = since(facts, "gave-up").some(({ kind }) => kind === "restored");
-  return second !== undefined || isRestored || !isThere;
+/** Whether a saved stream was deleted, so that unblocking the live stream is not enough for a rollback. */
+function needsRollbackRestore(facts: Facts, live: LiveStream | undefined): boolean {
+  const [original, ...recreated] = savedStreams(facts);
+  if (!original) return false;
+  const awaitsOpening = since(facts, "gave-up").some(({ kind }) => kind === "restored");
+  if (recreated.length > 0 || awaitsOpening) return true;
+  if (!live || live.stage === "closed") return true;
+  return !continues(original.stream, live, findPlannedFact(facts).newestMs);
 }
 
-function isEndless(facts: readonly SwapFact[], step: SwapStep): boolean {
+/** Returns `step`, unless the swap seems to be in a livelock. The rollback has its own retry budget. */
+function withinRetryLimit(facts: Facts, step: SwapStep): SwapStep {
   const recent = since(facts, "gave-up");
-  const saves = allOf(since(recent, "blocked"), "saved");
-  return (
-    (step === "save" && saves.length >= maxSaves) ||
-    allOf(recent, "blocked").length + allOf(recent, "planned").length > 2 * maxAttempts
-  );
+  const saves = allOf(since(recent, "blocked"), "saved").length;
+  const restarts = allOf(recent, "blocked").length + allOf(recent, "planned").length;
+  const isExhausted = (step === "save" && saves >= maxSaves) || restarts > 2 * maxAttempts;
+  if (!isExhausted) return step;
+  return hasGivenUp(facts) ? "stop" : "give-up";
 }
 
-/** What follows the setback that is the last fact: another try after so many ms, or the way back, or nothing. Pure. */
-export function afterSetback(facts: readonly SwapFact[]): { readonly pauseMs: number } | "give-up" | "stop" {
-  const { work, keeps, isContinued } = findPlannedFact(facts);
-  const isGoingBack = hasGivenUp(facts);
+/** The retry policy for the failure that is the last fact: retry after a pause, roll back, or stop. */
+export function afterSetback(facts: Facts): SetbackResponse {
   const setbacks = allOf(since(facts, "gave-up"), "setback");
   const cause = setbacks.at(-1)?.cause;
-  const isRestored = since(facts, "planned", "gave-up", "deleting").some(({ kind }) => kind === "restored");
-  if ((cause === "misplaced" || cause === "no-room") && setbacks.length < maxAttempts) return { pauseMs: 0 };
-  if (work === "create") {
-    // It has nothing to put back. A cluster needs a while to clear a killed or a deleted restore away.
-    const isLeftBehind = (isContinued || hasDeleted(facts)) && (cause === "contested" || cause === "timeout");
-    const mayPass = isRestored ? cause === "timeout" : isLeftBehind || cause === "no-receiver";
-    return mayPass && setbacks.length < maxFailures ? { pauseMs: 1_000 } : "stop";
+  const attempts = setbacks.length;
+  if ((cause === "misplaced" || cause === "no-room") && attempts < maxAttempts) return { pauseMs: 0 };
+  if (findPlannedFact(facts).work === "create") {
+    // A creation has nothing to roll back.
+    return shouldRetryCreation(facts, cause) && attempts < maxFailures ? { pauseMs: 1_000 } : "stop";
   }
-  // The old stream must not take the place of a merged one that is proven.
-  const end = isGoingBack || (keeps && isRestored) ? "stop" : "give-up";
   if (cause === "dangerous") return "stop";
-  if (cause === "cancelled" || setbacks.length >= maxAttempts) return end;
-  if (cause === "contested" || cause === "consumers" || cause === "no-scale") {
-    return { pauseMs: 100 * (setbacks.length - 1) };
-  }
-  // A cluster has many ways to fail a restore that meets a creation, so each new stream starts the count again.
-  const failures = allOf(since(facts, "gave-up", "saved"), "setback").filter((one) => isFailure(one.cause));
-  // A replacement that fails has the old stream to go back to. A cluster needs a while to clear a killed restore away.
-  const mustGoOn = isGoingBack || isRestored || (keeps && (hasDeleted(facts) || (isContinued && cause === "timeout")));
-  return (mustGoOn || cause === "no-receiver") && failures.length < maxFailures ? { pauseMs: 1_000 } : end;
+  if (cause === "cancelled" || attempts >= maxAttempts) return rollBackOrStop(facts);
+  if (cause === "contested" || cause === "consumers" || cause === "no-scale") return { pauseMs: 100 * (attempts - 1) };
+  return shouldRetrySwap(facts, cause) && countFailures(facts) < maxFailures
+    ? { pauseMs: 1_000 }
+    : rollBackOrStop(facts);
 }
 
-const isFailure = (cause: SetbackCause): boolean =>
-  cause === "failure" || cause === "timeout" || cause === "no-receiver";
+function shouldRetryCreation(facts: Facts, cause: SetbackCause | undefined): boolean {
+  if (findVerifiedStream(facts)) return cause === "timeout";
+  if (cause === "no-receiver") return true;
+  // A cluster needs some time to clean up after an interrupted or deleted restore.
+  const mayBeCleaningUp = findPlannedFact(facts).isContinued || hasDeleted(facts);
+  return mayBeCleaningUp && (cause === "contested" || cause === "timeout");
+}
 
-/** Whether a stream is restored again because somebody was quicker with one of its consumers. Pure. */
-export function mayRestoreAgain(facts: readonly SwapFact[]): boolean {
+function shouldRetrySwap(facts: Facts, cause: SetbackCause | undefined): boolean {
+  if (cause === "no-receiver" || hasGivenUp(facts) || findVerifiedStream(facts)) return true;
+  const { keeps: isMerge, isContinued } = findPlannedFact(facts);
+  // A failed replacement rolls back immediately.
+  if (!isMerge) return false;
+  const mayBeCleaningUp = isContinued && cause === "timeout";
+  return hasDeleted(facts) || mayBeCleaningUp;
+}
+
+/** A verified merge has every message of the old stream, so it is never rolled back. */
+function rollBackOrStop(facts: Facts): "give-up" | "stop" {
+  const isVerifiedMerge = findPlannedFact(facts).keeps && findVerifiedStream(facts) !== undefined;
+  return hasGivenUp(facts) || isVerifiedMerge ? "stop" : "give-up";
+}
+
+/** A restore that races with a creation can fail in many ways, so each newly saved stream resets the count. */
+function countFailures(facts: Facts): number {
+  const setbacks = allOf(since(facts, "gave-up", "saved"), "setback");
+  return setbacks.filter(({ cause }) => cause === "failure" || cause === "timeout" || cause === "no-receiver").length;
+}
+
+/** Whether to repeat a restore during which another client created one of its consumers. */
+export function mayRestoreAgain(facts: Facts): boolean {
+  if (findPlannedFact(facts).work === "create") return false;
   const setbacks = allOf(since(facts, "gave-up"), "setback");
-  const again = setbacks.filter(({ cause }) => cause === "consumers").length;
-  return (
-    findPlannedFact(facts).work !== "create" && again < maxFailures && setbacks.length + 1 < maxAttempts - maxFailures
-  );
+  const repeats = setbacks.filter(({ cause }) => cause === "consumers").length;
+  const leavesAttemptsForFailures = setbacks.length + 1 < maxAttempts - maxFailures;
+  return repeats < maxFailures && leavesAttemptsForFailures;
 }

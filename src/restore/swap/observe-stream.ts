@@ -17,12 +17,14 @@ import { toStreamMark } from "./stream-mark.ts";
 import { allOf, findPlannedFact, hasDeleted, savedStreams, since } from "./swap-facts.ts";
 import type { ServerFact } from "./swap-job.ts";
 
-/** An answer that took longer may be from before a sleep of this process. */
+/** A slower response may be stale, because this process may have been suspended meanwhile. */
 const freshMs = 250;
 
 /**
- * The stream as its leader has it now, or undefined if the name is free. After a failure it deletes a name that has no
- * stream. With `isSending` the name stays, because the running restore has reserved it. Throws what `fetchLeaderInfo` throws.
+ * Reads the stream from its leader. Returns undefined if the name is free.
+ *
+ * A failed restore can leave a cluster with a name that has no working stream. Such a name is deleted, except with
+ * `isSending`, when the running transfer has reserved it. Throws the errors of `fetchLeaderInfo`.
  */
 export function findFresh(
   context: Context,
@@ -47,11 +49,11 @@ async function askFresh(
   const clock = clockOf(context);
   const isGone = hasDeleted(facts) || !findPlannedFact(facts).live;
   const hasFailed = allOf(facts, "setback").length > 0 || findPlannedFact(facts).work === "create";
-  const isContested = isGone && hasFailed && !isSending && api.connection.info?.cluster !== undefined;
-  // On a slow link every answer is late, so one counts that is about as quick as the one before.
+  const mayBeOrphaned = isGone && hasFailed && !isSending && api.connection.info?.cluster !== undefined;
+  // Every response is late on a slow link, so the limit adapts to the previous round trip.
   for (let allowedMs = freshMs; ; ) {
     const began = clock.now();
-    const info = isContested ? await findOrFree(context, api, name) : await fetchLeaderInfo(session, name, context);
+    const info = mayBeOrphaned ? await findOrFree(context, api, name) : await fetchLeaderInfo(session, name, context);
     const tookMs = clock.now() - began;
     if (tookMs <= allowedMs) return info;
     allowedMs = 2 * tookMs;
@@ -59,8 +61,9 @@ async function askFresh(
 }
 
 /**
- * What a creation knows without a look, which would slow down the restore of thousands of streams. At first it need not
- * know more, because a server refuses a name that is taken. And a stream that was restored open needs nothing more. Pure.
+ * Lets a creation skip two requests, which matters for thousands of streams. It assumes at first that the name is free,
+ * because the server rejects the restore otherwise. A stream that was restored open needs no further check. Returns
+ * undefined if the server has to be asked. Pure.
  */
 export function knownWithoutLook(facts: readonly ServerFact[]): { readonly info: StreamInfo | undefined } | undefined {
   const { work, isContinued } = findPlannedFact(facts);
@@ -70,22 +73,26 @@ export function knownWithoutLook(facts: readonly ServerFact[]): { readonly info:
   return last?.kind === "restored" && !holderOf(last.done.info).stage ? last.done : undefined;
 }
 
-/** Says what the swap needs to know of a stream. */
+/** Converts the server's response to the input of the state machine. */
 export async function liveStream(
   { api }: Session,
   facts: readonly ServerFact[],
   info: StreamInfo,
 ): Promise<LiveStream> {
   const { order } = findPlannedFact(facts);
-  const holder = holderOf(info);
-  const shown = holder.stage === "blocked" ? "blocked" : isUnopened(holder) ? "closed" : "open";
-  const stage = (await order.content?.stageOf?.(info)) ?? shown;
+  const stage = (await order.content?.stageOf?.(info)) ?? stageFromConfig(info);
   const planned = order.keeps && savedStreams(facts).length === 0 ? order.live : undefined;
   return {
     ...toStreamMark(info),
     stage,
     differsFromPlan: planned !== undefined && (await differs(api, planned, info)),
   };
+}
+
+function stageFromConfig(info: StreamInfo): LiveStream["stage"] {
+  const holder = holderOf(info);
+  if (holder.stage === "blocked") return "blocked";
+  return isUnopened(holder) ? "closed" : "open";
 }
 
 async function differs(api: JetStreamApi, planned: StreamInfo, now: StreamInfo): Promise<boolean> {

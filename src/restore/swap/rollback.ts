@@ -19,8 +19,8 @@ export async function prepareRollback(
   const [first, ...later] = taken as readonly [TakenStream, ...TakenStream[]];
   const histories = later.length > 0 ? await Array.fromAsync(taken, ({ saved }) => saved.history()) : undefined;
   const source = histories ? (await mergeHistories(histories as [History], { keepOrder })).source : first.saved.source;
-  const own = withoutAside(first.info.config);
-  const config = mayClose ? closedConfig(own, target.version, target.account) : own;
+  const originalConfig = withoutAside(first.info.config);
+  const config = mayClose ? closedConfig(originalConfig, target.version, target.account) : originalConfig;
   const described = prepareRestore(source, await source.describe(), target, { ifExists: "merge", config });
   const prepared = await verifyRestore(described, {});
   // The stream is gone, so an estimate must not stop its return. Expired messages would be gone in any case.

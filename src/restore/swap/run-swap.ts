@@ -2,22 +2,26 @@ import { type Context, clockOf } from "../../system/context.ts";
 import { afterSetback, type LiveStream, nextSwapStep, type SwapAim, type SwapStep } from "./next-step.ts";
 import { hasGivenUp, type SwapFact } from "./swap-facts.ts";
 
-/** What a swap does to the server and the journal. Each step adds what it has done to the facts. */
+/** The side effects of a swap. Each step appends its outcome to `facts`. */
 export interface SwapSteps extends Record<Exclude<SwapStep, "end" | "give-up" | "stop">, () => Promise<void>> {
   readonly facts: readonly SwapFact[];
   /** Reads the journal and the server. */
   look(): Promise<LiveStream | undefined>;
-  /** Notes why a step or a look has failed. Never throws. */
+  /** Records a failed step or observation. Never throws. */
   setback(error: unknown): Promise<void>;
+  /** Starts the rollback. */
   giveUp(): void;
 }
 
-/** `given-up`: the stream is as the swap has found it. `stopped`: the next run has to go on from the journal. */
+/** `given-up`: the swap was rolled back. `stopped`: it is unfinished, and the next run must resume from the journal. */
 export type SwapEnd = "done" | "given-up" | "stopped";
 
-const lastSteps: readonly SwapStep[] = ["delete", "open", "leave", "end"];
+const finalSteps: readonly SwapStep[] = ["delete", "open", "leave", "end"];
 
-/** The loop of every swap: look, ask {@link nextSwapStep}, do it. A run that goes on after a kill is no different. */
+/**
+ * The reconciliation loop of a swap: observe the stream, let {@link nextSwapStep} decide, and run that step. Retries,
+ * rollbacks and resumed runs all use this loop.
+ */
 export async function runSwap(context: Context, steps: SwapSteps, aim: SwapAim): Promise<SwapEnd> {
   for (;;) {
     try {
@@ -26,7 +30,7 @@ export async function runSwap(context: Context, steps: SwapSteps, aim: SwapAim):
       if (step === "stop") return "stopped";
       if (step === "give-up") steps.giveUp();
       else if (step !== "end") await steps[step]();
-      if (lastSteps.includes(step)) return hasGivenUp(steps.facts) ? "given-up" : "done";
+      if (finalSteps.includes(step)) return hasGivenUp(steps.facts) ? "given-up" : "done";
     } catch (error) {
       await steps.setback(error);
       const next = afterSetback(steps.facts);

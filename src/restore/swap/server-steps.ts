@@ -10,10 +10,10 @@ import { clockOf, type EventContext, throwIfCancelled, uncancelled } from "../..
 import type { Patience } from "../../system/until.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
 import { type PreparedRestore, refusal } from "../plan/prepare-restore.ts";
-import { awaitQuorum, replicaLag, replicaWait } from "../plan/replicas-behind.ts";
+import { awaitQuorum, replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
-import { executeRestore } from "../send/execute-restore.ts";
+import { type ExecutedRestore, executeRestore } from "../send/execute-restore.ts";
 import { addReplicas } from "../send/scale-up.ts";
 import { verifiesWhileSending } from "../send/send-backup.ts";
 import { blockPublishers, openStream } from "./block-publishers.ts";
@@ -28,28 +28,41 @@ import { pauseMirrorOfQueue, resumeMirrorOfQueue } from "./pause-mirror.ts";
 import { prepareRollback } from "./rollback.ts";
 import type { SwapSteps } from "./run-swap.ts";
 import { isSameRestore, toStreamMark } from "./stream-mark.ts";
+import {
+  canChangeSubjects,
+  classifyStalePlan,
+  isSwapCancellable,
+  mayStartWithOneReplica,
+  rollbackEvent,
+} from "./swap-conditions.ts";
 import { causeOf, isUnanswered, stillChanging } from "./swap-errors.ts";
-import { allOf, findPlannedFact, hasDeleted, hasGivenUp, savedStreams, since } from "./swap-facts.ts";
+import { allOf, findPlannedFact, hasGivenUp, savedStreams, since } from "./swap-facts.ts";
 import { plannedFact, type ServerFact, type SwapArchives, type SwapJob, takenStreams } from "./swap-job.ts";
-import type { Latecomer, Sending, SwapContent, SwapOrder, TakenStream } from "./swap-order.ts";
+import type { Latecomer, Sending, SwapContent, SwapOrder } from "./swap-order.ts";
 import { Workers } from "./workers.ts";
 
 type SwapContext = EventContext<StreamRestoreEvent>;
 
-/** The steps of one swap on a real server. Each checks its own ground, because a lock is only a courtesy. */
+/**
+ * Performs the steps that `runSwap` chooses, and records each outcome in `facts`.
+ *
+ * Invariant: a stream that publishers could reach is deleted only if the journal names a safety backup with all its
+ * messages, or the order needs none. The lock is advisory, so `#deleteIfUnchanged` checks this again at the last
+ * moment.
+ */
 export class ServerSteps implements SwapSteps {
   readonly facts: ServerFact[];
-  /** The stream as the last look or step has left it. */
+  /** The stream as it was last observed or updated. */
   info: StreamInfo | undefined;
   #live: LiveStream | undefined;
   readonly #context: SwapContext;
   readonly #job: SwapJob;
   readonly #archives: SwapArchives;
   readonly #stream: string;
-  readonly #keeper: NameKeeper;
+  readonly #nameKeeper: NameKeeper;
   readonly #workers: Workers;
-  #kept: Partial<Findings> = {};
-  #checked: Partial<Findings> = {};
+  #copyFindings: Partial<Findings> = {};
+  #consumerFindings: Partial<Findings> = {};
 
   constructor(context: SwapContext, job: SwapJob, order: SwapOrder) {
     this.facts = [plannedFact(order)];
@@ -57,24 +70,18 @@ export class ServerSteps implements SwapSteps {
     this.#job = job;
     this.#archives = job.archives ?? { executeRestore, prepareRollback };
     this.#stream = order.entry.config.name;
-    this.#keeper = new NameKeeper(job.session.api, order.entry.config, job.placeholders?.get(this.#stream));
+    this.#nameKeeper = new NameKeeper(job.session.api, order.entry.config, job.placeholders?.get(this.#stream));
     this.#workers = new Workers(context, job.session.api, this.#stream);
     if (order.isContinued) this.#workers.expectHeld();
   }
 
-  /** Call it once the stream is open. Returns what people should know of its clients and its origins. Never throws. */
-  async lookAround(): Promise<Findings & { readonly workers?: WorkerWatch | undefined }> {
-    const { entry, work } = this.order;
-    const { api } = this.#job.session;
-    const origins =
-      work === "create"
-        ? []
-        : [releaseOrigins(uncancelled(this.#context), api, entry.config), resumeMirrorOfQueue(api, entry.config)];
-    const notes = (await Promise.all(origins)).flat();
-    const found = joinFindings([{ notes }, this.#kept, this.#checked]);
-    // An error cannot be completed later, and must not hold up other streams.
-    if (hasGivenUp(this.facts)) return joinFindings([await this.#workers.watchBriefly(), found]);
-    return { ...found, workers: this.#workers.watch() };
+  /** Call this once the stream is open. Releases its origins, and reports on them and its clients. Never throws. */
+  async finish(): Promise<Findings & { readonly workers?: WorkerWatch | undefined }> {
+    const notes = this.order.work === "create" ? [] : await this.#releaseOrigins();
+    const findings = joinFindings([{ notes }, this.#copyFindings, this.#consumerFindings]);
+    // A rollback ends in an error. Its message cannot be extended later, and it must not delay other streams.
+    if (hasGivenUp(this.facts)) return joinFindings([await this.#workers.watchBriefly(), findings]);
+    return { ...findings, workers: this.#workers.watch() };
   }
 
   get order(): SwapOrder {
@@ -83,38 +90,37 @@ export class ServerSteps implements SwapSteps {
 
   async look(): Promise<LiveStream | undefined> {
     if (await this.#job.lock?.confirm(this.#cancellable, this.#stream)) this.facts.push({ kind: "news" });
-    return await this.#lookAtOnce();
+    return await this.#observe();
   }
 
   async plan(): Promise<void> {
-    const isOwnChange =
-      this.order.isContinued || since(this.facts, "planned").some(({ kind }) => kind === "news" || kind === "saved");
-    const isOutgrown = classifySwapState(this.facts, this.#live) === "outgrown";
-    const order = await this.order.planAgain(this.info, isOutgrown ? "growth" : isOwnChange ? "restore" : "foreign");
+    const order = await this.order.planAgain(this.info, classifyStalePlan(this.facts, this.#live));
     this.facts.push(plannedFact(order));
   }
 
   async block(patience: Patience = timings.pullsEnd): Promise<void> {
     const context = this.#cancellable;
     const { session } = this.#job;
-    const found = this.info as StreamInfo;
+    const current = this.info as StreamInfo;
     throwIfCancelled(context);
-    await keepAtOrigins(session.api, found.config);
-    if (this.order.keeps) await pauseMirrorOfQueue(context, session.api, found.config);
-    if (found.state.consumer_count > 0 && (await this.#workers.hold(context, patience, found.config))) {
-      // After a kill, a merge knows only from the marks in its safety backup which consumers had workers.
+    await keepAtOrigins(session.api, current.config);
+    if (this.order.keeps) await pauseMirrorOfQueue(context, session.api, current.config);
+    const hasHeldConsumers =
+      current.state.consumer_count > 0 && (await this.#workers.hold(context, patience, current.config));
+    if (hasHeldConsumers) {
+      // A resumed merge learns which consumers had clients from the hold markers, so the backup must include them.
       if (this.order.keeps) this.#job.safety.outdate(this.#stream);
-      // That took long, so the stream may be another one by now.
-      if (classifySwapState(this.facts, await this.#lookAtOnce()) !== "serving" || this.info?.created !== found.created)
-        return;
+      // Draining pull requests can take long, so the stream may have been recreated meanwhile.
+      const state = classifySwapState(this.facts, await this.#observe());
+      if (state !== "serving" || this.info?.created !== current.created) return;
     }
     const at = clockOf(context).now();
     if (allOf(this.facts, "blocked").length === 0) context.onEvent?.({ kind: "blocking", stream: this.#stream });
-    const info = await blockPublishers(uncancelled(context), session, this.info ?? found).catch((error: unknown) => {
+    const info = await blockPublishers(uncancelled(context), session, this.info ?? current).catch((error: unknown) => {
       if (!this.order.mayGoUnblocked || !isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
     });
     const isTight = info !== undefined && holderOf(info).stage === "blocked";
-    this.facts.push({ kind: "blocked", stream: toStreamMark(info ?? found), isTight, info: info ?? found, at });
+    this.facts.push({ kind: "blocked", stream: toStreamMark(info ?? current), isTight, info: info ?? current, at });
   }
 
   async save(): Promise<void> {
@@ -134,66 +140,45 @@ export class ServerSteps implements SwapSteps {
   }
 
   delete(): Promise<void> {
-    return this.#inTurn(() => this.#remove("saved"));
+    return this.#withTurn(() => this.#deleteIfUnchanged("saved"));
   }
 
   async restore(): Promise<void> {
     const { session, sending } = this.#job;
-    const { keeps, isContinued } = this.order;
-    const content = this.order.content as SwapContent;
-    const isPutBack = hasGivenUp(this.facts);
+    const isRollback = hasGivenUp(this.facts);
     const state = classifySwapState(this.facts, this.#live);
     const taken = takenStreams(this.facts);
-    if (isPutBack && since(this.facts, "gave-up").length === 0) this.#context.onEvent?.(this.#putBackEvent(taken));
-    let isFree = false;
-    const request: Sending = {
+    let isNameFree = false;
+    let prepared = await this.#prepare({
       taken,
-      mayClose: keeps || this.#isTight,
-      findLatecomer: async () => (isFree && isStreamed ? await this.#latecomer() : undefined),
-    };
-    let prepared = isPutBack
-      ? await this.#archives.prepareRollback(request, content.target, this.order.entry.keepOrder)
-      : await content.prepare(request);
-    if (prepared.plan.action === "refuse") throw refusal(prepared);
-    this.#noteHeld(prepared);
-    const free = async (): Promise<void> => {
-      const change = async (): Promise<void> => {
-        await (state === "missing" ? this.#holdName(false) : this.#remove(state));
-        // A 2.9 server restores the stream with its real subjects, which the temporary stream overlaps.
-        if (!versionRules(session.api.serverVersion).restoresClosed) await this.#keeper.release();
-      };
-      // A transfer has the turn already when it calls this.
-      if (state !== "missing" || isContinued) await (isStreamed ? change() : this.#inTurn(change));
-      if (state !== "missing") await this.#keeper.letRivalGoFirst(uncancelled(this.#context));
-      prepared = await content.whileMissing(prepared, taken, isPutBack);
-      isFree = true;
-    };
-    // A backup that is verified while it is sent frees the name only when its first piece is ready.
+      mayClose: this.order.keeps || canChangeSubjects(this.facts),
+      findLatecomer: async () => (isNameFree && isStreamed ? await this.#saveLatecomer() : undefined),
+    });
+    // A streamed backup is verified during the transfer, which frees the name once it has read the first piece.
     const isStreamed = verifiesWhileSending(session, prepared);
-    if (!isStreamed) await free();
+    const freeName = async (): Promise<void> => {
+      await this.#freeName(state, { hasTurn: isStreamed });
+      prepared = await this.#content.whileMissing(prepared, taken, isRollback);
+      isNameFree = true;
+    };
+    if (!isStreamed) await freeName();
+    const commitsMerge = this.order.keeps && state !== "missing";
     const done = await this.#archives.executeRestore(session, prepared, {
       ...sending,
-      ...(keeps && state !== "missing" ? uncancelled(this.#context) : this.#cancellable),
-      // The progress that people see is that of the backup, and not of the way back.
-      ...(isPutBack && { onEvent: undefined, restored: content.originals ?? sending?.restored }),
-      beforeRequest: isStreamed ? free : undefined,
-      scalesUp: keeps && this.#mayScaleUp,
+      ...(commitsMerge ? uncancelled(this.#context) : this.#cancellable),
+      // Progress events are about the requested backup, so a rollback emits none.
+      ...(isRollback && { onEvent: undefined, restored: this.#content.originals ?? sending?.restored }),
+      beforeRequest: isStreamed ? freeName : undefined,
+      scalesUp: mayStartWithOneReplica(this.facts),
     });
-    const { overtaken } = done.outcome;
-    // A consumer that a controller created first would repeat or skip messages.
-    if (overtaken && isUnopened(holderOf(done.info)) && mayRestoreAgain(this.facts)) {
-      const message = `another client created consumers on "${this.#stream}" during the restore`;
-      throw new RelightError("RESTORE_MISMATCH", message, { context: { overtaken } });
-    }
+    this.#throwIfConsumersRaced(done);
     this.facts.push({ kind: "restored", stream: toStreamMark(done.info), done });
   }
 
   async prove(): Promise<void> {
     const { session, sending } = this.#job;
     const request: Sending = { taken: [], mayClose: true, isSent: true, findLatecomer: async () => undefined };
-    const prepared = await (this.order.content as SwapContent).prepare(request);
-    if (prepared.plan.action === "refuse") throw refusal(prepared);
-    this.#noteHeld(prepared);
+    const prepared = this.#accept(await this.#content.prepare(request));
     try {
       const done = await this.#archives.executeRestore(session, prepared, {
         ...sending,
@@ -203,7 +188,7 @@ export class ServerSteps implements SwapSteps {
       this.facts.push({ kind: "restored", stream: toStreamMark(done.info), done });
     } catch (error) {
       if (!isRelightError(error, "RESTORE_MISMATCH")) throw error;
-      // It is half-made after all.
+      // The setback reclassifies the stream as half-made, so the next step replaces it.
       this.facts.push({ kind: "setback", cause: "failure", error });
     }
   }
@@ -212,58 +197,67 @@ export class ServerSteps implements SwapSteps {
     const { session, journal } = this.#job;
     const { entry, keeps, work } = this.order;
     const restored = this.info as StreamInfo;
-    const [first] = hasGivenUp(this.facts) ? takenStreams(this.facts) : [];
-    const config = first ? withoutAside(first.info.config) : (this.order.content as SwapContent).openConfig(restored);
+    // Set only in a rollback.
+    const original = hasGivenUp(this.facts) ? takenStreams(this.facts)[0] : undefined;
+    const config = original ? withoutAside(original.info.config) : this.#content.openConfig(restored);
     const { num_replicas = 1, retention = "limits" } = config;
-    const hasToOpen = keeps || (first ? this.#isTight : holderOf(restored).stage !== undefined);
-    // A killed run may have restored it on one server.
+    const wasRestoredClosed = original ? canChangeSubjects(this.facts) : holderOf(restored).stage !== undefined;
+    const needsUpdate = keeps || wasRestoredClosed;
+    // An interrupted run may have restored only one replica.
     if (work === "open" && (restored.config.num_replicas ?? 1) < num_replicas) {
-      await addReplicas(
-        session,
-        { ...restored.config, num_replicas },
-        restored.state.bytes,
-        uncancelled(this.#context),
-      );
+      const replicated = { ...restored.config, num_replicas };
+      await addReplicas(session, replicated, restored.state.bytes, uncancelled(this.#context));
     }
-    this.#checked = (await this.order.content?.checkConsumers?.(uncancelled(this.#context))) ?? {};
-    // Publishers should not wait longer because one of these fails.
+    this.#consumerFindings = (await this.order.content?.checkConsumers?.(uncancelled(this.#context))) ?? {};
+    // Best effort: a failure here must not keep publishers blocked.
     await Promise.allSettled([
-      hasToOpen && num_replicas > 1 && awaitQuorum(session.api, this.#stream, replicaWait(), this.#context),
-      !first && retention !== "limits" && journal.noteComplete(entry, restored),
+      needsUpdate && num_replicas > 1 && awaitQuorum(session.api, this.#stream, replicaWait(), this.#context),
+      !original && retention !== "limits" && journal.noteComplete(entry, restored),
     ]);
-    if (work !== "create") this.#kept = await keepForCopies(session.api, config);
+    if (work !== "create") this.#copyFindings = await keepForCopies(session.api, config);
     await this.#workers.release();
     await this.#releaseName();
-    if (hasToOpen) {
+    if (needsUpdate) {
       this.info = await openStream(session, config);
-      // The update reaches whichever stream has the name. Only a leader's answer shows which one that was.
-      if (isLeaderResponse(this.info) && !isSameRestore(toStreamMark(restored), toStreamMark(this.info)))
-        throw stillChanging(this.#stream);
+      // The update applies to whichever stream has the name. Only the leader's response identifies that stream.
+      const isOtherStream =
+        isLeaderResponse(this.info) && !isSameRestore(toStreamMark(restored), toStreamMark(this.info));
+      if (isOtherStream) throw stillChanging(this.#stream);
     }
-    if (!first && work !== "create") this.#context.onEvent?.({ kind: "opened", stream: this.#stream });
+    if (!original && work !== "create") this.#context.onEvent?.({ kind: "opened", stream: this.#stream });
   }
 
   async leave(): Promise<void> {
     const { session } = this.#job;
-    const found = this.info;
-    if (found) await this.#workers.release();
+    const current = this.info;
+    if (current) await this.#workers.release();
     await this.#releaseName();
-    // What a killed restore has left may lack messages or consumers, so it stays closed.
-    const closed = findPlannedFact(this.facts).wasClosed ? this.order.live?.config : undefined;
-    if (found && holderOf(found).stage === "blocked") await openStream(session, closed ?? withoutAside(found.config));
-    else if (found && !this.order.live && isUnopened(holderOf(found))) await session.api.deleteStream(this.#stream);
+    if (!current) return;
+    const holder = holderOf(current);
+    if (holder.stage === "blocked") {
+      // The stream of an interrupted restore may lack messages or consumers, so it goes back to being closed.
+      const closedConfig = findPlannedFact(this.facts).wasClosed ? this.order.live?.config : undefined;
+      await openStream(session, closedConfig ?? withoutAside(current.config));
+    } else if (!this.order.live && isUnopened(holder)) {
+      // The name was free at planning time, so this is a partial restore.
+      await session.api.deleteStream(this.#stream);
+    }
   }
 
   async setback(thrown: unknown): Promise<void> {
-    if (this.#keeper.isInTheWay(thrown)) {
-      // If this fails, the next try ends here again.
-      await this.#inTurn(() => this.#keeper.giveWay()).catch(() => {});
+    if (this.#nameKeeper.isInTheWay(thrown)) {
+      // If the placeholder cannot be deleted, the next attempt fails the same way and retries the deletion.
+      await this.#withTurn(() => this.#nameKeeper.giveWay()).catch(() => {});
       this.facts.push({ kind: "setback", cause: "no-room", error: thrown });
       return;
     }
-    const collision = this.order.work === "create" ? undefined : this.#keeper.collision(thrown);
-    const cause = collision ? "dangerous" : (await this.#isOnDeadServer(thrown)) ? "no-scale" : causeOf(thrown);
-    this.facts.push({ kind: "setback", cause, error: collision ?? thrown });
+    const collision = this.order.work === "create" ? undefined : this.#nameKeeper.collision(thrown);
+    if (collision) {
+      this.facts.push({ kind: "setback", cause: "dangerous", error: collision });
+      return;
+    }
+    const cause = (await this.#freeIfOnDeadServer(thrown)) ? "no-scale" : causeOf(thrown);
+    this.facts.push({ kind: "setback", cause, error: thrown });
   }
 
   giveUp(): void {
@@ -275,106 +269,129 @@ export class ServerSteps implements SwapSteps {
     });
   }
 
-  /** A safety backup has the consumers as the swap has held them. */
-  #noteHeld({ facts }: PreparedRestore): void {
-    if (facts.consumers.some(({ config }) => isMarked(config))) this.#workers.expectHeld();
+  get #content(): SwapContent {
+    return this.order.content as SwapContent;
   }
 
-  /** A merge can be cancelled until it deletes. A replacement can be until its end, and then puts the old stream back. */
   get #cancellable(): SwapContext {
-    const isTooLate = hasGivenUp(this.facts) || (this.order.keeps && hasDeleted(this.facts));
-    return isTooLate ? uncancelled(this.#context) : this.#context;
+    return isSwapCancellable(this.facts) ? this.#context : uncancelled(this.#context);
   }
 
-  /** Whether the server has let this user change the subjects of the first stream. */
-  get #isTight(): boolean {
-    return allOf(this.facts, "blocked")[0]?.isTight ?? false;
+  async #prepare(request: Sending): Promise<PreparedRestore> {
+    if (!hasGivenUp(this.facts)) return this.#accept(await this.#content.prepare(request));
+    const isFirstAttempt = since(this.facts, "gave-up").length === 0;
+    if (isFirstAttempt) this.#context.onEvent?.(rollbackEvent(this.facts, this.#stream));
+    const { keepOrder } = this.order.entry;
+    return this.#accept(await this.#archives.prepareRollback(request, this.#content.target, keepOrder));
   }
 
-  /** False if a single replica may land on a dead server, or the cluster has failed to add the others. */
-  get #mayScaleUp(): boolean {
-    const { live } = this.order;
-    const hasFailed = allOf(this.facts, "setback").some(({ cause }) => cause === "no-scale");
-    return !hasFailed && (!live || replicaLag(live, []).text === undefined);
+  /** Throws if the plan is refused. Consumers that were backed up during a hold will have to be released. */
+  #accept(prepared: PreparedRestore): PreparedRestore {
+    if (prepared.plan.action === "refuse") throw refusal(prepared);
+    if (prepared.facts.consumers.some(({ config }) => isMarked(config))) this.#workers.expectHeld();
+    return prepared;
   }
 
-  /** Frees the name if the only replica of the restore was placed on a server that has just died. */
-  async #isOnDeadServer(error: unknown): Promise<boolean> {
-    const isSingle = this.order.keeps && this.#mayScaleUp && (this.order.entry.config.num_replicas ?? 1) > 1;
-    if (!isSingle || !isUnanswered(error, this.#stream)) return false;
+  /** Forces a retry, because a consumer that a controller created first would repeat or skip messages. */
+  #throwIfConsumersRaced({ info, outcome: { overtaken } }: ExecutedRestore): void {
+    if (!overtaken || !isUnopened(holderOf(info)) || !mayRestoreAgain(this.facts)) return;
+    const message = `another client created consumers on "${this.#stream}" during the restore`;
+    throw new RelightError("RESTORE_MISMATCH", message, { context: { overtaken } });
+  }
+
+  async #releaseOrigins(): Promise<string[]> {
+    const { api } = this.#job.session;
+    const { config } = this.order.entry;
+    const releases = [releaseOrigins(uncancelled(this.#context), api, config), resumeMirrorOfQueue(api, config)];
+    return (await Promise.all(releases)).flat();
+  }
+
+  /** Frees the name and returns true if the restore's only replica was placed on a server that has just died. */
+  async #freeIfOnDeadServer(error: unknown): Promise<boolean> {
+    const wasScaledDown = mayStartWithOneReplica(this.facts) && (this.order.entry.config.num_replicas ?? 1) > 1;
+    if (!wasScaledDown || !isUnanswered(error, this.#stream)) return false;
     return await freeIfSilent(this.#job.session.api, this.#stream).catch(() => false);
   }
 
-  /** It does not wait for the lock, because the other holder may be waiting for this process's turn at the server. */
-  async #lookAtOnce({ isSending = false } = {}): Promise<LiveStream | undefined> {
+  /** Does not wait for the lock. That could deadlock, as its holder may be waiting for this process's server turn. */
+  async #observe({ isSending = false } = {}): Promise<LiveStream | undefined> {
     const { session, journal, lock } = this.#job;
     if (await journal.hasNews(this.#stream)) this.facts.push({ kind: "news" });
-    const known = knownWithoutLook(this.facts);
-    this.info = known ? known.info : await findFresh(this.#cancellable, session, this.facts, isSending);
-    // The server's answer came after the claims that others made while this process slept.
+    const assumed = knownWithoutLook(this.facts);
+    this.info = assumed ? assumed.info : await findFresh(this.#cancellable, session, this.facts, isSending);
+    // Checked last: claims that were made while this process was stalled arrive before the response above.
     if (lock?.wasContested(this.#stream)) this.facts.push({ kind: "news" });
     this.#live = this.info && (await liveStream(session, this.facts, this.info));
     return this.#live;
   }
 
-  /** For what creates or deletes a stream, which can crash a single server while another restore begins. */
-  async #inTurn(change: () => Promise<void>): Promise<void> {
+  /** Serializes creations and deletions, which can crash a standalone server while another restore begins. */
+  async #withTurn(change: () => Promise<void>): Promise<void> {
     const { session, lock } = this.#job;
-    const passTurn = session.api.topology === "cluster" ? undefined : await lock?.turn();
-    await change().finally(passTurn);
+    const releaseTurn = session.api.topology === "cluster" ? undefined : await lock?.turn();
+    await change().finally(releaseTurn);
   }
 
   async #releaseName(): Promise<void> {
-    if (this.#keeper.isHolding) await this.#inTurn(() => this.#keeper.release());
+    if (this.#nameKeeper.isHolding) await this.#withTurn(() => this.#nameKeeper.release());
   }
 
-  /** Deletes the stream, if one more look finds it in this state. */
-  async #remove(state: SwapState): Promise<void> {
+  async #freeName(state: SwapState, { hasTurn }: { readonly hasTurn: boolean }): Promise<void> {
+    const exists = state !== "missing";
+    if (!exists && !this.order.isContinued) return;
+    const change = async (): Promise<void> => {
+      if (exists) await this.#deleteIfUnchanged(state);
+      else await this.#reserveName({ isRival: false });
+      // A 2.9 server restores the stream with its real subjects, which the placeholder overlaps.
+      if (!versionRules(this.#job.session.api.serverVersion).restoresClosed) await this.#nameKeeper.release();
+    };
+    await (hasTurn ? change() : this.#withTurn(change));
+    if (exists) await this.#nameKeeper.letRivalGoFirst(uncancelled(this.#context));
+  }
+
+  async #deleteIfUnchanged(expectedState: SwapState): Promise<void> {
     const { session } = this.#job;
-    const saved = state === "saved" ? savedStreams(this.facts) : [];
+    const isSaved = expectedState === "saved";
+    const saved = isSaved ? savedStreams(this.facts) : [];
     const taken = saved.at(-1)?.taken;
-    if (this.order.content && (state === "saved" || this.order.isContinued)) {
-      await this.#holdName(state === "saved" && (saved.length > 1 || !this.order.live));
-    }
+    const isRival = isSaved && (saved.length > 1 || !this.order.live);
+    if (this.order.content && (isSaved || this.order.isContinued)) await this.#reserveName({ isRival });
     const consumers =
       taken && this.order.keeps ? await reportedConsumers(session, taken.info, uncancelled(this.#context)) : undefined;
-    const waiting = consumers ?? (await this.#workers.listIfUsed());
-    const live = await this.#lookAtOnce();
-    if (classifySwapState(this.facts, live) !== state) throw stillChanging(this.#stream);
+    const lastConsumers = consumers ?? (await this.#workers.listIfUsed());
+    // JetStream has no conditional delete. Nothing may be awaited between this check and the deletion.
+    const live = await this.#observe();
+    if (classifySwapState(this.facts, live) !== expectedState) throw stillChanging(this.#stream);
     throwIfCancelled(this.#cancellable);
     this.facts.push({ kind: "deleting", taken, consumers: consumers ?? [] });
-    this.#workers.noteDeletion(waiting);
+    this.#workers.noteDeletion(lastConsumers);
     await session.api.deleteStream(this.#stream);
-    if (taken && this.order.content) await this.#keeper.afterDeletion();
+    if (taken && this.order.content) await this.#nameKeeper.afterDeletion();
   }
 
-  /** A temporary stream with its subjects would keep out a stream that is restored open. */
-  async #holdName(isRival: boolean): Promise<void> {
+  /** `isRival`: the stream that is about to be deleted was created by another client during the swap. */
+  async #reserveName({ isRival }: { readonly isRival: boolean }): Promise<void> {
     const { keeps, entry } = this.order;
-    const live = this.info?.config;
-    if (keeps) await this.#keeper.beforeDeletion({ isRival, isCostly: false, live });
-    else if (this.#isTight && mayBeClosed(entry.config, this.#job.session.api.serverVersion)) {
-      await this.#keeper.beforeDeletion({ isRival, isCostly: true, live });
-    }
+    const isRestoredClosed =
+      keeps || (canChangeSubjects(this.facts) && mayBeClosed(entry.config, this.#job.session.api.serverVersion));
+    // The placeholder overlaps the real subjects, so the server would reject a stream that is restored open.
+    if (isRestoredClosed) await this.#nameKeeper.beforeDeletion({ isRival, isCostly: !keeps, live: this.info?.config });
   }
 
-  /** A single server lets somebody create the stream while the archive arrives. */
-  async #latecomer(): Promise<Latecomer | undefined> {
-    for (let step = 0; ; step++) {
-      const live = await this.#lookAtOnce({ isSending: true });
-      const state = classifySwapState(this.facts, live);
-      if (step === 0 && (state === "missing" || state === "half-made")) return undefined;
-      if (state === "saved") return { taken: takenStreams(this.facts), remove: () => this.delete() };
-      if (step === 0 && state === "serving") await this.block({ withinMs: 0, everyMs: 0 });
-      else if (step === 1 && state === "blocked") await this.save();
-      else throw stillChanging(this.#stream);
+  /** A standalone server lets clients create the stream during the transfer. Tries once to block and save it. */
+  async #saveLatecomer(): Promise<Latecomer | undefined> {
+    const observeState = async () => classifySwapState(this.facts, await this.#observe({ isSending: true }));
+    let state = await observeState();
+    if (state === "missing" || state === "half-made") return undefined;
+    if (state === "serving") {
+      await this.block({ withinMs: 0, everyMs: 0 });
+      state = await observeState();
+      if (state === "blocked") {
+        await this.save();
+        state = await observeState();
+      }
     }
-  }
-
-  #putBackEvent([first]: readonly TakenStream[]): StreamRestoreEvent {
-    const place = this.order.keeps ? undefined : first?.saved.place;
-    return place && "directory" in place
-      ? { kind: "put-back", stream: this.#stream, directory: place.directory }
-      : { kind: "putting-back", stream: this.#stream };
+    if (state !== "saved") throw stillChanging(this.#stream);
+    return { taken: takenStreams(this.facts), remove: () => this.delete() };
   }
 }

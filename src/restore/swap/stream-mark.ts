@@ -1,7 +1,7 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 
-/** What tells a stream from another one of its name, and from a restore of it. Times are ms since 1970. */
+/** A fingerprint that distinguishes a stream from a recreated or restored one. Times are ms since 1970. */
 export interface StreamMark {
   /** RFC 3339. A restored stream may have the same one. */
   readonly created: string;
@@ -30,22 +30,24 @@ export const hasMessageUpTo = ({ messages, firstTimeMs, isMirror }: StreamMark, 
   messages > 0 && !isMirror && firstTimeMs <= timeMs;
 
 /**
- * Whether `now` is the stream `then`, which has only got new messages and lost old ones since. A restore that brings
- * messages back cannot look like that. `newestMs`: the time of the newest message that could come back. Pure.
+ * Whether ordinary traffic explains the change from `before` to `now`: messages were only appended or removed. A
+ * restore that brings messages back never looks like that. `newestMs` is the time of the newest backed-up message.
+ * Pure.
  */
-export function continues(then: StreamMark, now: StreamMark, newestMs: number): boolean {
-  const added = now.lastSequence - then.lastSequence;
-  if (now.created !== then.created || added < 0 || now.messages > then.messages + added) return false;
+export function continues(before: StreamMark, now: StreamMark, newestMs: number): boolean {
+  const added = now.lastSequence - before.lastSequence;
+  if (now.created !== before.created || added < 0 || now.messages > before.messages + added) return false;
   if (now.messages === 0) return true;
-  if (now.firstSequence > then.lastSequence) {
-    const newSinceMs = Math.max(Date.parse(now.created), then.seenAtMs ?? 0);
+  if (now.firstSequence > before.lastSequence) {
+    // No message is shared, so all of them must be new. A merge can put old messages at new sequences.
+    const newSinceMs = Math.max(Date.parse(now.created), before.seenAtMs ?? 0);
     return !hasMessageUpTo(now, Math.min(newestMs, newSinceMs - 1));
   }
-  return now.firstSequence === then.firstSequence
-    ? now.firstTimeMs === then.firstTimeMs
-    : now.firstSequence > then.firstSequence;
+  return now.firstSequence === before.firstSequence
+    ? now.firstTimeMs === before.firstTimeMs
+    : now.firstSequence > before.firstSequence;
 }
 
-/** Whether `now` is still the restored stream `then`. The replicas of a cluster differ a little in its creation time. Pure. */
-export const isSameRestore = (then: StreamMark, now: StreamMark): boolean =>
-  isAmong(now.created, [then.created]) && now.lastSequence >= then.lastSequence;
+/** Whether `now` is still the restored stream `before`. The replicas of a cluster differ a little in its creation time. Pure. */
+export const isSameRestore = (before: StreamMark, now: StreamMark): boolean =>
+  isAmong(now.created, [before.created]) && now.lastSequence >= before.lastSequence;

@@ -1,6 +1,6 @@
 import type { StreamMark } from "./stream-mark.ts";
 
-/** One thing that a swap has done or learned. Their list is all that it remembers. */
+/** An event in a swap's append-only log. All decisions are derived from that log and the live stream. */
 export type SwapFact =
   | Planned
   /** Another process has written about the stream in the journal, or has held its lock. */
@@ -13,13 +13,13 @@ export type SwapFact =
   /** The new stream was compared with what was sent. */
   | { readonly kind: "restored"; readonly stream: StreamMark }
   | { readonly kind: "setback"; readonly cause: SetbackCause }
-  /** From here on, the swap puts back what it has found. */
+  /** Starts the rollback. */
   | { readonly kind: "gave-up" };
 
-/** A plan takes the place of all facts before it, because the journal has what those have saved. */
+/** A plan supersedes the earlier facts, because the journal has their safety backups. */
 export interface Planned {
   readonly kind: "planned";
-  /** `create`: it takes nobody's stream. `open`: the live stream is complete, but takes no messages. */
+  /** `create`: no live stream may be deleted. `open`: the live stream is complete, but still rejects publishes. */
   readonly work: "swap" | "create" | "open" | "none";
   /** The stream that the plan has seen. */
   readonly live: StreamMark | undefined;
@@ -29,7 +29,7 @@ export interface Planned {
   readonly holdsUpTo?: number | undefined;
   /** The time of the newest message in the backups; ms since 1970. */
   readonly newestMs: number;
-  /** False for a replacement: the new stream gets nothing of the old one. */
+  /** True for a merge, which keeps the live messages. False for a replacement or a creation. */
   readonly keeps: boolean;
   /** An earlier run has begun with this stream, and has not ended. */
   readonly isContinued: boolean;
@@ -43,22 +43,24 @@ export interface Saved {
   readonly holds: Pick<StreamMark, "messages" | "lastSequence">;
 }
 
-/**
- * `contested`: somebody else has changed the stream or taken its name. `consumers`: somebody was quicker with a
- * consumer. `no-scale`: a single replica could not get the others. `no-receiver`: no server took the archive.
- * `misplaced`: the cluster chose a dead server for the archive, and chooses anew each time. `dangerous`: any further
- * request could do harm. `no-room`: the restore did not fit beside the temporary stream, which is gone now.
- */
+/** Why a step failed. */
 export type SetbackCause =
+  /** Another client changed or recreated the stream. */
   | "contested"
+  /** Another client created a consumer during the restore. */
   | "consumers"
+  /** The stream was restored with one replica, and the others could not be added. */
   | "no-scale"
+  /** No server accepted the archive. */
   | "no-receiver"
+  /** The cluster chose a dead server. It chooses again for each attempt. */
   | "misplaced"
+  /** The restore hit a limit because of the placeholder stream, which has been deleted since. */
   | "no-room"
   | "timeout"
   | "failure"
   | "cancelled"
+  /** Any further request could cause damage. */
   | "dangerous";
 
 export type OfKind<Fact extends SwapFact, Kind> = Extract<Fact, { readonly kind: Kind }>;
@@ -82,11 +84,14 @@ export const hasDeleted = (facts: readonly SwapFact[]): boolean => facts.some(({
 /** The last safety backup of each stream that has had the name since the plan, oldest first. */
 export function savedStreams<Fact extends SwapFact>(facts: readonly Fact[]): OfKind<Fact, "saved">[] {
   const saved = allOf(since(facts, "planned"), "saved") as (OfKind<Fact, "saved"> & Saved)[];
-  return [...new Map(saved.filter(isOfItsStream).map((one) => [one.stream.created, one])).values()];
+  return [...new Map(saved.filter(isOfItsStream).map((fact) => [fact.stream.created, fact])).values()];
 }
 
-/** A backup takes a while, so it may be of a stream that somebody has opened or put there meanwhile. Pure. */
+/**
+ * Whether a safety backup matches the stream as observed before it. It may have been reopened or recreated meanwhile.
+ */
 export function isOfItsStream({ stream, holds }: Saved): boolean {
   const added = holds.lastSequence - stream.lastSequence;
-  return (stream.isMirror ? added >= 0 : added === 0) && holds.messages <= stream.messages + added;
+  const hasExpectedEnd = stream.isMirror ? added >= 0 : added === 0;
+  return hasExpectedEnd && holds.messages <= stream.messages + added;
 }

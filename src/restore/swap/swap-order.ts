@@ -8,66 +8,90 @@ import type { RestoreTarget } from "../plan/restore-plan.ts";
 import type { LiveStream } from "./next-step.ts";
 import type { Planned } from "./swap-facts.ts";
 
-/** What to swap for what. A merge, a replacement and a creation differ only in this. */
+/**
+ * The input of a swap: which live stream to delete, and what to restore under its name.
+ *
+ * All kinds of restore run the same steps, and differ only in their order:
+ * - A merge has `work: "swap"` and `keeps: true`. The new stream includes the live messages.
+ * - A replacement has `work: "swap"` and `keeps: false`. The live messages remain only in a safety backup.
+ * - A creation has `work: "create"` and no live stream.
+ */
 export interface SwapOrder extends Pick<Planned, "work" | "keeps" | "isContinued" | "holdsUpTo"> {
-  /** What the journal gets. */
+  /** The journal entry from which another run can resume the swap after a crash. */
   readonly entry: BegunSwap;
-  /** The stream that the plan has seen. */
+  /** The live stream at planning time. Undefined if it did not exist. */
   readonly live: StreamInfo | undefined;
-  /** Undefined for a stream that is only taken away. */
+  /** Provides the stream to restore. Undefined if the live stream is only saved and deleted. */
   readonly content: SwapContent | undefined;
-  /** If the server refuses to block the stream, the swap goes on as long as nobody writes to it. */
+  /** Continue if the server refuses to block publishers, provided that no message arrives. */
   readonly mayGoUnblocked?: boolean | undefined;
-  /** Default: every stream is saved. */
+  /** Whether the stream needs a safety backup before it is deleted. Default: always. */
   readonly isWorthSaving?: ((blocked: StreamInfo) => boolean) | undefined;
-  /** Plans again, as the next run would. Throws PLAN_OUTDATED if a person should see the new plan first. */
-  planAgain(found: StreamInfo | undefined, change: Change): Promise<SwapOrder>;
+  /** Replaces a stale order. Throws PLAN_OUTDATED if the operator should review the new plan first. */
+  planAgain(current: StreamInfo | undefined, change: Change): Promise<SwapOrder>;
 }
 
-/** Why a plan no longer holds. `growth`: it has no room for the newest messages. `restore`: this run or another one has worked on the stream. */
-export type Change = "growth" | "restore" | "foreign";
+/** Why a plan is stale. */
+export type Change =
+  /** The stream has received more messages than the plan has capacity for. */
+  | "growth"
+  /** This run or another restore may have changed the stream. */
+  | "restore"
+  /** Another client has deleted, recreated or reconfigured the stream. */
+  | "foreign";
 
-/** A stream that is blocked and saved, and that leaves. */
+/** A live stream that the swap has blocked and backed up in order to delete it. */
 export interface TakenStream {
   readonly info: StreamInfo;
   readonly saved: SavedStream;
-  /** Its consumers after it was saved. Empty if the swap keeps nothing. */
+  /** The consumers, read after the safety backup. Empty for a replacement. */
   readonly consumers: readonly ConsumerInfo[];
 }
 
-/** A stream that took the name while the archive was sent. It is the last of `taken`. */
+/** A stream that another client created during the transfer. The swap has already blocked and saved it. */
 export interface Latecomer {
+  /** All saved streams, oldest first. The latecomer is the last. */
   readonly taken: readonly TakenStream[];
-  /** Deletes it, so that the server accepts the end of the archive. */
+  /** Deletes the latecomer. The server accepts the end of the archive only if the name is free. */
   readonly remove: () => Promise<void>;
 }
 
+/** What the swap knows when it asks for a restore to be prepared. */
 export interface Sending {
-  /** The streams that have had the name, oldest first. */
+  /** The saved streams, oldest first: the planned one, then any that other clients created during the swap. */
   readonly taken: readonly TakenStream[];
-  /** Whether the stream may be restored without its subjects, and opened afterwards. */
+  /** Whether the stream may be restored closed: with renamed subjects, so that no publisher reaches it unverified. */
   readonly mayClose: boolean;
-  /** A killed run has sent it, so that it only has to be proven. */
+  /** An interrupted run has completed the transfer, so only the verification remains. */
   readonly isSent?: boolean;
+  /** Call this before sending the end of the archive, to include the messages of a {@link Latecomer}. */
   readonly findLatecomer: () => Promise<Latecomer | undefined>;
 }
 
-/** What a swap restores. Methods throw what the sources throw. */
+/**
+ * The callbacks through which a merge, a replacement or a creation provides the new stream. The swap calls `prepare`
+ * and `whileMissing` for each attempt, and `openConfig` after the verification. Errors of the backup sources propagate.
+ */
 export interface SwapContent {
-  /** The server and the account, as the plan has seen them. */
+  /** The server and the account at planning time. */
   readonly target: RestoreTarget;
   /** The time of the newest message in the backups; RFC 3339. */
   readonly lastTime: string | null;
-  /** The origins that a stream may go on copying from if it is put back. Default: those that the job restores. */
+  /**
+   * For a rollback: the last sequence of each origin stream that the old stream may resume copying from. Default: the
+   * origins that the job restores.
+   */
   readonly originals?: ReadonlyMap<string, number> | undefined;
-  /** Says how far a stream is that has the name. Default: its configuration says so. */
+  /** Classifies the stream that currently has the name. Default: by the markers in its configuration. */
   stageOf?(info: StreamInfo): Promise<LiveStream["stage"]>;
-  /** Plans the restore. It is verified, unless that can happen while it is sent. */
+  /**
+   * Plans the restore before the deletion. The backup must be verified, unless that can be done during the transfer.
+   */
   prepare(sending: Sending): Promise<PreparedRestore>;
-  /** Called once the name is free, when no copy can move. `isPutBack`: the old stream is what comes. */
-  whileMissing(prepared: PreparedRestore, taken: readonly TakenStream[], isPutBack: boolean): Promise<PreparedRestore>;
-  /** What is wrong with the consumers that a killed run has restored. Called before the hold ends. Never throws. */
+  /** Adjusts the restore between the deletion and the transfer, while mirrors and sources cannot advance. */
+  whileMissing(prepared: PreparedRestore, taken: readonly TakenStream[], isRollback: boolean): Promise<PreparedRestore>;
+  /** Reports problems with consumers that an interrupted run restored, before they accept pulls again. Never throws. */
   checkConsumers?(context: Context): Promise<Partial<Findings>>;
-  /** The configuration that opens the restored stream. */
+  /** The final configuration, which makes the restored stream accept publishes. */
   openConfig(restored: StreamInfo): StreamConfig;
 }

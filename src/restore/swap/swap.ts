@@ -19,7 +19,7 @@ import type { SwapOrder, TakenStream } from "./swap-order.ts";
 export interface Swapped {
   /** Undefined if it had nothing to do, and the name is free. */
   readonly info: StreamInfo | undefined;
-  /** The restore that stands. Undefined if the stream was complete already. */
+  /** The final restore. Undefined if the stream was already complete. */
   readonly sent: ExecutedRestore | undefined;
   /** The streams that it has deleted, oldest first, with their consumers at that moment. */
   readonly deleted: readonly { readonly taken: TakenStream; readonly consumers: readonly ConsumerInfo[] }[];
@@ -36,11 +36,11 @@ export interface Swapped {
 }
 
 /**
- * Puts another stream in the place of a live one: it blocks, saves and deletes that, restores the new one without its
- * subjects, proves it, and opens it. If it fails, it puts the old stream back. A creation begins where the name is free.
+ * Replaces a live stream: blocks its publishers, saves it, deletes it, restores the new stream with renamed subjects,
+ * verifies that, and opens it. A failure rolls back to the old stream. A creation starts at the restore.
  *
- * Methods throw PLAN_OUTDATED, and what a backup and a restore throw. The message says what has become of the stream.
- * After a success, the caller ends the journal's entry.
+ * Methods throw PLAN_OUTDATED and the errors of backups and restores, with the stream's final state in the message.
+ * After a success, the caller must end the journal entry.
  */
 export class Swap {
   readonly #context: Context;
@@ -53,30 +53,30 @@ export class Swap {
     this.#steps = new ServerSteps(context, job, order);
   }
 
-  /** Goes only as far as the deletion. {@link run} can go on from there, and so can the next run. */
+  /** Stops after the deletion. {@link run} or a later process can resume from there. */
   takeAway(): Promise<Swapped> {
-    return this.#reach("take-away");
+    return this.#runUntil("take-away");
   }
 
   run(): Promise<Swapped> {
-    return this.#reach("swap");
+    return this.#runUntil("swap");
   }
 
-  /** The stream that has come back after a failure. */
+  /** The original stream, if a rollback has restored it. */
   get putBack(): TakenStream | undefined {
     const { facts } = this.#steps;
-    const isBack = hasGivenUp(facts) && since(facts, "gave-up").some(({ kind }) => kind === "restored");
-    return isBack ? takenStreams(facts)[0] : undefined;
+    const isRolledBack = hasGivenUp(facts) && since(facts, "gave-up").some(({ kind }) => kind === "restored");
+    return isRolledBack ? takenStreams(facts)[0] : undefined;
   }
 
-  async #reach(aim: SwapAim): Promise<Swapped> {
+  async #runUntil(aim: SwapAim): Promise<Swapped> {
     const steps = this.#steps;
     const end = await runSwap(this.#context, steps, aim);
     const endedAt = clockOf(this.#context).now();
     const isOpen = end === "given-up" || (end === "done" && aim === "swap");
-    const { notes = [], faults = [], workers } = isOpen ? await steps.lookAround() : {};
-    if (end !== "done")
-      throw end === "given-up" ? await this.#givenUp(notesWithFaults({ notes, faults })) : this.#stopped();
+    const { notes = [], faults = [], workers } = isOpen ? await steps.finish() : {};
+    if (end === "given-up") throw await this.#endRollback(notesWithFaults({ notes, faults }));
+    if (end === "stopped") throw this.#stopError();
     const { facts, info } = steps;
     const deleted = new Map(allOf(facts, "deleting").map(({ taken, consumers }) => [taken, consumers]));
     const overtaken = allOf(facts, "setback").flatMap(({ error }) => asRelightError(error).context.overtaken ?? []);
@@ -93,10 +93,10 @@ export class Swap {
     };
   }
 
-  async #givenUp(notes: readonly string[]): Promise<RelightError> {
+  async #endRollback(notes: readonly string[]): Promise<RelightError> {
     const { facts, order } = this.#steps;
     const error = allOf(facts, "gave-up")[0]?.error;
-    const context = this.#places;
+    const context = this.#safetyLocation;
     if (order.isContinued)
       return withOutcome(error, "the previous restore is still unfinished", {
         context,
@@ -107,20 +107,21 @@ export class Swap {
     return withOutcome(error, [outcome, ...notes].join("; "), { context });
   }
 
-  #stopped(): unknown {
+  #stopError(): unknown {
     const { facts, order } = this.#steps;
     const { name } = order.entry.config;
     const gaveUp = allOf(facts, "gave-up")[0];
     const last = facts.at(-1);
-    const options = { context: this.#places, hint: this.#journal.wayBack(name) ?? againHint };
+    const options = { context: this.#safetyLocation, hint: this.#journal.wayBack(name) ?? againHint };
     const isCreation = order.work === "create";
-    const error = last?.kind === "setback" ? last.error : isCreation ? nameTaken(name) : outdatedSwapError(name);
-    // A creation has changed nothing that its restore has not cleared away or told.
+    const conflictError = isCreation ? nameTaken : outdatedSwapError;
+    const error = last?.kind === "setback" ? last.error : conflictError(name);
+    // A failed transfer has already cleaned up, or its error says what is left.
     if (isCreation && !facts.some(({ kind }) => kind === "restored")) return error;
     if (isRelightError(error) && error.context.isCollision) return error;
     if (!gaveUp) return withOutcome(error, `"${name}" was restored but still rejects publishes`, options);
-    const why = asRelightError(error).message;
-    const cause = why === asRelightError(gaveUp.error).message ? "" : `. Rollback error: ${why}`;
+    const reason = asRelightError(error).message;
+    const cause = reason === asRelightError(gaveUp.error).message ? "" : `. Rollback error: ${reason}`;
     const outcome = hasDeleted(facts)
       ? `rollback FAILED, but the original messages are in the safety backup${cause}`
       : `no messages were lost, but "${name}" may still reject publishes${cause}`;
@@ -130,7 +131,7 @@ export class Swap {
     return withOutcome(gaveUp.error, outcome, { ...options, hint: firstStep + options.hint });
   }
 
-  get #places(): Readonly<Record<string, unknown>> {
+  get #safetyLocation(): Readonly<Record<string, unknown>> {
     const [first] = takenStreams(this.#steps.facts);
     return first ? placeFields(first.saved.place) : {};
   }

@@ -42,7 +42,7 @@ const maxRounds = 3;
 const quickly: Patience = { withinMs: 1_000, everyMs: 50 };
 
 /** By stream and consumer. One swap may take a stream away, and a later one over the same connection bring it back. */
-const seenOver = new WeakMap<JetStreamApi, Map<string, Map<string, SeenWorkers>>>();
+const activityByConnection = new WeakMap<JetStreamApi, Map<string, Map<string, SeenWorkers>>>();
 
 const unseen = { pullsBefore: 0, cutOff: 0, pullsAfter: 0, isActive: false, isPaused: false };
 
@@ -52,15 +52,19 @@ async function update(api: JetStreamApi, { stream_name, name }: ConsumerInfo, co
 }
 
 /**
- * Keeps a stream's consumers, and as many of their workers as it can, through its swap. It holds the consumers until no
- * pull waits. Workers return by themselves.
+ * Protects a stream's workers, the clients of its consumers, during a swap.
+ *
+ * Some clients stop for good if their consumer is deleted under a pending pull request. {@link hold} therefore makes
+ * the consumers reject new pulls, and drains the pending ones. It also raises a short `inactive_threshold`, so that the
+ * consumer is kept until its worker returns. {@link release} undoes the hold, and {@link watch} reports whether the
+ * workers have resumed.
  */
 export class Workers {
   readonly #context: EventContext<StreamRestoreEvent>;
   readonly #api: JetStreamApi;
   readonly #stream: string;
   /** The consumers that had a worker. */
-  readonly #seen: Map<string, SeenWorkers>;
+  readonly #activity: Map<string, SeenWorkers>;
   /** The consumers that were held without a wait for their pulls. */
   readonly #hurried = new Set<string>();
   /** How each consumer that this run has held gets its marks back. */
@@ -76,7 +80,7 @@ export class Workers {
     this.#context = context;
     this.#api = api;
     this.#stream = stream;
-    this.#seen = new Map(seenOver.get(api)?.get(stream));
+    this.#activity = new Map(activityByConnection.get(api)?.get(stream));
   }
 
   /** An earlier run, or a backup that was made during one, may have left consumers held. */
@@ -101,9 +105,12 @@ export class Workers {
     const all = await this.#list();
     const now = clockOf(this.#context).now();
     const used = new Set(withWorkers(all, now));
-    for (const one of all) if (used.has(one.name)) this.#notePulls(one.name, one.push_bound ? 1 : one.num_waiting);
+    for (const consumer of all)
+      if (used.has(consumer.name)) this.#notePulls(consumer.name, consumer.push_bound ? 1 : consumer.num_waiting);
     const keptNs = Math.min(keptMs * 1e6, thresholdLimit(config));
-    const inUse = consumersInUse(all, now).filter((one) => !tried.has(one.name) && canBeKept(one, config));
+    const inUse = consumersInUse(all, now).filter(
+      (consumer) => !tried.has(consumer.name) && canBeKept(consumer, config),
+    );
     if (inUse.length === 0) return false;
     for (const { name } of inUse) {
       tried.add(name);
@@ -111,36 +118,36 @@ export class Workers {
     }
     this.#mayBeHeld = true;
     let waiting: ConsumerInfo[] = [];
-    await inParallel(inUse, concurrency, async (one) => {
-      this.#marks.set(one.name, (now) => markedAgain(now, one.config, keptNs));
-      if (!(await update(api, one, held(one.config, keptNs)).then(() => true, ignoring()))) return;
-      const now = await this.#ask(one.name);
+    await inParallel(inUse, concurrency, async (consumer) => {
+      this.#marks.set(consumer.name, (now) => markedAgain(now, consumer.config, keptNs));
+      if (!(await update(api, consumer, held(consumer.config, keptNs)).then(() => true, ignoring()))) return;
+      const now = await this.#fetchConsumer(consumer.name);
       if (now?.num_waiting === 0) return;
-      waiting.push(one);
+      waiting.push(consumer);
       // A worker under load may have been between two pulls when the consumers were listed.
-      this.#notePulls(one.name, now?.num_waiting ?? 0);
+      this.#notePulls(consumer.name, now?.num_waiting ?? 0);
       // A leader that steps down ends its pulls with an answer that no client takes as final.
       if (now?.cluster?.replicas?.length)
-        await api.request(`CONSUMER.LEADER.STEPDOWN.${this.#stream}.${one.name}`).catch(ignoring());
+        await api.request(`CONSUMER.LEADER.STEPDOWN.${this.#stream}.${consumer.name}`).catch(ignoring());
     });
     const haveEnded = async (): Promise<boolean> => {
-      const now = await Promise.all(waiting.map(({ name }) => this.#ask(name)));
+      const now = await Promise.all(waiting.map(({ name }) => this.#fetchConsumer(name)));
       // A controller may have ended the hold, and then the pulls never end.
       waiting = waiting.filter((_, at) => now[at] === undefined || (now[at].num_waiting > 0 && isHeld(now[at].config)));
       return waiting.length === 0;
     };
     if ((await until(context, quickly, haveEnded)) || patience.withinMs === 0) return true;
-    this.#tell(
+    this.#notify(
       `waiting up to ${patience.withinMs / 1000} s for pull requests on ${formatConsumerNames(waiting)} to finish`,
     );
     if (!(await until(context, patience, haveEnded)))
-      this.#tell(`pull requests on ${formatConsumerNames(waiting)} are still pending and will be interrupted`);
+      this.#notify(`pull requests on ${formatConsumerNames(waiting)} are still pending and will be interrupted`);
     return true;
   }
 
   /** The consumers, unless no worker was seen. */
   async listIfUsed(): Promise<readonly ConsumerInfo[]> {
-    return this.#seen.size > 0 || this.#mayBeHeld ? await this.#list() : [];
+    return this.#activity.size > 0 || this.#mayBeHeld ? await this.#list() : [];
   }
 
   /**
@@ -148,14 +155,16 @@ export class Workers {
    * consumer still takes a pull that has no expiry.
    */
   noteDeletion(all: readonly ConsumerInfo[]): void {
-    for (const { name, num_waiting, config } of all.filter((one) => isReader(one) && one.num_waiting > 0)) {
+    for (const { name, num_waiting, config } of all.filter(
+      (consumer) => isReader(consumer) && consumer.num_waiting > 0,
+    )) {
       this.#notePulls(name, num_waiting);
       // Without a full hold these are ordinary pulls, which had no time to end.
       if (isHeld(config) && !this.#hurried.has(name))
         this.#note(name, ({ cutOff }) => ({ cutOff: Math.max(cutOff, num_waiting) }));
     }
-    const streams = seenOver.get(this.#api) ?? new Map();
-    seenOver.set(this.#api, streams.set(this.#stream, this.#seen));
+    const streams = activityByConnection.get(this.#api) ?? new Map();
+    activityByConnection.set(this.#api, streams.set(this.#stream, this.#activity));
   }
 
   /**
@@ -172,13 +181,20 @@ export class Workers {
       ({ missing }) => missing.length === 0,
     );
     this.#released = new Map(consumers.map(({ name, delivered }) => [name, delivered.consumer_seq]));
-    const all = consumers.map((one) => ({ ...one, config: this.#marks.get(one.name)?.(one.config) ?? one.config }));
-    for (const one of all) if (hasLostMark(one.config)) this.#faults.push(stillHeld(one));
+    const all = consumers.map((consumer) => ({
+      ...consumer,
+      config: this.#marks.get(consumer.name)?.(consumer.config) ?? consumer.config,
+    }));
+    for (const consumer of all) if (hasLostMark(consumer.config)) this.#faults.push(stillHeld(consumer));
     const marked = all.filter(({ config }) => isMarked(config));
-    await inParallel(marked, concurrency, async (one) => {
-      if (endsKeeping && !isHeld(one.config)) return await this.#setBack(one, withoutHold(one.config));
-      this.#note(one.name);
-      await this.#setBack(one, isShortLived(one) ? takingPulls(one.config) : withoutHold(one.config));
+    await inParallel(marked, concurrency, async (consumer) => {
+      if (endsKeeping && !isHeld(consumer.config))
+        return await this.#restoreConfig(consumer, withoutHold(consumer.config));
+      this.#note(consumer.name);
+      await this.#restoreConfig(
+        consumer,
+        isShortLived(consumer) ? takingPulls(consumer.config) : withoutHold(consumer.config),
+      );
     });
   }
 
@@ -187,8 +203,8 @@ export class Workers {
    * only for the workers of consumers that would expire, which get their own `inactive_threshold` back then.
    */
   watch({ isBrief = false } = {}): WorkerWatch | undefined {
-    seenOver.get(this.#api)?.delete(this.#stream);
-    const seen = this.#seen;
+    activityByConnection.get(this.#api)?.delete(this.#stream);
+    const seen = this.#activity;
     if (seen.size === 0 && this.#faults.length === 0) return undefined;
     const context = uncancelled(this.#context);
     const end = clockOf(context).monotonic() + timings.workersReturn.withinMs;
@@ -198,24 +214,24 @@ export class Workers {
     const awaited = (): readonly SeenWorkers[] => {
       if (isStopped || this.#context.signal?.aborted || this.#api.connection.isClosed()) return [];
       const kept = new Set(expiring().map(({ name }) => name));
-      return [...seen.values()].filter((one) => kept.has(one.name) || (!isBrief && isAwaited(one)));
+      return [...seen.values()].filter((consumer) => kept.has(consumer.name) || (!isBrief && isAwaited(consumer)));
     };
-    const look = (): Promise<void> => this.#look();
-    const quickOnes = until(context, timings.clientsReturn, look, () => [...seen.values()].every(areBack));
+    const look = (): Promise<void> => this.#poll();
+    const initialWait = until(context, timings.clientsReturn, look, () => [...seen.values()].every(areBack));
     const find = async (): Promise<Findings> => {
-      await quickOnes;
+      await initialWait;
       const isOver = (): boolean => awaited().length === 0;
       if (!isOver()) await until(context, { ...timings.workersReturn, withinMs: leftMs() }, look, isOver);
       const isTimeUp = leftMs() <= 0;
       const kept = new Set(expiring().map(({ name }) => name));
-      const judged = [...seen.values()].filter((one) => !kept.has(one.name) || isAwaited(one));
+      const judged = [...seen.values()].filter((consumer) => !kept.has(consumer.name) || isAwaited(consumer));
       const faults = expiring().map(stillKept);
       return joinFindings([{ faults: this.#faults }, classifyWorkers(judged, { isTimeUp }), { faults }]);
     };
     return {
       findings: find(),
       waitsFor: async () => {
-        await quickOnes;
+        await initialWait;
         if (awaited().length === 0 || leftMs() <= 0) return undefined;
         const what = `Waiting up to ${Math.ceil(leftMs() / 1000)} s for clients of ${formatConsumerNames(awaited())} to resume`;
         return `the stream is back online. ${what}. It is safe to interrupt this wait`;
@@ -230,33 +246,34 @@ export class Workers {
   async watchBriefly(): Promise<Findings> {
     const watch = this.watch({ isBrief: true });
     const text = await watch?.waitsFor();
-    if (text) this.#tell(text);
+    if (text) this.#notify(text);
     return (await watch?.findings) ?? joinFindings([]);
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const listed = await this.#api.consumers(this.#stream).catch(() => undefined);
     if (!listed) return;
     const names = new Set([...listed.consumers.map(({ name }) => name), ...listed.missing]);
     // A client may delete its consumer at any time.
-    for (const name of this.#seen.keys()) if (!names.has(name) && this.#seen.delete(name)) this.#idle.delete(name);
-    for (const one of listed.consumers) if (this.#seen.has(one.name)) await this.#noteReturn(one);
+    for (const name of this.#activity.keys())
+      if (!names.has(name) && this.#activity.delete(name)) this.#idle.delete(name);
+    for (const consumer of listed.consumers) if (this.#activity.has(consumer.name)) await this.#noteReturn(consumer);
   }
 
   /** The first worker that shows ends the keeping. */
-  async #noteReturn(one: ConsumerInfo): Promise<void> {
-    const { name, num_waiting, delivered, config } = one;
+  async #noteReturn(consumer: ConsumerInfo): Promise<void> {
+    const { name, num_waiting, delivered, config } = consumer;
     const before = this.#released.get(name) ?? delivered.consumer_seq;
     this.#released.set(name, before);
-    const wasActive = this.#seen.get(name)?.isActive;
-    const isActive = wasActive || isListening(one) || delivered.consumer_seq > before;
-    const isPaused = one.paused === true;
+    const wasActive = this.#activity.get(name)?.isActive;
+    const isActive = wasActive || isListening(consumer) || delivered.consumer_seq > before;
+    const isPaused = consumer.paused === true;
     this.#note(name, ({ pullsAfter }) => ({ pullsAfter: Math.max(pullsAfter, num_waiting), isActive, isPaused }));
     if (isActive) this.#idle.delete(name);
-    else this.#idle.set(name, one);
+    else this.#idle.set(name, consumer);
     // The stream is no longer locked, so a hold may be that of another swap.
     if (isActive && !wasActive && isKeptConsumer(config) && !isHeld(config))
-      await this.#setBack(one, withoutHold(config)).catch(() => {});
+      await this.#restoreConfig(consumer, withoutHold(config)).catch(() => {});
   }
 
   #notePulls(name: string, pulls: number): void {
@@ -264,23 +281,23 @@ export class Workers {
   }
 
   #note(name: string, change?: (seen: SeenWorkers) => Partial<SeenWorkers>): void {
-    const seen = this.#seen.get(name) ?? { name, ...unseen };
-    this.#seen.set(name, { ...seen, ...change?.(seen) });
+    const seen = this.#activity.get(name) ?? { name, ...unseen };
+    this.#activity.set(name, { ...seen, ...change?.(seen) });
   }
 
   /** Throws TIMEOUT. */
-  async #setBack(one: ConsumerInfo, config: ConsumerConfig): Promise<void> {
-    const setting = (): Promise<void> => update(this.#api, one, config);
+  async #restoreConfig(consumer: ConsumerInfo, config: ConsumerConfig): Promise<void> {
+    const setting = (): Promise<void> => update(this.#api, consumer, config);
     await retry(uncancelled(this.#context), timings.election, setting, gotNoAnswer).catch((error: unknown) => {
       if (!isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
       this.#faults.push({
-        text: `failed to restore the original configuration of consumer "${one.name}" after the stream was rebuilt: ${error.message}`,
+        text: `failed to restore the original configuration of consumer "${consumer.name}" after the stream was rebuilt: ${error.message}`,
         hint: "Reapply the original settings, which are listed in the consumer's description.",
       });
     });
   }
 
-  #tell(text: string): void {
+  #notify(text: string): void {
     this.#context.onEvent?.({ kind: "notice", stream: this.#stream, text });
   }
 
@@ -289,7 +306,7 @@ export class Workers {
   }
 
   /** Undefined if it does not answer. One that is gone has no pulls. */
-  #ask(name: string): Promise<Pick<ConsumerInfo, "num_waiting" | "config" | "cluster"> | undefined> {
+  #fetchConsumer(name: string): Promise<Pick<ConsumerInfo, "num_waiting" | "config" | "cluster"> | undefined> {
     const asked = this.#api.request<ConsumerInfo>(`CONSUMER.INFO.${this.#stream}.${name}`, undefined, {
       timeoutMs: 1_000,
     });

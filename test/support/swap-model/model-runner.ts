@@ -148,7 +148,7 @@ export class ModelRunner {
       archives: {
         prepareRollback: async (sending) => restoreOf(savedMessages(sending).reduce(joined), sending),
         executeRestore: async (_, prepared, { isSent }) => {
-          const info = await (isSent ? this.#api.streamInfo("S") : this.#transfer(prepared as ModelRestore));
+          const info = await (isSent ? this.#api.streamInfo() : this.#transfer(prepared as ModelRestore));
           return { info, outcome: {} } as ExecutedRestore;
         },
       },
