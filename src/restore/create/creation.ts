@@ -30,41 +30,41 @@ import { isMarkOf, markFor } from "./creation-mark.ts";
 
 /** What the creations of one job share. */
 export interface CreateJob extends Pick<SwapJob, "session" | "sending" | "archives"> {
-  /** Gets a note if a kill could leave the stream half-made. */
+  /** Records the restore beforehand, if a crash could leave a partial stream. */
   readonly pending: PendingRestores;
   /** How long to wait for replicas, for all streams together. */
   readonly wait: WaitBudget;
-  /** When the job took its lock, by the monotonic clock. A restore that was killed has sent nothing since. */
+  /** When the job took its lock, by the monotonic clock. No interrupted restore has sent anything since. */
   readonly lockedAt: number;
 }
 
 /**
- * Restores a stream whose name is free, or has only what a killed restore has left. It is a swap that takes nobody's
- * stream. Afterwards it makes the stream's copies go on.
+ * Restores a stream whose name is free, or is occupied only by the leftover of an interrupted restore. This runs a swap
+ * without a safety backup, and then reconnects the mirrors and sources of the stream.
  *
- * Throws RESTORE_REFUSED, STREAM_EXISTS, and what {@link executeRestore} throws.
+ * Throws RESTORE_REFUSED, STREAM_EXISTS, and the errors of `executeRestore`.
  */
 export async function createStream(
   context: EventContext<StreamRestoreEvent>,
   job: CreateJob,
-  given: PreparedRestore,
+  prepared: PreparedRestore,
 ): Promise<ExecutedRestore> {
   const { session, pending, wait } = job;
-  const { stream } = given.plan;
-  const isContinued = given.target.leftovers?.has(stream) ?? false;
-  // A cluster that gives the killed transfer up would delete the next stream of that name.
-  const passedMs = clockOf(context).monotonic() - job.lockedAt;
-  if (isContinued) await pause(context, timings.cutOffRestoreUnseen.withinMs - passedMs);
-  const mark = await markFor(session, given, pending);
-  const content = new Creation(context, session, given, mark);
-  const note = isAtomic(given)
+  const { stream } = prepared.plan;
+  const isContinued = prepared.target.leftovers?.has(stream) ?? false;
+  // Wait for the interrupted transfer to time out. When it does, a cluster deletes whichever stream has the name.
+  const elapsedMs = clockOf(context).monotonic() - job.lockedAt;
+  if (isContinued) await pause(context, timings.cutOffRestoreUnseen.withinMs - elapsedMs);
+  const mark = await markFor(session, prepared, pending);
+  const content = new Creation(context, session, prepared, mark);
+  const note = isAtomic(prepared)
     ? undefined
-    : await pending.note(stream, null, restoredInstead(given), { isMarked: mark !== undefined });
+    : await pending.note(stream, null, restoredInstead(prepared), { isMarked: mark !== undefined });
   const order: SwapOrder = {
     work: "create",
     keeps: false,
     isContinued,
-    entry: { config: given.plan.config, backups: [given.source] },
+    entry: { config: prepared.plan.config, backups: [prepared.source] },
     live: undefined,
     content,
     planAgain: () => Promise.reject(outdatedSwapError(stream)),
@@ -76,7 +76,7 @@ export async function createStream(
       order,
     ).run();
     const done = swapped.sent as ExecutedRestore;
-    // The result tells the stream as it was proven. Publishers may have added to it since it is open.
+    // Report the state that was verified. Publishers may have added messages since the stream was opened.
     const info = { ...done.info, config: (swapped.info as StreamInfo).config };
     await note?.remove();
     await pending.settle(stream);
@@ -84,26 +84,29 @@ export async function createStream(
       ...done.outcome.notes,
       ...content.copyNotes,
       ...swapped.notes,
-      // A killed replacement may have had its origins keep their messages.
-      ...(pending.noted.has(stream) ? await releaseOrigins(context, session.api, given.plan.config) : []),
+      // An interrupted replacement may have left consumers that retain messages on the origin streams.
+      ...(pending.noted.has(stream) ? await releaseOrigins(context, session.api, prepared.plan.config) : []),
       ...(await replicaNotes(session, info, { ...context, wait })),
       ...(await wakeCopies(context, session.api, done.plan.copies ?? [], content.copies)),
     ];
-    const plan = { ...done.plan, config: given.plan.config };
+    const plan = { ...done.plan, config: prepared.plan.config };
     return { ...done, info, plan, outcome: { ...done.outcome, notes }, workers: swapped.workers };
   } catch (error) {
-    if (isRelightError(error) && error.context.left !== undefined) note?.told();
+    // The note must outlive a partial stream. The error already tells the user about that stream.
+    const hasLeftover = isRelightError(error) && error.context.left !== undefined;
+    if (hasLeftover) note?.told();
     else await note?.remove();
     throw error instanceof PlanChanged ? new PlanChanged(reopened(error.verified)) : error;
   }
 }
 
+/** Provides the backup to the swap, and decides what happens to a stream that already has the name. */
 class Creation implements SwapContent {
   copyNotes: readonly string[] = [];
   readonly #context: Context;
   readonly #session: Session;
   #prepared: PreparedRestore;
-  /** Undefined: the stream is restored open. */
+  /** The marker that identifies the unfinished stream as this run's. Undefined if the stream is restored open. */
   #mark: string | undefined;
 
   constructor(context: Context, session: Session, prepared: PreparedRestore, mark: string | undefined) {
@@ -125,26 +128,36 @@ class Creation implements SwapContent {
     return this.#prepared.live.copies;
   }
 
+  /** The swap deletes a `closed` stream, verifies and adopts a `transferred` one, and stops at an `open` one. */
   async stageOf(info: StreamInfo): Promise<LiveStream["stage"]> {
-    const { plan, target } = this.#prepared;
-    const { mark, hasOnlyBackup } = holderOf(info);
-    if (mark === undefined) {
-      const seen = target.leftovers?.get(plan.stream);
-      const isUnchanged = seen && isAmong(info.created, [seen.created]) && info.state.last_seq <= seen.state.last_seq;
-      const isOfSwap = target.leftovers?.has(plan.stream) && hasOnlyBackup;
-      return isUnchanged || isOfSwap ? "closed" : "open";
-    }
-    const isWhole =
-      isMarkOf(mark, this.#prepared) && info.state.last_seq >= Math.max(1, plan.expected.streamLastSequence);
-    const mayAdopt = isWhole && this.#mark !== undefined && mark !== this.#mark;
-    if (!mayAdopt || (await isDeaf(this.#session, info))) return "closed";
+    const { mark } = holderOf(info);
+    if (mark === undefined) return this.#isUnusedLeftover(info) ? "closed" : "open";
+    if (!(await this.#canAdopt(info, mark))) return "closed";
     this.#mark = mark;
     return "transferred";
   }
 
+  /** Whether the plan found a leftover under this name, and no publisher has written to it since. */
+  #isUnusedLeftover(info: StreamInfo): boolean {
+    const { plan, target } = this.#prepared;
+    if (!target.leftovers?.has(plan.stream)) return false;
+    if (holderOf(info).hasOnlyBackup) return true;
+    const leftover = target.leftovers.get(plan.stream);
+    if (!leftover) return false;
+    return isAmong(info.created, [leftover.created]) && info.state.last_seq <= leftover.state.last_seq;
+  }
+
+  /** Whether another run has transferred all of the same backup, and this run can open the stream. */
+  async #canAdopt(info: StreamInfo, mark: string): Promise<boolean> {
+    const canOpen = this.#mark !== undefined;
+    if (!canOpen || mark === this.#mark || !isMarkOf(mark, this.#prepared)) return false;
+    const isComplete = info.state.last_seq >= Math.max(1, this.#prepared.plan.expected.streamLastSequence);
+    return isComplete && !(await isDeaf(this.#session, info));
+  }
+
   async prepare({ isSent }: Sending): Promise<PreparedRestore> {
-    const known = isSent ? await verifyRestore(this.#prepared, this.#context) : this.#prepared;
-    this.#prepared = await withCopiesNow(this.#session.api, known, undefined, this.#context.signal);
+    const prepared = isSent ? await verifyRestore(this.#prepared, this.#context) : this.#prepared;
+    this.#prepared = await withCopiesNow(this.#session.api, prepared, undefined, this.#context.signal);
     return this.#mark === undefined ? this.#prepared : closed(this.#prepared, { mark: this.#mark });
   }
 

@@ -12,7 +12,10 @@ import { targetStreams } from "../plan/target-streams.ts";
 import { isAbandoned } from "../send/is-abandoned.ts";
 import { isStub } from "../send/remove-half-made.ts";
 
-/** A stream of a run that has no journal, so that only its backup tells whether it is back. */
+/**
+ * A stream in a restore of all accounts. Such a run keeps no journal of streams, so only a comparison with the backup
+ * shows whether the stream is already restored.
+ */
 export interface BackedUpStream {
   readonly stream: string;
   /** Undefined if the backup cannot be read. */
@@ -26,26 +29,26 @@ export interface BackedUpStream {
 /** `isContinued`: an earlier run of the same restore was interrupted. */
 export type RunState = Pick<Choices, "ifExists"> & { readonly isContinued: boolean };
 
-/** What has the name of a stream that is to be restored. */
+/** Describes whatever currently has the name of a stream that is to be restored. */
 export interface NameState {
   readonly stream: string;
   readonly holder: Holder;
   /** The temporary streams that an interrupted restore of it has left. */
   readonly temporaries: readonly string[];
-  /** It has no message that is newer than the backup. */
+  /** The live stream has no message that is newer than the backup. */
   readonly isUnused: boolean;
-  /** It has a subject of the backup, so it may have taken messages. */
+  /** The live stream has a subject of the backup, so publishers may have reached it. */
   readonly takesMessages: boolean;
   /** A cluster has stored it from a transfer that broke off, and will never start it. */
   readonly isAbandoned: boolean;
-  /** Undefined if it does not matter. */
+  /** The result of the comparison with the backup. Undefined if the decision does not need it. */
   readonly verdict: Verdict | undefined;
 }
 
 export interface Decision {
-  /** `back`: the account has it already. `finish`: an interrupted run has left only its configuration to be set. */
+  /** `back`: the stream is already restored. `finish`: it only lacks its final configuration. */
   readonly action: "create" | "merge" | "back" | "finish" | "skip" | "refuse";
-  /** The streams that an interrupted run has left, and that are in the way. */
+  /** The streams of an interrupted run that must be deleted. */
   readonly leftovers?: readonly string[];
   readonly refusal?: Refusal;
   readonly warning?: string;
@@ -63,7 +66,7 @@ const bareName: Refusal = {
   hint: `If no other restore of this stream is running, pass ${Flag.ifExists} merge.`,
 };
 
-/** Reads what has a stream's name, and decides. Throws STREAM_OFFLINE, and what the API and the backup throw. */
+/** Decides whether to create, merge, skip or refuse a stream. Throws STREAM_OFFLINE, and API and backup errors. */
 export async function decideStream(
   session: Session,
   target: RestoreTarget,
@@ -72,10 +75,10 @@ export async function decideStream(
 ): Promise<Decision> {
   // Only a merge can tell what it has saved, and which temporary streams it needs.
   if (wanted.isMerging) return { action: "merge" };
-  return decideByName(await readName(session, target, wanted, run), run);
+  return decideByName(await readNameState(session, target, wanted, run), run);
 }
 
-async function readName(
+async function readNameState(
   session: Session,
   target: RestoreTarget,
   wanted: BackedUpStream,
@@ -83,24 +86,32 @@ async function readName(
 ): Promise<NameState> {
   const { stream, backup } = wanted;
   const info = targetStreams(target).byName.get(stream);
-  const isListed = !info && target.missing.includes(stream);
-  const holder = holderOf(isListed ? ((await isStub(session, stream).catch(() => false)) ? "stub" : "silent") : info);
+  const isUnresponsive = !info && target.missing.includes(stream);
+  const holder = holderOf(isUnresponsive ? await classifyUnresponsive(session, stream) : info);
   const temporaries = leftoversOf(target.streams, stream).flatMap(({ kind, name }) => (kind === "origin" ? name : []));
   const isUnused = !info?.state.messages || Date.parse(info.state.last_ts) <= Date.parse(backup?.lastTime ?? "");
   const takesMessages = info?.config.subjects?.some((subject) => backup?.config.subjects?.includes(subject)) ?? false;
-  const name = { stream, holder, temporaries, isUnused, takesMessages, isAbandoned: false, verdict: undefined };
-  if (!info || holder.kind === "creating") return name;
-  if (isUnfilled(holder)) return takesMessages ? { ...name, verdict: await wanted.judge(info) } : name;
-  if (run.isContinued && isUnused && (await isAbandoned(session.api, info))) return { ...name, isAbandoned: true };
-  return run.ifExists === "merge" ? name : { ...name, verdict: await wanted.judge(info) };
+  const state = { stream, holder, temporaries, isUnused, takesMessages, isAbandoned: false, verdict: undefined };
+  if (!info || holder.kind === "creating") return state;
+
+  const mayBeAbandoned = !isUnfilled(holder) && run.isContinued && isUnused;
+  if (mayBeAbandoned && (await isAbandoned(session.api, info))) return { ...state, isAbandoned: true };
+  // The comparison reads messages, so it is skipped where the decision does not depend on it.
+  const needsComparison = isUnfilled(holder) ? takesMessages : run.ifExists !== "merge";
+  return needsComparison ? { ...state, verdict: await wanted.judge(info) } : state;
+}
+
+/** A stub is a name that no server hosts. If that cannot be shown, the stream must be assumed to exist. */
+async function classifyUnresponsive(session: Session, stream: string): Promise<"stub" | "silent"> {
+  return (await isStub(session, stream).catch(() => false)) ? "stub" : "silent";
 }
 
 /** Throws STREAM_OFFLINE. Pure. */
-export function decideByName(name: NameState, run: RunState): Decision {
-  const { stream, holder, temporaries: leftovers } = name;
+export function decideByName(state: NameState, run: RunState): Decision {
+  const { stream, holder, temporaries: leftovers } = state;
   const isMerge = run.ifExists === "merge";
   const restore: Decision = { action: isMerge ? "merge" : "create", leftovers };
-  const restoreAnew: Decision = { ...restore, leftovers: [stream, ...leftovers] };
+  const deleteAndRestore: Decision = { ...restore, leftovers: [stream, ...leftovers] };
   switch (holder.kind) {
     case "nobody":
       return restore;
@@ -109,14 +120,14 @@ export function decideByName(name: NameState, run: RunState): Decision {
         hint: offlineStreamHint,
       });
     case "stub":
-      if (run.isContinued) return restoreAnew;
+      if (run.isContinued) return deleteAndRestore;
       return isMerge ? restore : { action: "refuse", refusal: bareName };
     case "creating":
-      return isMerge ? restore : restoreAnew;
+      return isMerge ? restore : deleteAndRestore;
     case "incomplete":
     case "temporary": {
-      if (name.verdict === "back") return { action: "finish", leftovers };
-      if (!name.takesMessages || name.isUnused) return restoreAnew;
+      if (state.verdict === "back") return { action: "finish", leftovers };
+      if (!state.takesMessages || state.isUnused) return deleteAndRestore;
       const text = leftoverText({ name: stream, of: stream, kind: "half-made" });
       return {
         action: "refuse",
@@ -126,8 +137,8 @@ export function decideByName(name: NameState, run: RunState): Decision {
     case "open":
     case "blocked":
     case "closed":
-      if (name.isAbandoned) return restoreAnew;
-      return isMerge ? restore : decideByVerdict(name, run);
+      if (state.isAbandoned) return deleteAndRestore;
+      return isMerge ? restore : decideByVerdict(state, run);
   }
 }
 
@@ -141,7 +152,7 @@ function decideByVerdict(
       "the interrupted run is assumed to have restored this stream, but no messages remain to verify this";
     return { action: "back", leftovers, warning };
   }
-  // Publishers may be using what a transfer that broke off has left. A merge keeps their messages.
+  // Publishers may have written to the partial stream of an interrupted transfer. A merge keeps their messages.
   if (verdict === "partial" && isContinued) return { action: "merge", leftovers };
   return ifExists === "skip" ? { action: "skip" } : { action: "refuse", refusal: exists };
 }

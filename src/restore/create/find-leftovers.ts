@@ -1,6 +1,6 @@
 import { isRelightError } from "../../errors.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
-import { askReplicas } from "../../jetstream/unused-name.ts";
+import { type Answer, askReplicas } from "../../jetstream/unused-name.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { Ground, RestoreJob } from "../job/restore-job.ts";
 import type { Leftovers, RestoreTarget } from "../plan/restore-plan.ts";
@@ -8,37 +8,50 @@ import { targetStreams } from "../plan/target-streams.ts";
 import { holdsNothing } from "../swap/contested-name.ts";
 
 /**
- * Returns the account with the names free that killed restores have taken. A stream with a creation's mark says so
- * itself. For the others, the run's record or a note has to. `names`: those that the job wants. Changes nothing.
+ * Finds the leftovers of interrupted restores: partial streams, and names that a cluster still reserves. Returns the
+ * target with those names treated as free. This deletes nothing, but a creation later deletes a leftover without a
+ * safety backup. So each needs evidence: a creation marker, the run's journal, or a pending-restore note.
  */
 export async function findLeftovers(
-  { session: { api }, lock, journal, context }: RestoreJob,
+  job: RestoreJob,
   { target, pending }: Ground,
-  names: readonly string[],
+  wantedNames: readonly string[],
 ): Promise<RestoreTarget> {
-  const leftovers = new Map(journal?.leftovers);
-  for (const info of target.streams.filter((info) => holderOf(info).kind === "creating")) {
-    if (!(await lock?.isTaken(info.config.name))) leftovers.set(info.config.name, info);
+  const leftovers = new Map(job.journal?.leftovers);
+
+  for (const info of target.streams) {
+    const { name } = info.config;
+    const isInterruptedCreation = holderOf(info).kind === "creating" && !(await job.lock?.isTaken(name));
+    if (isInterruptedCreation) leftovers.set(name, info);
   }
-  // A killed replacement has saved the old stream. A cluster may still hold its name, or complete what it was sent.
+
   for (const { restore, running } of pending.found) {
-    const { stream, before, merge } = restore;
-    if (!before || merge || running || !names.includes(stream)) continue;
+    const { stream } = restore;
+    const isInterruptedReplacement = restore.before && !restore.merge && !running;
+    if (!isInterruptedReplacement || !wantedNames.includes(stream)) continue;
     const info = targetStreams(target).byName.get(stream);
-    if (info ? holderOf(info).hasOnlyBackup : target.clustered && !target.missing.includes(stream))
-      leftovers.set(stream, info);
+    // A cluster may still reserve an unlisted name, or complete the transfer later.
+    const mayBeReserved = !info && target.clustered && !target.missing.includes(stream);
+    if (mayBeReserved || holderOf(info).hasOnlyBackup) leftovers.set(stream, info);
   }
-  const silent = target.missing.filter((name) => names.includes(name) && !leftovers.has(name));
-  await inParallel(silent, 16, async (name) => {
-    const answers = await askReplicas(api, name, context);
-    const holders = answers.flatMap((one) => (isRelightError(one) ? [] : holderOf(one)));
-    const isNoted = pending.noted.has(name) && (holdsNothing(answers) || holders.some((one) => one.hasOnlyBackup));
-    if (isNoted || holders.some(({ kind }) => kind === "creating")) leftovers.set(name, undefined);
+
+  const unresponsive = target.missing.filter((name) => wantedNames.includes(name) && !leftovers.has(name));
+  await inParallel(unresponsive, 16, async (name) => {
+    const answers = await askReplicas(job.session.api, name, job.context);
+    if (replicasShowLeftover(answers, pending.noted.has(name))) leftovers.set(name, undefined);
   });
   return withLeftovers(target, leftovers);
 }
 
-/** The account with these names free. Pure. */
+/** Classifies a stream without a leader from the responses of its replicas. */
+function replicasShowLeftover(answers: readonly Answer[], hasNote: boolean): boolean {
+  const holders = answers.flatMap((answer) => (isRelightError(answer) ? [] : holderOf(answer)));
+  if (holders.some(({ kind }) => kind === "creating")) return true;
+  if (!hasNote) return false;
+  return holdsNothing(answers) || holders.some(({ hasOnlyBackup }) => hasOnlyBackup);
+}
+
+/** Moves the leftovers out of the target's stream lists, so that planning treats their names as free. Pure. */
 export function withLeftovers(target: RestoreTarget, leftovers: Leftovers): RestoreTarget {
   if (leftovers.size === 0) return target;
   return {

@@ -1,9 +1,10 @@
 import { basename, resolve } from "node:path";
-import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import type { BackupSource } from "../../source/backup-source.ts";
+import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { readAhead } from "../../system/in-parallel.ts";
+import type { PendingRestore } from "../journal/pending/pending-restore.ts";
 import type { PendingRestores } from "../journal/pending/pending-restores.ts";
 import type { StreamJournal } from "../journal/stream-journal.ts";
 import { withStreamUsage } from "../plan/account-limits.ts";
@@ -25,24 +26,77 @@ export interface PlanJobOptions extends RestoreOptions, Pick<VerifyOptions, "sig
   readonly onFailure: (stream: string, error: unknown) => void;
 }
 
-/** Descriptions that are fetched at once. */
-const ahead = 16;
+interface DescribedBackup {
+  readonly source: BackupSource;
+  readonly backup: BackupDescription;
+}
 
-/** Whether the name decides the restore, so that no message need be read. Pure. */
+const describeConcurrency = 16;
+
+/** Whether an existing stream causes the restore to be skipped or refused, so that no message has to be read. Pure. */
 export const isNameTaken = ({ action, refusals }: RestorePlan): boolean =>
   action === "skip" || refusals.some(({ code }) => code === "exists" || code === "half-made");
 
-/** Plans the restores of a run from their descriptions. All streams must fit into the account together. */
+/**
+ * Plans the restore of each backup from its description. All streams must fit into the account together, so each plan
+ * sees the usage of the plans before it.
+ */
 export async function planJob(
   api: JetStreamApi,
   sources: readonly BackupSource[],
-  seen: RestoreTarget,
+  observed: RestoreTarget,
   options: PlanJobOptions,
 ): Promise<PreparedRestore[]> {
-  const { pending, journal, signal, onFailure } = options;
-  // Counts streams. V8 would let the heap of thousands grow to several times what it holds.
+  // Collects garbage every 200 streams. With thousands, V8 would let the heap grow to several times its live size.
   const garbage = new GarbageNudge({ everyBytes: 200 });
-  const describe = async (source: BackupSource) => {
+  const described = await describeBackups(sources, options, garbage);
+  const configs = described.map(({ backup }) => backup.config);
+  const existingStreams = targetStreams(observed).byName;
+  const willRestore = (name: string): boolean => options.ifExists === "replace" || !existingStreams.has(name);
+  const targetName = ({ name }: StreamConfig): string => restoreName(options.config?.name ?? name, observed, options);
+  const partialRestores = options.pending.found
+    .filter(({ state }) => state === "half-made")
+    .map(({ restore }) => restore);
+
+  const quota = shareQuota(observed, described, ({ backup }) => {
+    if (existingStreams.has(options.as ?? backup.config.name)) return undefined;
+    return quotaClaim({ config: backup.config, bytes: archiveContentBytes(backup.facts) }, options);
+  });
+  let target: RestoreTarget = {
+    ...quota.target,
+    coming: new Map(configs.filter(({ name }) => willRestore(name)).map((config) => [config.name, config])),
+    halfMade: partialRestores.map(({ stream }) => ({ name: stream, of: stream, kind: "half-made" })),
+  };
+  const copies = await findCopies(api, observed, new Set(configs.map(targetName).filter(willRestore)), options);
+
+  const planned: PreparedRestore[] = [];
+  for (const { source, backup } of quota.ordered) {
+    try {
+      const name = targetName(backup.config);
+      const existing = existingStreams.get(name);
+      const live = { copies: copies.get(name) ?? [], existing };
+      let prepared = prepareRestore(source, backup, target, optionsFor(source, options, partialRestores), live);
+      if (existing && prepared.plan.action === "replace") {
+        prepared = await withLiveContent(api, prepared, existing, options.signal);
+      }
+      if (needsEarlyVerification(prepared, options)) prepared = await verifyRestore(prepared, options);
+      planned.push(prepared);
+      garbage.used(1);
+      target = withPlannedUsage(target, prepared, existingStreams.get(prepared.plan.stream));
+    } catch (error) {
+      options.onFailure(source.stream || backup.config.name, error);
+    }
+  }
+  return planned;
+}
+
+/** Reports and omits the backups that cannot be read. */
+async function describeBackups(
+  sources: readonly BackupSource[],
+  { signal, onFailure }: PlanJobOptions,
+  garbage: GarbageNudge,
+): Promise<DescribedBackup[]> {
+  const describe = async (source: BackupSource): Promise<DescribedBackup[]> => {
     try {
       signal?.throwIfAborted();
       garbage.used(1);
@@ -52,61 +106,53 @@ export async function planJob(
       return [];
     }
   };
-  const described = (await Array.fromAsync(readAhead(sources, ahead, describe))).flat();
-  const { byName } = targetStreams(seen);
-  const configs = described.map(({ backup }) => backup.config);
-  const coming = configs.filter(({ name }) => options.ifExists === "replace" || !byName.has(name));
-  const halfMade = pending.found.filter(({ state }) => state === "half-made").map(({ restore }) => restore);
-  const { ordered, target: shared } = shareQuota(seen, described, ({ backup }) =>
-    byName.has(options.as ?? backup.config.name)
-      ? undefined
-      : quotaClaim({ config: backup.config, bytes: archiveContentBytes(backup.facts) }, options),
+  return (await Array.fromAsync(readAhead(sources, describeConcurrency, describe))).flat();
+}
+
+/** By origin, the streams that mirror or source a restored stream and are not restored themselves. */
+async function findCopies(
+  api: JetStreamApi,
+  observed: RestoreTarget,
+  restoredNames: ReadonlySet<string>,
+  { signal, elsewhere }: PlanJobOptions,
+) {
+  const otherStreams = observed.streams.filter(({ config }) => !restoredNames.has(config.name));
+  const localCopies = await liveCopies(api, otherStreams, (name) => restoredNames.has(name), signal);
+  return withCopiesElsewhere(localCopies, elsewhere);
+}
+
+/** Overrides `ifExists` for a stream that an interrupted run has worked on. */
+function optionsFor(
+  { stream, location }: BackupSource,
+  options: PlanJobOptions,
+  partialRestores: readonly PendingRestore[],
+): RestoreOptions {
+  const finishedAs = options.journal?.finished.get(stream);
+  if (finishedAs !== undefined) return { ...options, ifExists: "skip", as: finishedAs };
+  if (options.ifExists !== "skip") return options;
+  // "skip" only skips complete streams. Restoring the safety backup of an interrupted replacement is a manual rollback.
+  const isSafetyBackup = partialRestores.some(
+    ({ before }) => before?.backup === (before?.snapshot ? location : resolve(location)),
   );
-  let target: RestoreTarget = {
-    ...shared,
-    coming: new Map(coming.map((config) => [config.name, config])),
-    halfMade: halfMade.map(({ stream }) => ({ name: stream, of: stream, kind: "half-made" })),
-  };
-  const optionsFor = ({ stream, location }: BackupSource): RestoreOptions => {
-    const as = journal?.finished.get(stream);
-    if (as !== undefined) return { ...options, ifExists: "skip", as };
-    // "skip" only skips complete streams, so a safety backup replaces what a killed restore left.
-    const isWayBack =
-      options.ifExists === "skip" &&
-      halfMade.some(({ before }) => before?.backup === (before?.snapshot ? location : resolve(location)));
-    return isWayBack ? { ...options, ifExists: "replace" } : options;
-  };
-  const nameOf = ({ name }: StreamConfig): string => restoreName(options.config?.name ?? name, seen, options);
-  const names = new Set(configs.map(nameOf).filter((name) => options.ifExists === "replace" || !byName.has(name)));
-  const others = seen.streams.filter(({ config }) => !names.has(config.name));
-  const own = await liveCopies(api, others, (name) => names.has(name), signal);
-  const copies = withCopiesElsewhere(own, options.elsewhere);
-  const planned: PreparedRestore[] = [];
-  for (const { source, backup } of ordered) {
-    try {
-      const name = nameOf(backup.config);
-      const existing = byName.get(name);
-      const live = { copies: copies.get(name) ?? [], existing };
-      let prepared = prepareRestore(source, backup, target, optionsFor(source), live);
-      if (existing && prepared.plan.action === "replace") {
-        prepared = await withLiveContent(api, prepared, existing, signal);
-      }
-      // Messages that have to be published may refuse the restore, and the stream then takes no room.
-      const isPublished = prepared.plan.route === "by-message" && (prepared.backup.archive || !options.dryRun);
-      if ((prepared.content.basis === "rough" || isPublished) && !isNameTaken(prepared.plan)) {
-        prepared = await verifyRestore(prepared, options);
-      }
-      planned.push(prepared);
-      garbage.used(1);
-      const { plan, facts } = prepared;
-      if (plan.action !== "create" && plan.action !== "replace") continue;
-      // One stream must not take the room of another that is deleted already.
-      const bytes = facts.bytes ?? facts.decodedBytes;
-      const replaced = byName.get(plan.stream) ?? leftoverOf(target, plan.config);
-      target = { ...target, account: withStreamUsage(target.account, plan.config, bytes, replaced) };
-    } catch (error) {
-      onFailure(source.stream || backup.config.name, error);
-    }
-  }
-  return planned;
+  return isSafetyBackup ? { ...options, ifExists: "replace" } : options;
+}
+
+/** Whether the backup must be read now, because its messages determine how much space the stream needs. */
+function needsEarlyVerification({ plan, backup, content }: PreparedRestore, { dryRun }: PlanJobOptions): boolean {
+  if (isNameTaken(plan)) return false;
+  if (content.basis === "rough") return true;
+  // A message that cannot be republished causes a refusal. A dry run reads only local archives for this.
+  return plan.route === "by-message" && (backup.archive !== undefined || !dryRun);
+}
+
+/** Reserves the stream's space, so that no other restore takes it after the old stream is deleted. */
+function withPlannedUsage(
+  target: RestoreTarget,
+  { plan, facts }: PreparedRestore,
+  existing: StreamInfo | undefined,
+): RestoreTarget {
+  if (plan.action !== "create" && plan.action !== "replace") return target;
+  const bytes = facts.bytes ?? facts.decodedBytes;
+  const replaced = existing ?? leftoverOf(target, plan.config);
+  return { ...target, account: withStreamUsage(target.account, plan.config, bytes, replaced) };
 }

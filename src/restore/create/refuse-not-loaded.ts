@@ -30,8 +30,9 @@ export async function findCreationRefusals(
 ): Promise<ReadonlyMap<string, RelightError>> {
   const { streams, location, error } = await findLoadFailures(context, session, names);
   if (!error) return new Map([...streams].map((stream) => [stream, failedToLoad({ ...location, stream })]));
-  // A slow server may still name the stream, and a retry is cheap. A system user that cannot log in or ask is like
-  // none at all, and must not block a recovery. Nor must a cluster, which creates its assigned streams again itself.
+  // The check itself has failed. A timeout on a standalone server refuses the restore, because a retry is cheap and may
+  // find the stream. Other errors only cause a warning: a broken system user must not block a recovery. A cluster needs
+  // no check, because it recreates its assigned streams itself.
   const server = findStreamServer(session.api);
   if (server?.isClustered) return new Map();
   const isUnanswered = error.code === "TIMEOUT" && error.context.subject !== undefined;

@@ -26,73 +26,79 @@ import { verifyCapacity } from "../swap/verify-capacity.ts";
 export interface ReplaceJob extends SwapJob {
   readonly origins: RestoredOrigins;
   readonly wait: WaitBudget;
-  /** Whether a killed restore has left this stream half-made. Nobody wants that back. */
+  /** Whether the stream is the partial result of an interrupted restore, which needs no rollback. */
   readonly isHalfMade: (stream: string) => boolean;
 }
 
-/** A swap that keeps nothing: the stream gets its backup, and the old one stays in a safety backup. */
+/**
+ * Replaces a live stream with a backup. The old messages remain only in a safety backup.
+ *
+ * Callers use the static `prepare`, optionally `takeAway`, and then `finish`. The other public members are the
+ * callbacks of {@link SwapContent}.
+ */
 export class Replacement implements SwapContent {
   readonly #context: EventContext<StreamRestoreEvent>;
   readonly #job: ReplaceJob;
   readonly #swap: Swap;
-  readonly #started: number;
+  readonly #startedAt: number;
   #prepared: PreparedRestore;
   #copyNotes: readonly string[] = [];
-  #isClosed = false;
+  #restoresClosed = false;
 
   private constructor(
     context: EventContext<StreamRestoreEvent>,
     job: ReplaceJob,
     prepared: PreparedRestore,
     live: StreamInfo,
-    started: number,
+    startedAt: number,
   ) {
     this.#context = context;
     this.#job = job;
     this.#prepared = prepared;
-    this.#started = started;
+    this.#startedAt = startedAt;
     this.#swap = new Swap(context, job, this.#order(live, false));
   }
 
   /**
-   * Checks that both the backup and the old stream can be restored, and changes nothing. `given` must be verified.
-   * Throws PERMISSION_DENIED, RESTORE_REFUSED, FILE_SYSTEM, and what a backup throws.
+   * Checks that both the restore and its rollback are possible, and takes an early safety backup. The stream is not
+   * changed. `initial` must be verified. Throws PERMISSION_DENIED, RESTORE_REFUSED, FILE_SYSTEM, and backup errors.
    */
   static async prepare(
     context: EventContext<StreamRestoreEvent>,
     job: ReplaceJob,
-    given: PreparedRestore,
+    initial: PreparedRestore,
   ): Promise<Replacement> {
     const { session, safety } = job;
-    const started = clockOf(context).now();
-    const prepared = await withContentNow(session.api, given, context.signal);
+    const startedAt = clockOf(context).now();
+    const prepared = await withContentNow(session.api, initial, context.signal);
     const live = await requireRestorable(session, prepared);
     await verifyCapacity(context, job, live, roomForSwap(session.api.serverVersion, live, prepared.facts));
     const [saved] = await safety.saveAhead(context, [live], prepared.source.location);
     if (saved && !job.isHalfMade(live.config.name)) await requireWayBack(session, saved.source, prepared);
-    return new Replacement(context, job, prepared, live, started);
+    return new Replacement(context, job, prepared, live, startedAt);
   }
 
   /** Deletes the old stream now. {@link finish} must follow. Throws what {@link Swap} throws. */
   async takeAway(): Promise<void> {
-    await this.#notingPutBack(() => this.#swap.takeAway());
+    await this.#recordingRollback(() => this.#swap.takeAway());
   }
 
-  /** Throws what {@link Swap} throws. */
+  /** Runs the swap to its end, and builds the result. Throws the errors of {@link Swap}. */
   async finish(): Promise<ExecutedRestore> {
     const { session, journal, origins, wait } = this.#job;
     const planned = this.#prepared.live.existing?.state;
-    const { sent, deleted, overtaken, ...swapped } = await this.#notingPutBack(() => this.#swap.run());
+    const { sent, deleted, overtaken, ...swapped } = await this.#recordingRollback(() => this.#swap.run());
     const done = sent as ExecutedRestore;
     const info = swapped.info as StreamInfo;
-    const seconds = (clockOf(this.#context).now() - this.#started) / 1000;
+    const seconds = (clockOf(this.#context).now() - this.#startedAt) / 1000;
     const { plan, live } = this.#prepared;
-    const [first, ...rivals] = deleted.map(({ taken }) => taken.saved);
-    origins.wasRestored(this.#prepared, first);
+    // Rivals are streams that other clients created under the same name during the swap.
+    const [original, ...rivals] = deleted.map(({ taken }) => taken.saved);
+    origins.wasRestored(this.#prepared, original);
     await journal.end(plan.stream);
-    const late = first && planned ? first.streamLastSequence - planned.last_seq : 0;
+    const lateMessages = original && planned ? original.streamLastSequence - planned.last_seq : 0;
     const notes = [
-      ...(late > 0 ? [lateNote(late)] : []),
+      ...(lateMessages > 0 ? [lateNote(lateMessages)] : []),
       ...this.#copyNotes,
       ...rivals.map(rivalNote),
       ...overtakenNotes(overtaken),
@@ -102,7 +108,15 @@ export class Replacement implements SwapContent {
       ...(await wakeCopies(this.#context, session.api, plan.copies ?? [], live.copies)),
     ];
     const outcome = { ...done.outcome, notes: [...done.outcome.notes, ...notes], faults: swapped.faults };
-    return { ...done, plan, info, seconds, outcome, workers: swapped.workers, ...(first && placeFields(first.place)) };
+    return {
+      ...done,
+      plan,
+      info,
+      seconds,
+      outcome,
+      workers: swapped.workers,
+      ...(original && placeFields(original.place)),
+    };
   }
 
   get target(): RestoreTarget {
@@ -118,23 +132,24 @@ export class Replacement implements SwapContent {
   }
 
   async prepare({ mayClose }: Sending): Promise<PreparedRestore> {
-    this.#isClosed = mayClose && mayBeClosed(this.#prepared.plan.config, this.target.version);
+    this.#restoresClosed = mayClose && mayBeClosed(this.#prepared.plan.config, this.target.version);
     return this.#prepared;
   }
 
+  /** The positions of mirrors and sources are final now, so this sets where each of them resumes. */
   async whileMissing(
-    given: PreparedRestore,
-    [first]: readonly TakenStream[],
-    isPutBack: boolean,
+    initial: PreparedRestore,
+    [original]: readonly TakenStream[],
+    isRollback: boolean,
   ): Promise<PreparedRestore> {
-    if (isPutBack) return given;
+    if (isRollback) return initial;
     const { api } = this.#job.session;
-    const prepared = await withCopiesNow(api, given, first?.saved.streamLastSequence, this.#context.signal);
+    const prepared = await withCopiesNow(api, initial, original?.saved.streamLastSequence, this.#context.signal);
     const { plan, live } = prepared;
     if (plan.refusals.length > 0) throw refusal(prepared);
     this.#prepared = prepared;
     this.#copyNotes = await setCopyStarts(api, plan.copies ?? [], live.copies);
-    return this.#isClosed ? closed(prepared, {}) : prepared;
+    return this.#restoresClosed ? closed(prepared, {}) : prepared;
   }
 
   openConfig({ config }: StreamInfo): StreamConfig {
@@ -163,7 +178,8 @@ export class Replacement implements SwapContent {
     };
   }
 
-  async #notingPutBack(swap: () => Promise<Swapped>): Promise<Swapped> {
+  /** Copies that are restored later must know if their origin was rolled back. */
+  async #recordingRollback(swap: () => Promise<Swapped>): Promise<Swapped> {
     try {
       return await swap();
     } catch (error) {

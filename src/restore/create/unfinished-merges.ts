@@ -27,12 +27,12 @@ export function conflictWithMerges(
   notes: readonly MergeNote[],
 ): RelightError | undefined {
   if (action !== "create") return undefined;
-  const note = notes.find((one) =>
-    one.stream === stream
-      ? one.saved.some(({ messages }) => messages > 0)
-      : one.stream === source.stream &&
-        one.config.subjects?.some((theirs) => config.subjects?.some((own) => subjectsOverlap(own, theirs))),
-  );
+  const overlapsNewStream = (subject: string) =>
+    config.subjects?.some((newSubject) => subjectsOverlap(newSubject, subject));
+  const note = notes.find((merge) => {
+    if (merge.stream === stream) return merge.saved.some(({ messages }) => messages > 0);
+    return merge.stream === source.stream && merge.config.subjects?.some(overlapsNewStream);
+  });
   if (!note) return undefined;
   const reason =
     note.stream === stream

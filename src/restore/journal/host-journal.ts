@@ -7,7 +7,7 @@ import type { BegunSwap, SwapJournal, UnfinishedMerge } from "./swap-journal.ts"
 /** The journal in the state directory. Each note has a copy beside its safety backup, for other hosts and for people. */
 export class HostJournal implements SwapJournal {
   readonly #pending: PendingRestores;
-  readonly #own = new Map<string, OpenNote[]>();
+  readonly #openNotes = new Map<string, OpenNote[]>();
   readonly #finishedElsewhere = new Set<string>();
 
   constructor(pending: PendingRestores) {
@@ -15,7 +15,7 @@ export class HostJournal implements SwapJournal {
   }
 
   async unfinished(stream: string): Promise<UnfinishedMerge | undefined> {
-    const notes = [...this.#pending.found, ...this.#ownOf(stream)]
+    const notes = [...this.#pending.found, ...this.#notesOf(stream)]
       .flatMap(({ restore: { merge, ...note } }) => (merge && note.stream === stream ? [{ ...note, ...merge }] : []))
       .sort((a, b) => (a.since < b.since ? -1 : 1));
     const first = notes[0];
@@ -35,7 +35,7 @@ export class HostJournal implements SwapJournal {
 
   async hasNews(stream: string): Promise<boolean> {
     // Whoever completes a stream removes all notes of it.
-    const isEnded = !this.#finishedElsewhere.has(stream) && this.#ownOf(stream).some((note) => note.isRemoved());
+    const isEnded = !this.#finishedElsewhere.has(stream) && this.#notesOf(stream).some((note) => note.isRemoved());
     if (isEnded) this.#finishedElsewhere.add(stream);
     return (await this.#pending.findNew(stream).catch(() => false)) || isEnded;
   }
@@ -47,11 +47,11 @@ export class HostJournal implements SwapJournal {
 
   async noteSaved({ config, consumers, keepOrder, backups, instead }: BegunSwap, saved: SavedStream): Promise<void> {
     const { place, source, created, messages, lastSequence, lastTime, streamLastSequence } = saved;
-    const own = this.#ownOf(config.name);
+    const openNotes = this.#notesOf(config.name);
     const backup = "directory" in place ? place.directory : source.location;
-    if (own.some(({ restore }) => restore.before?.backup === backup)) return;
+    if (openNotes.some(({ restore }) => restore.before?.backup === backup)) return;
     // The way back of a replacement leads to the first stream, as it was saved last.
-    if (instead && own.some(({ restore }) => restore.before?.created !== created)) return;
+    if (instead && openNotes.some(({ restore }) => restore.before?.created !== created)) return;
     const end = { lastSequence, lastTime, streamLastSequence };
     const before = { ...end, created, messages, backup, snapshot: "snapshot" in place ? place.snapshot : undefined };
     const note = instead
@@ -63,7 +63,7 @@ export class HostJournal implements SwapJournal {
           { merge: { config, consumers, keepOrder, saved: backup } },
         );
     if (instead) await this.withdraw(config.name);
-    this.#own.set(config.name, [...this.#ownOf(config.name), note]);
+    this.#openNotes.set(config.name, [...this.#notesOf(config.name), note]);
   }
 
   async noteComplete(): Promise<void> {}
@@ -73,15 +73,15 @@ export class HostJournal implements SwapJournal {
   }
 
   wayBack(stream: string): string | undefined {
-    const { before, merge, command } = this.#ownOf(stream)[0]?.restore ?? {};
+    const { before, merge, command } = this.#notesOf(stream)[0]?.restore ?? {};
     if (!before || merge) return undefined;
     const place = before.snapshot ? placeText({ snapshot: before.snapshot }) : before.backup;
     return `The original stream was saved in ${place}. Restore it with: ${command}`;
   }
 
   async withdraw(stream: string): Promise<void> {
-    for (const note of this.#ownOf(stream)) await note.remove();
-    this.#own.delete(stream);
+    for (const note of this.#notesOf(stream)) await note.remove();
+    this.#openNotes.delete(stream);
   }
 
   async end(stream: string): Promise<void> {
@@ -91,10 +91,10 @@ export class HostJournal implements SwapJournal {
 
   /** The error of each stream has said how to go on. */
   async close(): Promise<void> {
-    for (const note of [...this.#own.values()].flat()) note.told();
+    for (const note of [...this.#openNotes.values()].flat()) note.told();
   }
 
-  #ownOf(stream: string): readonly OpenNote[] {
-    return this.#own.get(stream) ?? [];
+  #notesOf(stream: string): readonly OpenNote[] {
+    return this.#openNotes.get(stream) ?? [];
   }
 }

@@ -31,11 +31,11 @@ export class RepositoryJournal implements SwapJournal {
   #reports: MergeReport[] = [];
   readonly #restores = new Map<string, RestoreRecord>();
   /** Each stream as the last restore has made it. An append makes none. */
-  readonly #made = new Map<string, LastRestore>();
+  readonly #lastRestores = new Map<string, LastRestore>();
   /** By stream, those that have not ended. */
   readonly #notes = new Map<string, MergeNote>();
   /** The names of the reports that were read or written. */
-  readonly #known = new Set<string>();
+  readonly #knownReports = new Set<string>();
   readonly #ended = new Set<string>();
   readonly #news = new Set<string>();
   readonly #finishedElsewhere = new Set<string>();
@@ -79,7 +79,7 @@ export class RepositoryJournal implements SwapJournal {
   }
 
   lastRestore(stream: string): LastRestore | undefined {
-    return this.#made.get(stream);
+    return this.#lastRestores.get(stream);
   }
 
   begin(swaps: readonly BegunSwap[]): Promise<void> {
@@ -88,7 +88,7 @@ export class RepositoryJournal implements SwapJournal {
 
   noteSaved(swap: BegunSwap, { entry }: SavedStream): Promise<void> {
     const note = this.#noteOf(swap);
-    return this.#write([{ ...note, saved: united(note.saved, entry ? [entry] : []), complete: undefined }]);
+    return this.#write([{ ...note, saved: mergeSavedEntries(note.saved, entry ? [entry] : []), complete: undefined }]);
   }
 
   noteComplete(swap: BegunSwap, { created }: StreamInfo): Promise<void> {
@@ -119,7 +119,7 @@ export class RepositoryJournal implements SwapJournal {
       note.account !== this.#account || this.#notes.has(note.stream) || !isOver(note);
     // Oldest first, so that no note of an ended merge becomes its last one.
     const ended = this.#reports.filter(({ merges }) => !merges.some(isOpen));
-    this.#reports = this.#reports.filter((one) => !ended.includes(one));
+    this.#reports = this.#reports.filter((report) => !ended.includes(report));
     await inParallel(ended, 1, ({ name }) => this.#repository.store.delete(name)).catch(() => {});
   }
 
@@ -127,30 +127,32 @@ export class RepositoryJournal implements SwapJournal {
     readonly reports: readonly MergeReport[];
     readonly restores: readonly RestoreRecord[];
   }> {
-    const unknown = listed.filter(({ name }) => !this.#known.has(name));
+    const unknown = listed.filter(({ name }) => !this.#knownReports.has(name));
     const [reports, restores] = await Promise.all([
       readMergeReports(this.#repository, unknown),
       readRestores(this.#repository, { reports: unknown }),
     ]);
-    for (const { name } of unknown) this.#known.add(name);
+    for (const { name } of unknown) this.#knownReports.add(name);
     const newest = listed.at(-1)?.time.getTime();
     if (newest) this.#readUpTo = reportPrefix + snapshotId(new Date(newest - lateMs));
     this.#reports.push(...reports);
-    for (const one of restores.filter(({ account }) => account === this.#account)) {
-      this.#restores.set(one.stream, one);
-      if (one.action !== "append") this.#made.set(one.stream, { ...one.after, at: one.at });
+    for (const restore of restores.filter(({ account }) => account === this.#account)) {
+      this.#restores.set(restore.stream, restore);
+      if (restore.action !== "append") this.#lastRestores.set(restore.stream, { ...restore.after, at: restore.at });
     }
     return { reports, restores };
   }
 
   async #readNews(): Promise<void> {
-    const listed = await listReports(this.#repository, undefined, this.#readUpTo, (name) => this.#known.has(name));
+    const listed = await listReports(this.#repository, undefined, this.#readUpTo, (name) =>
+      this.#knownReports.has(name),
+    );
     // This process must not take its own report for news.
     await Promise.allSettled(this.#writing);
     const { reports, restores } = await this.#read(listed);
     for (const note of reports.flatMap(({ merges }) => merges).filter(({ account }) => account === this.#account)) {
-      const own = this.#notes.get(note.stream);
-      this.#notes.set(note.stream, { ...note, saved: united(own?.saved ?? [], note.saved) });
+      const localNote = this.#notes.get(note.stream);
+      this.#notes.set(note.stream, { ...note, saved: mergeSavedEntries(localNote?.saved ?? [], note.saved) });
       this.#news.add(note.stream);
     }
     for (const { stream, action } of restores.filter(({ account }) => account === this.#account)) {
@@ -172,15 +174,15 @@ export class RepositoryJournal implements SwapJournal {
       consumers: consumers ?? before?.consumers,
       keepOrder: keepOrder ?? before?.keepOrder,
       moved,
-      backups: backups.flatMap((one) => (one instanceof RepositorySource ? [noteOfState(one.state)] : [])),
+      backups: backups.flatMap((source) => (source instanceof RepositorySource ? [noteOfState(source.state)] : [])),
       saved: before?.saved ?? [],
       complete: before?.complete,
     };
   }
 
-  async #write(given: readonly MergeNote[]): Promise<void> {
-    const now = given.every(({ since }) => since) ? "" : (await this.#repository.store.now()).toISOString();
-    const notes = given.map((note): MergeNote => {
+  async #write(drafts: readonly MergeNote[]): Promise<void> {
+    const now = drafts.every(({ since }) => since) ? "" : (await this.#repository.store.now()).toISOString();
+    const notes = drafts.map((note): MergeNote => {
       // A store may tell whole seconds only, and the note must not seem older than the last restore.
       const restored = this.#restores.get(note.stream)?.at ?? "";
       return {
@@ -190,7 +192,7 @@ export class RepositoryJournal implements SwapJournal {
     });
     for (const note of notes) this.#notes.set(note.stream, note);
     const writing = writeMergeNotes(this.#repository, notes).then((report) => {
-      this.#known.add(report.name);
+      this.#knownReports.add(report.name);
       this.#reports.push(report);
     });
     this.#writing.add(writing);
@@ -199,7 +201,7 @@ export class RepositoryJournal implements SwapJournal {
 }
 
 /** Each safety backup once, oldest first. */
-const united = (some: readonly StreamEntry[], more: readonly StreamEntry[]): StreamEntry[] =>
+const mergeSavedEntries = (some: readonly StreamEntry[], more: readonly StreamEntry[]): StreamEntry[] =>
   [...new Map([...some, ...more].map((entry) => [entry.takenAt, entry])).values()].sort((a, b) =>
     a.takenAt < b.takenAt ? -1 : 1,
   );

@@ -10,23 +10,25 @@ import { readSessions, type SessionRecord } from "./read-sessions.ts";
 type Consumer = Pick<ConsumerInfo, "name"> & Partial<Pick<ConsumerInfo, "config">>;
 
 /**
- * A backup reads sessions and consumers at different moments, and the server repairs neither a session without its
- * consumer nor a consumer without its session. Pure.
+ * Finds MQTT sessions without their consumer, and consumers without their session. A backup reads the two at different
+ * times, and the server repairs neither mismatch. Pure.
  */
 export function judgeSessions(sessions: readonly SessionRecord[], consumers: readonly Consumer[]): Findings {
-  const namesIn = ({ cons = {} }: SessionRecord): string[] =>
-    Object.values(cons).flatMap((one) => one?.durable_name ?? []);
-  const there = new Set(consumers.map(({ name }) => name));
-  const owners = new Map(sessions.flatMap((session) => namesIn(session).map((name) => [name, session])));
-  const deaf = sessions.filter((one) => !one.clean && namesIn(one).some((name) => !there.has(name)));
-  const lasting = consumers.flatMap(({ name, config }) =>
+  const consumerNamesOf = ({ cons = {} }: SessionRecord): string[] =>
+    Object.values(cons).flatMap((consumer) => consumer?.durable_name ?? []);
+  const existingNames = new Set(consumers.map(({ name }) => name));
+  const owners = new Map(sessions.flatMap((session) => consumerNamesOf(session).map((name) => [name, session])));
+  const brokenSessions = sessions.filter(
+    (session) => !session.clean && consumerNamesOf(session).some((name) => !existingNames.has(name)),
+  );
+  const permanentConsumers = consumers.flatMap(({ name, config }) =>
     String(config?.deliver_subject).startsWith("$MQTT.sub.") && !config?.inactive_threshold ? name : [],
   );
-  const orphans = lasting.filter((name) => !owners.has(name));
-  const ofClean = lasting.filter((name) => owners.get(name)?.clean);
+  const orphans = permanentConsumers.filter((name) => !owners.has(name));
+  const ofCleanSessions = permanentConsumers.filter((name) => owners.get(name)?.clean);
   const remove = (name: string | undefined): string => shellCommand`nats consumer rm ${MqttStream.messages} ${name}`;
-  const deafFault = {
-    text: `these MQTT clients have a subscription that receives no messages because its consumer is not in the backup: ${nameList(deaf.map(({ id }) => `"${id}"`))}`,
+  const brokenSessionFault = {
+    text: `these MQTT clients have a subscription that receives no messages because its consumer is not in the backup: ${nameList(brokenSessions.map(({ id }) => `"${id}"`))}`,
     hint: "Unsubscribe and resubscribe each affected MQTT client, or connect it once with a clean session.",
   };
   const orphanFault = {
@@ -34,15 +36,15 @@ export function judgeSessions(sessions: readonly SessionRecord[], consumers: rea
     hint: `Delete each orphaned consumer, for example: ${remove(orphans[0])}`,
   };
   const cleanNote =
-    `clean MQTT sessions left behind ${countText(ofClean.length, "consumer")} (${shortNameList(ofClean, 20)}). ` +
-    `Each consumer retains messages until its client reconnects with the same ID. If the client is gone, delete the consumer: ${remove(ofClean[0])}`;
+    `clean MQTT sessions left behind ${countText(ofCleanSessions.length, "consumer")} (${shortNameList(ofCleanSessions, 20)}). ` +
+    `Each consumer retains messages until its client reconnects with the same ID. If the client is gone, delete the consumer: ${remove(ofCleanSessions[0])}`;
   return {
-    faults: [...(deaf.length > 0 ? [deafFault] : []), ...(orphans.length > 0 ? [orphanFault] : [])],
-    notes: ofClean.length > 0 ? [cleanNote] : [],
+    faults: [...(brokenSessions.length > 0 ? [brokenSessionFault] : []), ...(orphans.length > 0 ? [orphanFault] : [])],
+    notes: ofCleanSessions.length > 0 ? [cleanNote] : [],
   };
 }
 
-/** It finds nothing until both streams are back. Never throws. */
+/** Checks the live sessions. Reports nothing unless both the session and message streams exist. Never throws. */
 export async function checkSessions(context: Context, session: Session): Promise<Partial<Findings>> {
   const { api } = session;
   try {

@@ -1,6 +1,6 @@
 import type { Choices } from "../plan/choices.ts";
 
-/** What a job wants of the MQTT streams of an account, and what the servers have. */
+/** The requested restore and the current state of an account's MQTT streams. */
 export interface MqttCase {
   readonly ifExists: Choices["ifExists"];
   /** The streams that the job has backups of. */
@@ -13,8 +13,8 @@ export interface MqttCase {
   /** A server holds MQTT's state in memory. */
   readonly isInUse: boolean;
   /**
-   * Clients with clean sessions are connected. When one leaves, also in a restart, its server deletes the sequence that
-   * its record had. After a replacement, that is the session of another client.
+   * Clients with clean sessions are connected. When one disconnects, or its server restarts, the server deletes its
+   * session record by sequence number. After a replacement, that sequence belongs to another client.
    */
   readonly hasCleanSessions: boolean;
 }
@@ -22,19 +22,19 @@ export interface MqttCase {
 export interface MqttDecision {
   /** Why none of the wanted streams is restored. */
   readonly refusal?: "merge" | "part" | "connected" | undefined;
-  /** The streams that a merge leaves alone. What they lack of a backup, the server has deleted on purpose. */
+  /** The streams that a merge skips. The server has deliberately deleted the backed-up messages that they lack. */
   readonly skipped: readonly string[];
 }
 
 /** MQTT's streams are one database, so they are never merged, and only restored together while it is in use. Pure. */
-export function decideMqtt(one: MqttCase): MqttDecision {
-  const { ifExists, wanted, live, mixed, begun, isInUse, hasCleanSessions } = one;
-  // A stream that a killed run has blocked or deleted must come back.
-  const fresh = wanted.filter((name) => !begun.includes(name));
-  if (fresh.some((name) => mixed.includes(name))) return { refusal: "merge", skipped: [] };
-  const changed = fresh.filter((name) => ifExists === "replace" || !live.includes(name));
-  const leavesSome = live.some((name) => !changed.includes(name) && !begun.includes(name));
-  if (isInUse && changed.length > 0 && leavesSome) return { refusal: "part", skipped: [] };
+export function decideMqtt(state: MqttCase): MqttDecision {
+  const { ifExists, wanted, live, mixed, begun, isInUse, hasCleanSessions } = state;
+  // A stream that an interrupted run has blocked or deleted must always be restored.
+  const notBegun = wanted.filter((name) => !begun.includes(name));
+  if (notBegun.some((name) => mixed.includes(name))) return { refusal: "merge", skipped: [] };
+  const changed = notBegun.filter((name) => ifExists === "replace" || !live.includes(name));
+  const isPartial = live.some((name) => !changed.includes(name) && !begun.includes(name));
+  if (isInUse && changed.length > 0 && isPartial) return { refusal: "part", skipped: [] };
   if (isInUse && changed.length > 0 && hasCleanSessions) return { refusal: "connected", skipped: [] };
-  return { skipped: ifExists === "merge" ? fresh.filter((name) => live.includes(name)) : [] };
+  return { skipped: ifExists === "merge" ? notBegun.filter((name) => live.includes(name)) : [] };
 }

@@ -3,8 +3,8 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { MqttStream } from "../../jetstream/mqtt-streams.ts";
 
 /**
- * Whether a server holds MQTT's state in memory. It does from its first MQTT client until it stops, and for so long it
- * listens to a consumer of the retained messages. Without that stream nothing shows it. Never throws.
+ * Whether a server caches MQTT state. It does so from its first MQTT client until it stops, and is subscribed to a
+ * consumer of the retained messages meanwhile. Returns false if that stream is missing, and true on any other error.
  */
 export function isMqttInUse(api: JetStreamApi): Promise<boolean> {
   return api.consumers(MqttStream.retained).then(

@@ -24,40 +24,42 @@ export interface MqttLoss {
 export async function findMqttLosses({ log, session }: RestoreJob): Promise<readonly MqttLoss[]> {
   const repository = log.ownRepository;
   if (!repository) return [];
-  const { streams: found } = await (await Accidents.open(repository, session)).all(isMqttStream);
+  const { streams: accidents } = await (await Accidents.open(repository, session)).all(isMqttStream);
   const entries = await newestEntries(repository);
   const losses = new LossReader(repository);
-  const lastOnes = found.filter(({ stream }, at) => stream !== found[at - 1]?.stream);
-  return await Array.fromAsync(lastOnes, async ({ account, stream, kind, backup, states }) => {
-    const last = entries.get(keyOf({ account, stream })) as StreamEntry;
-    const seen =
-      backup >= last.takenAt
-        ? { notBefore: backup, seenAt: last.vanishedAt ?? undefined }
-        : await losses.timesAround(last, states[0]?.entry.takenAt ?? backup);
-    // That run may have seen other streams a moment earlier, and those are not from before the loss either.
-    const run = seen.seenAt === undefined ? undefined : await snapshotFrom(repository, last, seen.seenAt);
-    const notBefore = newestTime([backup, seen.notBefore]);
-    const seenAt = run?.snapshot?.started ?? seen.seenAt;
+  const newestPerStream = accidents.filter(({ stream }, index) => stream !== accidents[index - 1]?.stream);
+  return await Array.fromAsync(newestPerStream, async ({ account, stream, kind, backup, states }) => {
+    const lastEntry = entries.get(keyOf({ account, stream })) as StreamEntry;
+    const interval =
+      backup >= lastEntry.takenAt
+        ? { notBefore: backup, seenAt: lastEntry.vanishedAt ?? undefined }
+        : await losses.timesAround(lastEntry, states[0]?.entry.takenAt ?? backup);
+    // Use the start of the run that detected the loss. The streams that it read earlier may already be affected too.
+    const run = interval.seenAt === undefined ? undefined : await snapshotFrom(repository, lastEntry, interval.seenAt);
+    const notBefore = newestTime([backup, interval.notBefore]);
+    const seenAt = run?.snapshot?.started ?? interval.seenAt;
     return { stream, isUnfinished: kind === "unfinished", notBefore, seenAt };
   });
 }
 
 /** The last time at which a backup saw one of the streams, before any of them had its loss. Pure. */
 export function timeBeforeLosses(losses: readonly MqttLoss[]): string | undefined {
-  const isEarly = (time: string): boolean => losses.every(({ seenAt }) => seenAt === undefined || time < seenAt);
+  const precedesAllLosses = (time: string): boolean =>
+    losses.every(({ seenAt }) => seenAt === undefined || time < seenAt);
   const times = losses.map(({ notBefore }) => notBefore).sort();
-  return times.findLast(isEarly) ?? times[0];
+  return times.findLast(precedesAllLosses) ?? times[0];
 }
 
 /**
- * What to type for the state at `time`. A run reads the streams one after the other, so the time of one stream's backup
- * would select an older backup of the next. Such a time is replaced by its snapshot. Throws the store's errors.
+ * The argument of `relight restore` that selects the state at `time`. A run reads streams sequentially, so the time of
+ * one stream's backup would select an older backup of the next. In that case the snapshot is named instead. Throws
+ * store errors.
  */
 export async function wholeBackupAt(repository: Repository, entry: StreamEntry, time: string): Promise<string> {
   const { name, snapshot } = (await snapshotFrom(repository, entry, time)) ?? {};
   const { streams = [] } = snapshot ?? {};
-  const own = streams.filter(({ account, stream }) => account === entry.account && isMqttStream(stream));
-  if (!name || !own.some(({ takenAt, vanishedAt }) => takenAt === time && vanishedAt === null)) return time;
+  const mqttEntries = streams.filter(({ account, stream }) => account === entry.account && isMqttStream(stream));
+  if (!name || !mqttEntries.some(({ takenAt, vanishedAt }) => takenAt === time && vanishedAt === null)) return time;
   // Other shards have the other streams.
   return name.shard ? name.time.toISOString() : name.id;
 }
@@ -65,6 +67,6 @@ export async function wholeBackupAt(repository: Repository, entry: StreamEntry, 
 /** The first snapshot of the stream's shard that was written at that time or later. */
 async function snapshotFrom(repository: Repository, entry: StreamEntry, time: string) {
   const names = await repository.snapshots();
-  const name = names.find((one) => one.time.toISOString() >= time && isInShard(entry, one.shard));
+  const name = names.find((candidate) => candidate.time.toISOString() >= time && isInShard(entry, candidate.shard));
   return name && { name, snapshot: await readUndamaged(repository, name) };
 }

@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type Context, clockOf, type EventContext, uncancelled } from "../../system/context.ts";
@@ -32,9 +32,11 @@ import { wakeConsumers } from "./wake-consumers.ts";
 export interface ExecuteOptions extends SendBackupOptions, Context {
   /** Restores on one server first, and then adds the replicas. The stream must not take messages yet. */
   readonly scalesUp?: boolean;
-  /** A killed restore has sent the backup, so only the rest is done. It must be verified. */
+  /** Skips the transfer, which an interrupted run has completed. The backup must be verified. */
   readonly isSent?: boolean;
 }
+
+type TransferOptions = ExecuteOptions & { readonly onVerified: (verified: PreparedRestore) => void };
 
 export interface ExecutedRestore {
   /** The plan, with what verifying the backup has found. */
@@ -52,7 +54,7 @@ export interface ExecutedRestore {
   readonly safetySnapshot?: string | undefined;
   /** A merge: how long publishers were refused. */
   readonly refusedSeconds?: number | undefined;
-  /** From when until when that was, in ms since 1970. */
+  /** The interval in which publishers were blocked, in ms since 1970. */
   readonly blocked?: { readonly from: number; readonly until: number } | undefined;
   /** Set for an append. */
   readonly reach?: Reach | undefined;
@@ -70,26 +72,26 @@ export interface ExecutedRestore {
  */
 export async function executeRestore(
   session: Session,
-  given: PreparedRestore,
+  initial: PreparedRestore,
   options: ExecuteOptions,
 ): Promise<ExecutedRestore> {
   const clock = clockOf(options);
   const started = clock.now();
-  let prepared = given;
+  let prepared = initial;
   const onVerified = (verified: PreparedRestore): void => {
     prepared = verified;
   };
   try {
-    const { route } = given.plan;
-    const oneByOne = route === "by-message" || route === "through-mirror";
-    const { info, outcome } = oneByOne
+    const { route } = initial.plan;
+    const isRepublished = route === "by-message" || route === "through-mirror";
+    const { info, outcome } = isRepublished
       ? await publish(session, prepared, options)
       : await transfer(session, prepared, { ...options, onVerified });
     return {
       plan: prepared.plan,
       doubts: [...prepared.backup.warnings, ...(prepared.content.warnings ?? [])],
       info,
-      outcome: withInexact(outcome, prepared),
+      outcome: withInexactConsumers(outcome, prepared),
       seconds: (clock.now() - started) / 1000,
     };
   } catch (error) {
@@ -99,103 +101,129 @@ export async function executeRestore(
 }
 
 /** Adds the consumers that were inexact in the backup already, which reading the stream back cannot show. */
-function withInexact(outcome: RestoreOutcome, { backup }: PreparedRestore): RestoreOutcome {
-  const inexact = new Map(backup.inexact.map((one) => [one.name, one]));
-  const consumers = outcome.consumers.map((one) => (one.outcome === "exact" && inexact.get(one.name)) || one);
-  const untold = consumers.filter((one) => one === inexact.get(one.name) && !backup.warnings.includes(one.text));
-  return { ...outcome, consumers, notes: [...outcome.notes, ...untold.map(({ text }) => text)] };
+function withInexactConsumers(outcome: RestoreOutcome, { backup }: PreparedRestore): RestoreOutcome {
+  const inexact = new Map(backup.inexact.map((consumer) => [consumer.name, consumer]));
+  const consumers = outcome.consumers.map((consumer) =>
+    consumer.outcome === "exact" ? (inexact.get(consumer.name) ?? consumer) : consumer,
+  );
+  const unreported = consumers.filter(
+    (consumer) => consumer === inexact.get(consumer.name) && !backup.warnings.includes(consumer.text),
+  );
+  return { ...outcome, consumers, notes: [...outcome.notes, ...unreported.map(({ text }) => text)] };
 }
 
-async function transfer(
+/**
+ * Restores by sending an archive. The stream can pass through three temporary configurations, which are undone in
+ * reverse order: `config` postpones settings such as interest retention, `scaledConfig` may have a single replica, and
+ * `sentConfig` may pin the stream to its cluster. Each is the same object as the one before if it changes nothing.
+ */
+async function transfer(session: Session, initial: PreparedRestore, options: TransferOptions): Promise<ReadBack> {
+  const { api } = session;
+  const config = configToSend(session, initial);
+  const scaledConfig = options.scalesUp ? withOneReplica(initial, config) : config;
+  const sentConfig = inHomeCluster(initial, scaledConfig);
+  const { prepared, earlyResult } = await sendOrRecover(session, initial, sentConfig, options);
+  const restoredAt = clockOf(options).now();
+
+  if (scaledConfig !== config) await scaleUp(session, prepared, config, uncancelled(options));
+  else if (sentConfig !== config) await retryUntilFound(api, () => api.updateStream(config), uncancelled(options));
+  // For a closed stream, the update that opens it rewrites the configuration file anyway.
+  const needsConfigRewrite = prepared.plan.settleConfig && !prepared.closing;
+  if (needsConfigRewrite) await retryUntilFound(api, () => settleConfig(session, config), options);
+  await recreateConsumers(api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
+  if (!options.isSent) await resetToFloors(api, prepared, (consumer) => consumer.config.mem_storage === true);
+
+  const notes: string[] = [];
+  const recreate = (names: readonly string[]): Promise<void> => {
+    notes.push(...names.map((name) => `consumer "${name}" was missing after the restore and was recreated`));
+    return recreateDropped(api, config, prepared, names);
+  };
+  // A verification from before the updates above has a temporary configuration, and does not cover new replicas.
+  const reusableResult = sentConfig === config ? earlyResult : undefined;
+  const isReplicatedQueue = config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
+  let result =
+    prepared.plan.action === "merge" && isReplicatedQueue
+      ? await proveWorkQueue(options, session, prepared)
+      : await proveWithConsumers(session, prepared, { recreate, reusableResult }, options);
+  if (config !== initial.plan.config) {
+    await retryUntilFound(api, () => setInterestRetention(session, prepared, options), options);
+    result = await proveRestored(session, prepared, options);
+  }
+  return withExpiryNotes(withNotes(result, notes), prepared, restoredAt);
+}
+
+/**
+ * Sends the backup, and returns the plan as updated by its verification. If the server's response is lost, the stream
+ * is read back to see whether the transfer succeeded. `earlyResult` is the result of that check.
+ */
+async function sendOrRecover(
   session: Session,
-  given: PreparedRestore,
-  options: ExecuteOptions & { readonly onVerified: (verified: PreparedRestore) => void },
-): Promise<ReadBack> {
-  const config = configToSend(session, given);
-  const sent = options.scalesUp ? withOneReplica(given, config) : config;
-  const pinned = inHomeCluster(given, sent);
-  let prepared = given;
+  initial: PreparedRestore,
+  config: StreamConfig,
+  options: TransferOptions,
+): Promise<{ readonly prepared: PreparedRestore; readonly earlyResult?: ReadBack }> {
+  let prepared = initial;
   const onVerified = (verified: PreparedRestore): void => {
     prepared = verified;
     options.onVerified(verified);
   };
-  let late: ReadBack | undefined;
   try {
-    if (!options.isSent) await sendBackup(session, given, pinned, { ...options, onVerified });
+    if (!options.isSent) await sendBackup(session, initial, config, { ...options, onVerified });
+    return { prepared };
   } catch (error) {
-    if (prepared.content.basis === "verified") late = await proveAfterLostAnswer(session, prepared, error, options);
-    if (!late) throw error;
+    // The end of an unverified archive is never sent, so that transfer cannot have succeeded.
+    if (prepared.content.basis !== "verified") throw error;
+    const earlyResult = await proveAfterLostAnswer(session, prepared, error, options);
+    if (!earlyResult) throw error;
+    return { prepared, earlyResult };
   }
-  const { plan } = prepared;
-  const answered = clockOf(options).now();
-  if (sent !== config) await scaleUp(session, prepared, config, uncancelled(options));
-  else if (pinned !== sent)
-    await retryUntilFound(session.api, () => session.api.updateStream(config), uncancelled(options));
-  // The update that opens a closed stream does the same.
-  if (plan.settleConfig && !prepared.closing)
-    await retryUntilFound(session.api, () => settleConfig(session, config), options);
-  await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
-  if (!options.isSent) await resetToFloors(session.api, prepared, (one) => one.config.mem_storage === true);
-  const isReplicatedQueue = config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
-  // A proof from before the update has the temporary configuration, and says nothing about new replicas.
-  if (pinned !== config) late = undefined;
-  const notes: string[] = [];
-  const recreate = (names: readonly string[]): Promise<void> => {
-    notes.push(...names.map((name) => `consumer "${name}" was missing after the restore and was recreated`));
-    return recreateDropped(session.api, config, prepared, names);
-  };
-  let proven =
-    plan.action === "merge" && isReplicatedQueue
-      ? await proveWorkQueue(options, session, prepared)
-      : await proveWithConsumers(session, prepared, { recreate, late }, options);
-  if (config !== given.plan.config) {
-    await retryUntilFound(session.api, () => setInterestRetention(session, prepared, options), options);
-    proven = await proveRestored(session, prepared, options);
-  }
-  return withDeletions(withNotes(proven, notes), prepared, answered);
 }
 
 /**
- * Proves the stream, and gives it the consumers and positions back that the server has dropped. Half a minute after its
- * start, a server of a cluster deletes the consumers that are not assigned yet. They are then missing, or the cluster
- * creates them empty. Source: nats-server `server/jetstream_cluster.go` (`checkForOrphans`). A merge restores once more
- * instead.
+ * Verifies the stream, and repairs the consumers that the server has dropped. A merge repeats its restore instead.
+ *
+ * Half a minute after its start, a clustered server deletes consumers that are not assigned yet. They are then missing,
+ * or the cluster recreates them without a position. Source: nats-server `server/jetstream_cluster.go`
+ * (`checkForOrphans`).
  */
 async function proveWithConsumers(
   session: Session,
   prepared: PreparedRestore,
-  { recreate, late }: { readonly recreate: RecreateConsumers; readonly late: ReadBack | undefined },
+  { recreate, reusableResult }: { readonly recreate: RecreateConsumers; readonly reusableResult: ReadBack | undefined },
   { isSent, ...context }: ExecuteOptions,
 ): Promise<ReadBack> {
-  if (isSent || prepared.plan.action === "merge") return late ?? (await proveRestored(session, prepared, context));
-  const proven = late ?? (await proveRestored(session, prepared, context, recreate));
-  const { unstarted = [] } = proven.outcome;
+  if (isSent || prepared.plan.action === "merge")
+    return reusableResult ?? (await proveRestored(session, prepared, context));
+  const result = reusableResult ?? (await proveRestored(session, prepared, context, recreate));
+  const { unstarted = [] } = result.outcome;
   const hasReset = await resetToFloors(session.api, prepared, ({ name }) => unstarted.includes(name));
-  return hasReset ? await proveRestored(session, prepared, context) : proven;
+  return hasReset ? await proveRestored(session, prepared, context) : result;
 }
 
 /** Restores by publishing the messages, or through a mirror. */
 async function publish(session: Session, prepared: PreparedRestore, options: ExecuteOptions): Promise<ReadBack> {
   const notes = await publishRestore(session, prepared, options);
-  const answered = clockOf(options).now();
-  return withDeletions(withNotes(await proveRestored(session, prepared, options), notes), prepared, answered);
+  const restoredAt = clockOf(options).now();
+  return withExpiryNotes(withNotes(await proveRestored(session, prepared, options), notes), prepared, restoredAt);
 }
 
-/** Puts notes of what was done before those of the proof. */
+/** Prepends notes to those of the verification. */
 function withNotes({ info, outcome }: ReadBack, notes: readonly string[]): ReadBack {
   return { info, outcome: { ...outcome, notes: [...notes, ...outcome.notes] } };
 }
 
 /** Adds notes about consumers that the server will delete if no client uses them. */
-function withDeletions(found: ReadBack, { facts, live }: PreparedRestore, since: number): ReadBack {
-  const { outcome } = found;
+function withExpiryNotes(result: ReadBack, { facts, live }: PreparedRestore, since: number): ReadBack {
+  const { outcome } = result;
   const idle = facts.consumers.filter(({ name }) => !live.inUse?.includes(name));
-  const there = idle.filter(({ name }) =>
-    outcome.consumers.some((one) => one.name === name && one.outcome !== "missing" && one.outcome !== "no-state"),
+  const existing = idle.filter(({ name }) =>
+    outcome.consumers.some(
+      (consumer) => consumer.name === name && consumer.outcome !== "missing" && consumer.outcome !== "no-state",
+    ),
   );
-  const deletions = deletionNotes(there, since);
+  const deletions = deletionNotes(existing, since);
   const notes = [...outcome.notes, ...deletions.map(remarkText)];
-  return { ...found, outcome: withRemarkCodes({ ...outcome, notes }, deletions) };
+  return { ...result, outcome: withRemarkCodes({ ...outcome, notes }, deletions) };
 }
 
 /** Waits for the replicas. The stream is restored already, so an error here is only a note. */

@@ -34,63 +34,95 @@ export async function proveRestored(
   context: Context = {},
   recreate?: RecreateConsumers,
 ): Promise<ReadBack> {
-  const found = await retryUntilFound(session.api, () => readBack(uncancelled(context), session, prepared), context);
-  const { mismatches, consumers } = found.outcome;
-  if (mismatches.length === 0) return found;
+  const result = await retryUntilFound(session.api, () => readBack(uncancelled(context), session, prepared), context);
+  const { mismatches, consumers } = result.outcome;
+  if (mismatches.length === 0) return result;
   const missing = consumers.flatMap(({ name, outcome }) => (outcome === "missing" ? name : []));
-  if (!recreate || missing.length < mismatches.length) throw mismatch(prepared.plan.stream, found.outcome);
-  // The comparison names those for which this fails.
+  if (!recreate || missing.length < mismatches.length) throw mismatch(prepared.plan.stream, result.outcome);
+  // The second comparison reports any consumer that could not be recreated.
   await recreate(missing).catch(ignoring());
   return await proveRestored(session, prepared, context);
 }
 
 /** A cluster assigns consumers and deletes expired messages shortly after it has answered. */
 const probing: Patience = { withinMs: Number.POSITIVE_INFINITY, everyMs: 20, longestPauseMs: 250 };
-/** The limit is no time, because one probe takes seconds while a consumer has no leader. */
+/** A count instead of a deadline, because one probe takes seconds while a consumer has no leader. */
 const maxProbes = 24;
 /** If the meta leader misses a restored consumer, its server asks again every 5 s. This allows for three more tries. */
 const assignMs = 17_000;
 
-async function readBack(context: Context, session: Session, { plan, facts }: PreparedRestore): Promise<ReadBack> {
-  const { api } = session;
+async function readBack(context: Context, { api }: Session, prepared: PreparedRestore): Promise<ReadBack> {
+  const compared = await pollUntilMatching(context, api, prepared);
+  const result = await withArrivalNote(api, prepared, compared);
+  await deleteOwnConsumers(api, prepared);
+  // With another message count, a sample may be missing for a legitimate reason, such as expiry.
+  const canSample = result.outcome.mismatches.length === 0 && result.info.state.messages === prepared.facts.messages;
+  return canSample ? await checkSamples(api, prepared, result) : result;
+}
+
+/** Compares counters and consumers until they match or the retries run out. Returns the last comparison. */
+async function pollUntilMatching(
+  context: Context,
+  api: JetStreamApi,
+  { plan, facts }: PreparedRestore,
+): Promise<ReadBack> {
   const probe = async (): Promise<ReadBack> => {
-    const asked = api.streamInfo(plan.stream);
-    // The consumers of a queue explain the messages that are gone, so they are asked last.
-    if (removesAcknowledged(plan.config)) await asked;
+    const infoRequest = api.streamInfo(plan.stream);
+    // Read a queue's consumers after its state, so that their deliveries account for every removed message.
+    if (removesAcknowledged(plan.config)) await infoRequest;
     const listing = plan.expected.consumers.length > 0 ? api.consumers(plan.stream) : { consumers: [] };
-    const [{ consumers }, info] = await Promise.all([listing, asked]);
+    const [{ consumers }, info] = await Promise.all([listing, infoRequest]);
     return { info, outcome: verifyRestored(plan, facts, info, consumers) };
   };
   if (plan.action === "merge" && api.connection.info?.cluster)
     await awaitLeaders(api, plan.stream, plan.expected.consumers, context);
   let probes = 0;
   const clock = clockOf(context);
-  const assignedBy = clock.monotonic() + assignMs;
-  const mayBeAssigned = ({ info, outcome }: ReadBack): boolean =>
+  const assignmentDeadline = clock.monotonic() + assignMs;
+  const awaitsAssignment = ({ info, outcome }: ReadBack): boolean =>
     Boolean(info.cluster?.name) &&
-    clock.monotonic() < assignedBy &&
-    outcome.consumers.some((one) => one.outcome === "missing");
-  const isLast = (found: ReadBack): boolean =>
-    found.outcome.mismatches.length === 0 || (++probes >= maxProbes && !mayBeAssigned(found));
-  let { info, outcome } = await until(context, probing, probe, isLast);
-  if (outcome.arrived > 0) {
-    const before = plan.expected.streamLastSequence;
-    const writers = await whoWrites(api, info, before);
-    const note = `${countText(outcome.arrived, "message")} arrived after the restore (last sequence ${before} → ${info.state.last_seq}). Written by ${writers}`;
-    outcome = { ...outcome, notes: [...outcome.notes, note], arrivedNote: note };
-  }
-  // A 2.15 snapshot may have consumers of Relight itself. If this fails, the server deletes them later.
+    clock.monotonic() < assignmentDeadline &&
+    outcome.consumers.some((consumer) => consumer.outcome === "missing");
+  const isFinal = (result: ReadBack): boolean => {
+    if (result.outcome.mismatches.length === 0) return true;
+    probes++;
+    return probes >= maxProbes && !awaitsAssignment(result);
+  };
+  return await until(context, probing, probe, isFinal);
+}
+
+/** Adds a note if the stream has received messages since the restore. */
+async function withArrivalNote(
+  api: JetStreamApi,
+  { plan }: PreparedRestore,
+  { info, outcome }: ReadBack,
+): Promise<ReadBack> {
+  if (!outcome.arrived) return { info, outcome };
+  const before = plan.expected.streamLastSequence;
+  const writers = await whoWrites(api, info, before);
+  const note = `${countText(outcome.arrived, "message")} arrived after the restore (last sequence ${before} → ${info.state.last_seq}). Written by ${writers}`;
+  return { info, outcome: { ...outcome, notes: [...outcome.notes, note], arrivedNote: note } };
+}
+
+/** A 2.15 snapshot may include Relight's temporary consumers. Best effort, because they expire anyway. */
+async function deleteOwnConsumers(api: JetStreamApi, { plan, facts }: PreparedRestore): Promise<void> {
   for (const { name } of facts.consumers.filter(({ config }) => isOwnConsumer(config))) {
     await api.request(`CONSUMER.DELETE.${plan.stream}.${name}`, undefined, { timeoutMs: 2_000 }).catch(() => {});
   }
-  if (outcome.mismatches.length > 0 || info.state.messages !== facts.messages) return { info, outcome };
-  const { first_seq: first } = info.state;
+}
+
+/** Reads sample messages, because matching counters do not show that the server can serve them. */
+async function checkSamples(
+  api: JetStreamApi,
+  { plan, facts }: PreparedRestore,
+  { info, outcome }: ReadBack,
+): Promise<ReadBack> {
   const unreadable: number[] = [];
   const read = async (seq: number): Promise<void> => {
     if (!(await findMessage(api, info, { seq }))) unreadable.push(seq);
   };
-  const samples = facts.samples.filter((seq) => seq >= first);
-  // Each request to a distant server takes time, but each sample may be one of the largest messages.
+  const samples = facts.samples.filter((seq) => seq >= info.state.first_seq);
+  // Concurrency hides latency, but is bounded because each sample may have the maximum size.
   const concurrency = messagesInBudget(Math.min(largestPossible(info), maxPayloadOf(api)));
   try {
     await inParallel(samples, concurrency, read);
@@ -101,8 +133,8 @@ async function readBack(context: Context, session: Session, { plan, facts }: Pre
   }
   if (unreadable.length === 0) return { info, outcome };
   // A message may have been deleted in the meantime.
-  const again = await api.streamInfo(plan.stream);
-  if (again.state.messages < info.state.messages) return { info: again, outcome };
+  const current = await api.streamInfo(plan.stream);
+  if (current.state.messages < info.state.messages) return { info: current, outcome };
   return { info, outcome: { ...outcome, mismatches: [`unreadable sequence numbers: ${unreadable.join(", ")}`] } };
 }
 
@@ -131,8 +163,8 @@ export async function proveAfterLostAnswer(
 ): Promise<ReadBack | undefined> {
   if (!isRelightError(error, "TIMEOUT", "CONNECTION_LOST")) return undefined;
   try {
-    const found = await readBack(uncancelled(context), session, prepared);
-    return found.outcome.mismatches.length === 0 ? found : undefined;
+    const result = await readBack(uncancelled(context), session, prepared);
+    return result.outcome.mismatches.length === 0 ? result : undefined;
   } catch {
     return undefined;
   }
@@ -173,15 +205,15 @@ const writers = [
 export async function whoWrites(api: JetStreamApi, info: StreamInfo, after: number): Promise<string> {
   const { config, state } = info;
   if (config.mirror) return "the mirror's origin stream";
-  const found = new Set<string>();
+  const names = new Set<string>();
   for (let seq = state.last_seq; seq > after && seq > state.last_seq - maxRead; seq--) {
     try {
       const message = await findMessage(api, info, { seq });
-      if (message) found.add(writers.find(([header]) => header.test(message.headers))?.[1] ?? "publishers");
+      if (message) names.add(writers.find(([header]) => header.test(message.headers))?.[1] ?? "publishers");
     } catch (error) {
       // This user may not read the message, or it may be too large.
       if (!isRelightError(error)) throw error;
     }
   }
-  return found.size > 0 ? [...found].join(", and ") : "publishers, sources or the server itself";
+  return names.size > 0 ? [...names].join(", and ") : "publishers, sources or the server itself";
 }

@@ -26,31 +26,31 @@ export async function removeHalfMade(
 ): Promise<string | undefined> {
   const { plan } = prepared;
   if (!needsCleanUp(prepared, error, Boolean(session.api.connection.info?.cluster))) return undefined;
-  const isUnknown = isRelightError(error, "CONNECTION_LOST", "TIMEOUT", "CANCELLED");
-  let looked = false;
+  const mayStillAppear = isRelightError(error, "CONNECTION_LOST", "TIMEOUT", "CANCELLED");
+  let hasResponded = false;
   let failure = "";
   const remove = async (): Promise<"other" | "none" | undefined> => {
     try {
-      const found = await session.api.findStream(plan.stream);
-      looked = true;
-      if (found && !isOwnStream(found, prepared, { startedMs, nowMs: clockOf(context).now() })) return "other";
-      if (found || (await isStub(session, plan.stream))) await session.api.deleteStream(plan.stream);
-      else if (!isUnknown) return "none";
+      const stream = await session.api.findStream(plan.stream);
+      hasResponded = true;
+      if (stream && !isOwnStream(stream, prepared, { startedMs, nowMs: clockOf(context).now() })) return "other";
+      if (stream || (await isStub(session, plan.stream))) await session.api.deleteStream(plan.stream);
+      else if (!mayStillAppear) return "none";
     } catch (cleanUpError) {
       failure = cleanUpError instanceof Error ? cleanUpError.message : String(cleanUpError);
     }
     return undefined;
   };
-  const seen = await until(uncancelled(context), isUnknown ? timings.cutOffRestore : afterRefusal, remove);
-  if (seen === "other")
+  const outcome = await until(uncancelled(context), mayStillAppear ? timings.cutOffRestore : afterRefusal, remove);
+  if (outcome === "other")
     return `the existing stream "${plan.stream}" was not created by this restore and was left unchanged`;
-  if (seen === "none") return undefined;
+  if (outcome === "none") return undefined;
   try {
     if (!(await session.api.findStream(plan.stream)) && !(await isStub(session, plan.stream))) return undefined;
   } catch (probeError) {
     failure ||= probeError instanceof Error ? probeError.message : String(probeError);
   }
-  if (looked) return `failed to remove the partially restored stream "${plan.stream}" (${failure})`;
+  if (hasResponded) return `failed to remove the partially restored stream "${plan.stream}" (${failure})`;
   const unclear = `a partially restored stream "${plan.stream}" may remain (${failure}). Check with ${shellCommand`relight stream info ${plan.stream}`}`;
   // Up to 2.14 a cluster takes up to three minutes to call a crashed server offline, and places streams on it until
   // then.

@@ -45,97 +45,124 @@ export function verifiesWhileSending({ api }: Session, { plan, backup, content }
   return backup.archive === undefined || (api.topology === "standalone" && backup.storedBytes > smallArchiveBytes);
 }
 
+type VerifyingOptions = SendBackupOptions & { readonly onVerified: (verified: PreparedRestore) => void };
+
 /**
- * Sends the backup, and waits until the server has made the stream. `onVerified` is called before the server gets the
- * end. Throws {@link PlanChanged}, what the source throws, and what `restoreStream` throws.
+ * Sends the backup, and waits until the server has created the stream. An archive file is sent unchanged if possible.
+ * Any other backup is encoded on the fly.
+ *
+ * Invariant: the server receives the end of the archive only after the whole backup is verified and `onVerified` was
+ * called. Throws {@link PlanChanged}, and the errors of the source and of `restoreStream`.
  */
 export async function sendBackup(
   session: Session,
   prepared: PreparedRestore,
   config: StreamConfig,
-  options: SendBackupOptions & { readonly onVerified: (verified: PreparedRestore) => void },
+  options: VerifyingOptions,
 ): Promise<void> {
-  const { source, backup, plan } = prepared;
-  const { stream } = plan;
-  const { archive, storedBytes: totalBytes } = backup;
-  const isVerified = prepared.content.basis === "verified";
-  const accept = (verified: PreparedRestore): void => {
-    const essence = ({ plan }: PreparedRestore): unknown => [plan.action, plan.route, plan.config, plan.consumerEdit];
-    if (!isDeepStrictEqual(essence(verified), essence(prepared))) throw new PlanChanged(verified);
-    options.onVerified(verified);
-  };
-  let running: RunningProof | undefined;
-  const onStart = (proof: RunningProof): void => {
-    running = proof;
-  };
-  const proof =
-    archive && !isVerified ? verifyRestore(prepared, { signal: options.signal, onStart }).then(accept) : undefined;
-  proof?.catch(() => {});
-  const clock = clockOf(options);
-  let reported = Number.NEGATIVE_INFINITY;
-  const report = (bytes: number): void => {
-    if (clock.monotonic() - reported < 100 && bytes < totalBytes) return;
-    reported = clock.monotonic();
-    options.onEvent?.({ kind: "sending", stream, bytes, totalBytes });
-  };
-  const unchanged = (path: string, { inUse }: Link): AsyncIterable<Uint8Array> => {
-    // A piece may be sent as several chunks, but a chunk is never larger than a piece.
-    const size = Math.min(Math.max(pieceBytes, options.chunkSize ?? 0), Math.max(totalBytes, 1));
-    const whole = readInTurns(path, { pieceBytes: size, pieces: inUse + 2 });
-    if (!proof) return whole;
-    const gate = new EndGate({
-      get bytesBeforeEnd() {
-        return running?.bytesBeforeEnd ?? 0;
-      },
-    });
-    proof.then(
-      () => gate.open(),
-      () => gate.shut(),
-    );
-    return gate.through(whole);
-  };
-  const encoded = ({ isNear, inUse, beforeEnd }: Link): AsyncIterable<Uint8Array> => {
-    const survey = archive || isVerified ? undefined : new ContentSurvey(prepared);
+  const { source, backup, plan, content } = prepared;
+  const isVerified = content.basis === "verified";
+  const verification = backup.archive && !isVerified ? startFileVerification(prepared, options) : undefined;
+  const onProgress = throttledProgress(prepared, options);
+
+  const encode = ({ isNear, inUse, beforeEnd }: Link): AsyncIterable<Uint8Array> => {
+    // A backup without an archive file is verified from the messages that pass through the encoder.
+    const survey = backup.archive || isVerified ? undefined : new ContentSurvey(prepared);
     return encodeArchive(source, {
       ...encodingOf(session, prepared, config, options.restored),
       // A million small messages take 2.4 s less CPU time without compression.
       compress: !isNear,
       inUse,
       signal: options.signal,
-      onRead: report,
+      onRead: onProgress,
       watch: survey,
       beforeEnd: async (edited) => {
-        await proof;
-        if (survey) accept(withContent(prepared, survey.content(edited)));
-        if (isVerified) requireSame(prepared, edited);
+        await verification?.done;
+        if (survey) acceptVerified(prepared, withContent(prepared, survey.content(edited)), options);
+        if (isVerified) requireSameMessageCount(prepared, edited);
         await beforeEnd();
       },
     });
   };
-  const path = isSentUnchanged(prepared) ? archive?.path : undefined;
-  const onSent = (): void => options.onEvent?.({ kind: "finishing", stream });
-  const size = { facts: prepared.content.facts, storedBytes: totalBytes };
+  const readFile = (path: string, { inUse }: Link): AsyncIterable<Uint8Array> => {
+    // A piece may be sent as several chunks, but a chunk is never larger than a piece.
+    const size = Math.min(Math.max(pieceBytes, options.chunkSize ?? 0), Math.max(backup.storedBytes, 1));
+    const pieces = readInTurns(path, { pieceBytes: size, pieces: inUse + 2 });
+    return verification ? holdBackEnd(pieces, verification) : pieces;
+  };
+
+  const path = isSentUnchanged(prepared) ? backup.archive?.path : undefined;
+  const payload =
+    path === undefined
+      ? { isInChunks: true, archive: encode }
+      : { isInChunks: false, archive: (link: Link) => readFile(path, link), onProgress };
+  const size = { facts: content.facts, storedBytes: backup.storedBytes };
+  const onSent = (): void => options.onEvent?.({ kind: "finishing", stream: plan.stream });
   try {
-    await sendArchive(
-      session,
-      path === undefined
-        ? { config, size, onSent, isInChunks: true, archive: encoded }
-        : { config, size, onSent, isInChunks: false, archive: (link) => unchanged(path, link), onProgress: report },
-      options,
-    );
+    await sendArchive(session, { ...payload, config, size, onSent }, options);
   } catch (error) {
-    // Damage or another plan explains more than the server's answer.
-    await proof;
+    // Prefer the verification's error: damage or a changed plan is the root cause of the server's error.
+    await verification?.done;
     throw error;
   }
+}
+
+/** The verification of an archive file, which runs concurrently with its transfer. */
+interface FileVerification extends RunningProof {
+  readonly done: Promise<void>;
+}
+
+function startFileVerification(prepared: PreparedRestore, options: VerifyingOptions): FileVerification {
+  let progress: RunningProof | undefined;
+  const onStart = (proof: RunningProof): void => {
+    progress = proof;
+  };
+  const verifying = verifyRestore(prepared, { signal: options.signal, onStart });
+  const done = verifying.then((verified) => acceptVerified(prepared, verified, options));
+  // Avoids an unhandled rejection until the transfer awaits the result.
+  done.catch(() => {});
+  return {
+    done,
+    get bytesBeforeEnd() {
+      return progress?.bytesBeforeEnd ?? 0;
+    },
+  };
+}
+
+function holdBackEnd(pieces: AsyncIterable<Uint8Array>, verification: FileVerification): AsyncIterable<Uint8Array> {
+  const gate = new EndGate(verification);
+  verification.done.then(
+    () => gate.open(),
+    () => gate.shut(),
+  );
+  return gate.through(pieces);
+}
+
+/** Throws {@link PlanChanged} if the running transfer does not match the verified plan. */
+function acceptVerified(initial: PreparedRestore, verified: PreparedRestore, options: VerifyingOptions): void {
+  const decisions = ({ plan }: PreparedRestore): unknown => [plan.action, plan.route, plan.config, plan.consumerEdit];
+  if (!isDeepStrictEqual(decisions(verified), decisions(initial))) throw new PlanChanged(verified);
+  options.onVerified(verified);
+}
+
+/** Emits at most one event every 100 ms, and always the final one. */
+function throttledProgress({ plan, backup }: PreparedRestore, options: SendBackupOptions): (bytes: number) => void {
+  const clock = clockOf(options);
+  const totalBytes = backup.storedBytes;
+  let reportedAt = Number.NEGATIVE_INFINITY;
+  return (bytes) => {
+    if (clock.monotonic() - reportedAt < 100 && bytes < totalBytes) return;
+    reportedAt = clock.monotonic();
+    options.onEvent?.({ kind: "sending", stream: plan.stream, bytes, totalBytes });
+  };
 }
 
 function isSentUnchanged(prepared: PreparedRestore): boolean {
   const { plan, backup, edit, content } = prepared;
   if (plan.expected.streamLastSequence > content.facts.streamLastSequence) return false;
   const { leaveOut, change } = plan.consumerEdit;
-  const consumers = [leaveOut, change, lateConsumers(prepared), backup.archive?.unarchived ?? []];
-  return plan.route === "as-is" && !edit && consumers.every(({ length }) => length === 0);
+  const consumerEdits = [leaveOut, change, lateConsumers(prepared), backup.archive?.unarchived ?? []];
+  return plan.route === "as-is" && !edit && consumerEdits.every(({ length }) => length === 0);
 }
 
 function encodingOf(
@@ -169,6 +196,6 @@ function encodingOf(
   };
 }
 
-function requireSame({ source, facts }: PreparedRestore, { report }: EditedStream): void {
+function requireSameMessageCount({ source, facts }: PreparedRestore, { report }: EditedStream): void {
   if (report.messages !== facts.messages) throw changedMeanwhile(source);
 }

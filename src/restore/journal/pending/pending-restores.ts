@@ -65,7 +65,7 @@ const longestMs = 24 * 3_600_000;
 const plainCommand = (from: RestoredFrom, ifExists: string): string =>
   shellCommand`relight ${restoreWords(from)} --if-exists ${ifExists}`;
 
-/** The pending of one account: those of earlier runs, and new ones, which are written before a stream is deleted. */
+/** The pending restores of one account: those of earlier runs, and new ones, which are written before a stream is deleted. */
 export class PendingRestores {
   /** Streams that earlier runs have noted, whatever their state is now. */
   readonly noted = new Set<string>();
@@ -73,7 +73,7 @@ export class PendingRestores {
   readonly #options: PendingRestoresOptions;
   #found: readonly FoundNote[] = [];
   /** The ids of the notes that were read or written. */
-  readonly #known = new Set<string>();
+  readonly #knownIds = new Set<string>();
   /** The files of the notes that this run has open. */
   readonly #ownFiles = new Set<string>();
   readonly #readAgain = sharedRun(() => {
@@ -88,11 +88,11 @@ export class PendingRestores {
     this.#options = options;
   }
 
-  /** Finds the pending of earlier runs to this account, and removes the notes of streams that are complete again. */
+  /** Finds the pending restores of earlier runs to this account, and removes the notes of streams that are complete again. */
   static async open(api: JetStreamApi, options: PendingRestoresOptions = {}): Promise<PendingRestores> {
     const notes = new PendingRestores(api, options);
     const noted = await notes.#read();
-    if (noted.length > 0) notes.#found = await notes.#judge(noted);
+    if (noted.length > 0) notes.#found = await notes.#reconcile(noted);
     return notes;
   }
 
@@ -114,9 +114,19 @@ export class PendingRestores {
     const { command = plainCommand, registry } = this.#options;
     const { server, account } = await this.connectedAs();
     // If the stream is a leftover of a killed restore, the note of that restore names the original stream.
-    const stood =
+    const original =
       before &&
-      (this.#found.find((one) => one.restore.stream === stream && one.restore.before)?.restore.before ?? before);
+      (this.#found.find((note) => note.restore.stream === stream && note.restore.before)?.restore.before ?? before);
+    const recoveryCommand = (): string => {
+      if (merge) return command(after.backup, "merge", true);
+      if (!original) return command(after.backup, isMarked ? "skip" : "replace", true);
+      if (!original.snapshot) return command(original.backup, "skip", false);
+      return command(
+        { snapshot: original.snapshot, stream, account: accountNameOf({ server, account }) },
+        "skip",
+        false,
+      );
+    };
     const restore: PendingRestore = {
       id: randomBytes(8).toString("hex"),
       note: before && !before.snapshot ? notePath(before.backup) : null,
@@ -124,22 +134,13 @@ export class PendingRestores {
       server,
       account: account ?? null,
       since: currentDate(this.#options).toISOString(),
-      before: stood,
+      before: original,
       after,
       merge,
-      command:
-        stood && !merge
-          ? command(
-              stood.snapshot
-                ? { snapshot: stood.snapshot, stream, account: accountNameOf({ server, account }) }
-                : stood.backup,
-              "skip",
-              false,
-            )
-          : command(after.backup, merge ? "merge" : isMarked ? "skip" : "replace", true),
+      command: recoveryCommand(),
       process: await ownProcess(),
     };
-    this.#known.add(restore.id);
+    this.#knownIds.add(restore.id);
     const text = formatNote(restore);
     const files: string[] = [];
     if (restore.note !== null) {
@@ -181,8 +182,8 @@ export class PendingRestores {
   /** Reads the notes again, and returns whether another process has written one about the stream. */
   async findNew(stream: string): Promise<boolean> {
     const all = await this.#readAgain();
-    const unknown = all.filter(({ restore }) => restore.stream === stream && !this.#known.has(restore.id));
-    const found = unknown.length > 0 ? await this.#judge(unknown) : [];
+    const unknown = all.filter(({ restore }) => restore.stream === stream && !this.#knownIds.has(restore.id));
+    const found = unknown.length > 0 ? await this.#reconcile(unknown) : [];
     this.#found = [...this.#found, ...found];
     return found.length > 0;
   }
@@ -193,11 +194,11 @@ export class PendingRestores {
     return findNotes([registry], near.concat(safetyDirectory ?? []), this.#backups);
   }
 
-  async #judge(noted: readonly StoredNote[]): Promise<FoundNote[]> {
+  async #reconcile(noted: readonly StoredNote[]): Promise<FoundNote[]> {
     const as = await this.connectedAs();
     const found: FoundNote[] = [];
     for (const { restore, files } of noted) {
-      this.#known.add(restore.id);
+      this.#knownIds.add(restore.id);
       const account = restore.account === null || as.account === undefined || restore.account === as.account;
       if (!account || !isSameServer(restore.server, as.server)) continue;
       const running = await mayRun(restore, this.#options);

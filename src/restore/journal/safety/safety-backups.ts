@@ -23,7 +23,7 @@ export interface SaveRequest {
   readonly because?: string | undefined;
 }
 
-interface Kept {
+interface LastBackup {
   readonly info: StreamInfo;
   readonly saved: SavedStream;
   readonly store: SafetyStore;
@@ -42,7 +42,7 @@ export interface SafetyRules {
 export class SafetyBackups {
   readonly #stores: readonly SafetyStore[];
   readonly #rules: SafetyRules;
-  readonly #last = new Map<string, Kept>();
+  readonly #last = new Map<string, LastBackup>();
 
   constructor(stores: readonly SafetyStore[], rules: SafetyRules = {}) {
     this.#stores = stores;
@@ -55,26 +55,27 @@ export class SafetyBackups {
   }
 
   /** Saves streams that are still open, so that their publishers wait less. */
-  async saveAhead(context: Context, given: readonly StreamInfo[], near?: string): Promise<SavedStream[]> {
-    const live = given.filter((info) => this.#rules.isWorthSavingAhead?.(info) ?? true);
+  async saveAhead(context: Context, streams: readonly StreamInfo[], near?: string): Promise<SavedStream[]> {
+    const live = streams.filter((info) => this.#rules.isWorthSavingAhead?.(info) ?? true);
     if (live.length === 0) return [];
-    const { store, all } = await this.#save(context, live, { near });
-    for (const [at, info] of live.entries()) {
-      this.#last.set(info.config.name, { info, saved: all[at] as SavedStream, store, isAhead: true });
+    const { store, backups } = await this.#save(context, live, { near });
+    for (const [index, info] of live.entries()) {
+      this.#last.set(info.config.name, { info, saved: backups[index] as SavedStream, store, isAhead: true });
     }
-    return all;
+    return backups;
   }
 
-  /** Saves a stream that takes no messages, for good. */
+  /** Saves a blocked stream and protects the backup from removal. Reuses the last backup if nothing has changed. */
   async save(context: Context, info: StreamInfo, near?: string): Promise<SavedStream> {
-    const found = this.#last.get(info.config.name);
-    const last = found?.info.created === info.created ? found : undefined;
+    const lastOfName = this.#last.get(info.config.name);
+    const last = lastOfName?.info.created === info.created ? lastOfName : undefined;
     const counts = ({ state }: StreamInfo): string => `${state.last_seq} ${state.messages} ${state.consumer_count}`;
-    const { store, all } =
-      last && !last.isOutdated && counts(last.info) === counts(info)
-        ? { store: last.store, all: [last.saved] }
-        : await this.#save(context, [info], { near, earlier: last?.saved });
-    const saved = all[0] as SavedStream;
+    const isReusable = last && !last.isOutdated && counts(last.info) === counts(info);
+    const { store, backups } = isReusable
+      ? { store: last.store, backups: [last.saved] }
+      : await this.#save(context, [info], { near, earlier: last?.saved });
+    const saved = backups[0] as SavedStream;
+    // Only an early backup may be discarded. A journal may refer to any other.
     if (last?.isAhead && last.saved !== saved) await last.store.discard(last.saved);
     await store.keep(saved);
     this.#last.set(info.config.name, { info, saved, store, isAhead: false });
@@ -96,15 +97,15 @@ export class SafetyBackups {
     context: Context,
     live: readonly StreamInfo[],
     request: SaveRequest,
-  ): Promise<{ readonly store: SafetyStore; readonly all: SavedStream[] }> {
+  ): Promise<{ readonly store: SafetyStore; readonly backups: SavedStream[] }> {
     let because: string | undefined;
-    for (const [at, store] of this.#stores.entries()) {
+    for (const [index, store] of this.#stores.entries()) {
       try {
-        return { store, all: await store.save(context, live, { ...request, because }) };
+        return { store, backups: await store.save(context, live, { ...request, because }) };
       } catch (thrown) {
         throwIfCancelled(context);
         const error = asRelightError(thrown);
-        if (at === this.#stores.length - 1 || !this.#rules.passesOver?.(error)) throw thrown;
+        if (index === this.#stores.length - 1 || !this.#rules.passesOver?.(error)) throw thrown;
         because = error.message;
       }
     }

@@ -13,7 +13,7 @@ export interface ConsumerPosition {
   readonly isFloorUnset?: true;
 }
 
-/** Only what both sides tell is compared. So a consumer without a position only has to exist. */
+/** A consumer without a position only has to exist. */
 export interface ComparedConsumer {
   readonly name: string;
   readonly position?: ConsumerPosition | undefined;
@@ -29,51 +29,67 @@ export const toComparedConsumer = (consumer: ConsumerInfo): ComparedConsumer => 
   },
 });
 
-/** `silent`: the names of consumers that exist and do not answer. `firstSequence`: of the found stream. Pure. */
+/**
+ * Compares consumers by name. `silent` lists those that exist but did not respond. `firstSequence` is the first
+ * sequence of the actual stream. Pure.
+ */
 export function compareConsumers(
   expected: readonly ComparedConsumer[],
-  found: readonly ComparedConsumer[],
+  actual: readonly ComparedConsumer[],
   silent: readonly string[],
   firstSequence = 0,
 ): readonly Deviation[] {
-  const deviations = silent.map((name) => about(name, "consumer-silent", "did not respond"));
-  const others = new Map(found.map((one) => [one.name, one]));
-  for (const { name, position: was } of expected) {
-    const is = others.get(name);
-    others.delete(name);
-    if (!is && !silent.includes(name)) deviations.push(about(name, "consumer-missing", "is missing"));
-    if (was && is?.position && !skipsOnlyGone(was, is.position, firstSequence - 1))
-      deviations.push(...comparePositions(name, was, is.position));
+  const deviations = silent.map((name) => deviation(name, "consumer-silent", "did not respond"));
+  const unmatched = new Map(actual.map((consumer) => [consumer.name, consumer]));
+  for (const { name, position } of expected) {
+    const match = unmatched.get(name);
+    unmatched.delete(name);
+    if (!match && !silent.includes(name)) deviations.push(deviation(name, "consumer-missing", "is missing"));
+    if (!position || !match?.position) continue;
+    if (skipsOnlyRemoved(position, match.position, firstSequence - 1)) continue;
+    deviations.push(...comparePositions(name, position, match.position));
   }
-  for (const name of others.keys()) deviations.push(about(name, "consumer-added", "did not exist before"));
+  for (const name of unmatched.keys()) deviations.push(deviation(name, "consumer-added", "did not exist before"));
   return deviations;
 }
 
-/** A server moves a consumer past messages that have expired. `gone`: the last sequence before the stream's first. */
-const skipsOnlyGone = (was: ConsumerPosition, is: ConsumerPosition, gone: number): boolean =>
-  was.ackFloor < gone && is.ackFloor === gone && is.delivered === Math.max(was.delivered, gone);
+/** Whether the server has only moved the consumer past expired messages, which end at `lastRemoved`. */
+const skipsOnlyRemoved = (expected: ConsumerPosition, actual: ConsumerPosition, lastRemoved: number): boolean =>
+  expected.ackFloor < lastRemoved &&
+  actual.ackFloor === lastRemoved &&
+  actual.delivered === Math.max(expected.delivered, lastRemoved);
 
-function comparePositions(name: string, expected: ConsumerPosition, is: ConsumerPosition): readonly Deviation[] {
-  const isFloorFilledIn = expected.isFloorUnset && is.ackFloor <= expected.delivered - (expected.unacknowledged ?? 0);
-  const was = isFloorFilledIn ? { ...expected, ackFloor: is.ackFloor } : expected;
-  const { unacknowledged: waited = is.unacknowledged ?? 0 } = was;
-  const { unacknowledged: waiting = waited } = is;
-  if (is.delivered === was.delivered && is.ackFloor === was.ackFloor && waiting === waited) return [];
-  const isAtFloor = is.delivered === was.ackFloor && is.ackFloor === was.ackFloor && waiting === 0;
-  if (isAtFloor && was.unacknowledged !== undefined) {
-    const again = `${countText(waited, "message")} will be redelivered`;
-    return [about(name, "consumer-at-floor", `will resume from its ack floor, so ${again}`)];
+function comparePositions(name: string, expected: ConsumerPosition, actual: ConsumerPosition): readonly Deviation[] {
+  const maxFloor = expected.delivered - (expected.unacknowledged ?? 0);
+  const isFloorFilledIn = expected.isFloorUnset && actual.ackFloor <= maxFloor;
+  const expectedFloor = isFloorFilledIn ? actual.ackFloor : expected.ackFloor;
+  // If one side lacks the number of pending acknowledgements, the two count as equal.
+  const expectedPending = expected.unacknowledged ?? actual.unacknowledged ?? 0;
+  const actualPending = actual.unacknowledged ?? expectedPending;
+  const hasSameDelivered = actual.delivered === expected.delivered;
+  const hasSameFloor = actual.ackFloor === expectedFloor;
+  if (hasSameDelivered && hasSameFloor && actualPending === expectedPending) return [];
+
+  const isResetToFloor = hasSameFloor && actual.delivered === expectedFloor && actualPending === 0;
+  if (isResetToFloor && expected.unacknowledged !== undefined) {
+    const effect = `${countText(expectedPending, "message")} will be redelivered`;
+    return [deviation(name, "consumer-at-floor", `will resume from its ack floor, so ${effect}`)];
   }
-  const changes = [`delivered ${was.delivered} → ${is.delivered}`, `ack floor ${was.ackFloor} → ${is.ackFloor}`];
-  if (waiting !== waited) changes.push(`unacknowledged ${waited} → ${waiting}`);
-  const where = `its previous position (${changes.join(", ")})`;
-  const hasLostAcks = is.delivered === was.delivered && waiting > waited;
-  return is.ackFloor < was.ackFloor || is.delivered < was.delivered || hasLostAcks
-    ? [about(name, "consumer-behind", `is behind ${where}, so some messages will be redelivered`)]
-    : [about(name, "consumer-ahead", `is ahead of ${where}`)];
+
+  const changes = [
+    `delivered ${expected.delivered} → ${actual.delivered}`,
+    `ack floor ${expectedFloor} → ${actual.ackFloor}`,
+  ];
+  if (actualPending !== expectedPending) changes.push(`unacknowledged ${expectedPending} → ${actualPending}`);
+  const previous = `its previous position (${changes.join(", ")})`;
+  const hasLostAcks = hasSameDelivered && actualPending > expectedPending;
+  const isBehind = actual.ackFloor < expectedFloor || actual.delivered < expected.delivered || hasLostAcks;
+  if (isBehind)
+    return [deviation(name, "consumer-behind", `is behind ${previous}, so some messages will be redelivered`)];
+  return [deviation(name, "consumer-ahead", `is ahead of ${previous}`)];
 }
 
-const about = (consumer: string, code: Deviation["code"], text: string): Deviation => ({
+const deviation = (consumer: string, code: Deviation["code"], text: string): Deviation => ({
   code,
   consumer,
   text: `consumer "${consumer}" ${text}`,

@@ -5,7 +5,7 @@ import { comparedStream, describeFields, differingFields } from "../../../jetstr
 import { type ComparedConsumer, compareConsumers } from "./compare-consumers.ts";
 import type { Deviation } from "./deviation.ts";
 
-/** What a restored stream should be. Each part is one depth of the comparison, and is compared only if it is given. */
+/** The expected state of a restored stream. Only the parts that are set are compared. */
 export interface ExpectedStream {
   readonly counters?: ExpectedCounters | undefined;
   readonly config?: ExpectedConfig | undefined;
@@ -14,11 +14,11 @@ export interface ExpectedStream {
 }
 
 export interface ExpectedCounters {
-  /** How many the backup has, and how few and how many the stream may have by now. */
+  /** The backup's message count, and the range that expiry, acknowledgements and new messages allow. */
   readonly messages?: { readonly backedUp: number; readonly fewest: number; readonly most?: number };
   /** It is compared only while the stream has as many messages as the backup. */
   readonly firstSequence?: number;
-  /** The stream may have gone on. */
+  /** A lower bound, because the stream may have received new messages. */
   readonly lastSequence?: number;
 }
 
@@ -38,14 +38,14 @@ export interface FoundStream {
 }
 
 /** Compares a stream for restores, sites and drills. The caller decides which deviations it tolerates. Pure. */
-export function compareStream(expected: ExpectedStream, found: FoundStream): readonly Deviation[] {
+export function compareStream(expected: ExpectedStream, actual: FoundStream): readonly Deviation[] {
   const { counters, config, consumers, outline } = expected;
   return [
-    ...(counters ? compareCounters(counters, found.info.state) : []),
-    ...(outline ? compareMessages(outline, found.outline) : []),
-    ...(config ? compareConfig(config, found.info.config) : []),
+    ...(counters ? compareCounters(counters, actual.info.state) : []),
+    ...(outline ? compareMessages(outline, actual.outline) : []),
+    ...(config ? compareConfig(config, actual.info.config) : []),
     ...(consumers
-      ? compareConsumers(consumers, found.consumers ?? [], found.silentConsumers ?? [], found.info.state.first_seq)
+      ? compareConsumers(consumers, actual.consumers ?? [], actual.silentConsumers ?? [], actual.info.state.first_seq)
       : []),
   ];
 }
@@ -76,18 +76,20 @@ function compareCount(expected: NonNullable<ExpectedCounters["messages"]>, count
   return [{ code: "removed-messages", text: `${backedUp - count} of ${backedUp} messages were removed ${reasons}` }];
 }
 
-function compareMessages(expected: Outline, found: Outline | undefined): readonly Deviation[] {
-  const texts = compareOutlines(expected, found ?? { sequences: new SequenceRanges(), runs: [] });
+function compareMessages(expected: Outline, actual: Outline | undefined): readonly Deviation[] {
+  const texts = compareOutlines(expected, actual ?? { sequences: new SequenceRanges(), runs: [] });
   return texts.map((text) => ({ code: "other-messages", text }));
 }
 
-function compareConfig({ values, only }: ExpectedConfig, found: StreamConfig): readonly Deviation[] {
-  const fields = differingFields(comparable(values), comparable(found)).filter((one) => only?.includes(one) ?? true);
+function compareConfig({ values, only }: ExpectedConfig, actual: StreamConfig): readonly Deviation[] {
+  const fields = differingFields(comparable(values), comparable(actual)).filter(
+    (field) => only?.includes(field) ?? true,
+  );
   if (fields.length === 0) return [];
-  const text = `the stream configuration differs: ${describeFields(fields, values, found).join("; ")}`;
+  const text = `the stream configuration differs: ${describeFields(fields, values, actual).join("; ")}`;
   return [{ code: "configuration", text }];
 }
 
-/** A restore may set where a source starts, and says so itself. */
+/** Ignores the start sequence of sources, which a restore may change and reports separately. */
 const comparable = (config: StreamConfig): ReturnType<typeof comparedStream> =>
   comparedStream({ ...config, sources: config.sources?.map(({ opt_start_seq: _, ...source }) => source) ?? null });

@@ -9,88 +9,107 @@ import { copiesNow, copyName, ignoreUnlessCancelled, type LiveCopy } from "../..
 import { mayRepeat } from "../../plan/plan-copies.ts";
 import type { PlannedCopy, RestoreTarget } from "../../plan/restore-plan.ts";
 
+// Makes replication resume after a restore. The restored stream is the origin, and a copy is a mirror or a source that
+// reads from it. `copies` is the plan for each, and `observed` is their state just after the origin was deleted.
+
 /** How long to wait for a source's first message from the restored origin. */
 const firstMessage: Patience = { withinMs: 1_000, everyMs: 100 };
 
-const isOwn = (copy: PlannedCopy, live: LiveCopy): boolean =>
+const isSameCopy = (copy: PlannedCopy, live: LiveCopy): boolean =>
   copyName(live) === copy.stream && sourceKey(live.source) === copy.source;
 
 /**
- * Sets `opt_start_seq` where the plan has one. Call it while the origin does not exist: no copy moves then. It changes
- * nothing else, so a kill leaves nothing to fix. Returns a note for each copy that could not be changed.
+ * Sets the planned `opt_start_seq` of each source. Call this while the origin does not exist, so that no copy can
+ * advance. A crash leaves nothing to repair. Returns a note for each copy that could not be updated.
  */
 export function setCopyStarts(
   api: JetStreamApi,
   copies: readonly PlannedCopy[],
-  before: readonly LiveCopy[],
+  observed: readonly LiveCopy[],
 ): Promise<string[]> {
-  const failed = ({ stream, startSequence }: PlannedCopy, why: string): string =>
-    `"${stream}" may re-copy all messages, because opt_start_seq ${startSequence} could not be set on its source. Cause: ${why}`;
+  const failureNote = ({ stream, startSequence }: PlannedCopy, reason: string): string =>
+    `"${stream}" may re-copy all messages, because opt_start_seq ${startSequence} could not be set on its source. Cause: ${reason}`;
   const starting = copies.filter(({ startSequence }) => startSequence !== undefined);
-  return eachStream({ api, before }, starting, failed, (home, info, own) =>
-    setStarts(home, info, own, (copy) => copy.startSequence),
+  return updateEachStream({ api, observed }, starting, failureNote, (copyApi, info, streamCopies) =>
+    setStarts(copyApi, info, streamCopies, (copy) => copy.startSequence),
   );
 }
 
 /**
- * Makes copies ask the restored origin at once. By themselves they do so after 10 to 30 s, or up to 2 minutes if it was
- * gone for long. Nothing hurries a mirror with one replica. `before`: the copies as they were when the origin had
- * just gone. Returns notes.
+ * Reconnects the copies to the restored origin, and returns notes. On their own they retry after 10 to 30 s, or up to 2
+ * minutes after a long outage. A mirror with one replica cannot be made to reconnect sooner.
  */
 export async function wakeCopies(
   context: Context,
   api: JetStreamApi,
   copies: readonly PlannedCopy[],
-  before: readonly LiveCopy[],
+  observed: readonly LiveCopy[],
 ): Promise<string[]> {
-  const failed = ({ stream }: PlannedCopy, why: string): string =>
-    `"${stream}" may take 2 minutes to resume copying, because it was not reconnected. Cause: ${why}`;
+  const failureNote = ({ stream }: PlannedCopy, reason: string): string =>
+    `"${stream}" may take 2 minutes to resume copying, because it was not reconnected. Cause: ${reason}`;
   const waking = copies.filter(({ kind, reconnects }) => kind === "mirror" || reconnects);
-  const left: string[] = [];
-  const notes = await eachStream({ api, before }, waking, failed, async (home, info, own) => {
-    if (info.config.mirror) return await electAgain(uncancelled(context), home, info);
-    const [first] = own as [PlannedCopy];
-    const live = before.find((one) => isOwn(first, one));
-    if (live && mayRepeat(live, api.serverVersion, Date.parse(info.ts ?? "") - Date.parse(live.info.ts ?? "")))
-      left.push(failed(first, "reconnecting can cause duplicates on this server version"));
-    else await reconnectSources(home, info.config, (source) => own.some((copy) => copy.source === sourceKey(source)));
+  const skipped: string[] = [];
+  const notes = await updateEachStream({ api, observed }, waking, failureNote, async (copyApi, info, streamCopies) => {
+    if (info.config.mirror) return await stepDownLeader(uncancelled(context), copyApi, info);
+    const [first] = streamCopies as [PlannedCopy];
+    const live = observed.find((candidate) => isSameCopy(first, candidate));
+    const elapsedMs = Date.parse(info.ts ?? "") - Date.parse(live?.info.ts ?? "");
+    if (live && mayRepeat(live, api.serverVersion, elapsedMs)) {
+      skipped.push(failureNote(first, "reconnecting can cause duplicates on this server version"));
+      return;
+    }
+    await reconnectSources(copyApi, info.config, (source) =>
+      streamCopies.some((copy) => copy.source === sourceKey(source)),
+    );
   });
-  return [...notes, ...left, ...(await takeStartsBack(uncancelled(context), api, copies, before))];
+  return [...notes, ...skipped, ...(await revertStarts(uncancelled(context), api, copies, observed))];
 }
 
 /**
- * A source needs its `opt_start_seq` until it has a message of the restored origin: a new leader would start again
- * otherwise. Afterwards it does harm if the origin is ever created again, so it is taken back where one comes soon.
+ * Reverts `opt_start_seq` on the sources that copy a message soon, and returns a note for the others. A source needs
+ * the setting until its first message, or a new leader would start over. Afterwards it would skip messages if the
+ * origin is ever recreated.
  */
-async function takeStartsBack(
+async function revertStarts(
   context: Context,
   api: JetStreamApi,
   copies: readonly PlannedCopy[],
-  before: readonly LiveCopy[],
+  observed: readonly LiveCopy[],
 ): Promise<string[]> {
-  const hasCopied = async (copy: PlannedCopy): Promise<boolean> => {
-    const [now] = await copiesNow(
-      api,
-      before.filter((one) => isOwn(copy, one)).map((one) => known.get(copy) ?? one),
-    );
-    if (now) known.set(copy, now);
-    return now !== undefined && now.seen >= copy.continuesAt;
-  };
-  const known = new Map<PlannedCopy, LiveCopy>();
-  const all = copies.filter(({ startSequence }) => startSequence !== undefined);
-  const waiting = new Set(all);
-  await until(context, firstMessage, async () => {
-    for (const copy of waiting) if (await hasCopied(copy)) waiting.delete(copy);
-    return waiting.size === 0;
-  });
-  const stays = ({ stream, startSequence }: PlannedCopy): string =>
+  const changed = copies.filter(({ startSequence }) => startSequence !== undefined);
+  const idle = await awaitFirstMessages(context, api, changed, observed);
+  const resumed = changed.filter((copy) => !idle.has(copy));
+  const reminder = ({ stream, startSequence }: PlannedCopy): string =>
     `a source of "${stream}" still has opt_start_seq ${startSequence}. Remove the setting once the stream has copied a new message`;
-  const done = all.filter((copy) => !waiting.has(copy));
-  const startOf = (copy: PlannedCopy): unknown => before.find((one) => isOwn(copy, one))?.source.opt_start_seq;
-  return [
-    ...[...waiting].map(stays),
-    ...(await eachStream({ api, before }, done, stays, (home, info, own) => setStarts(home, info, own, startOf))),
-  ];
+  const originalStart = (copy: PlannedCopy): unknown =>
+    observed.find((live) => isSameCopy(copy, live))?.source.opt_start_seq;
+  const failures = await updateEachStream({ api, observed }, resumed, reminder, (copyApi, info, streamCopies) =>
+    setStarts(copyApi, info, streamCopies, originalStart),
+  );
+  return [...Array.from(idle, reminder), ...failures];
+}
+
+/** Waits briefly for each copy's first message from the restored origin. Returns the copies that still have none. */
+async function awaitFirstMessages(
+  context: Context,
+  api: JetStreamApi,
+  copies: readonly PlannedCopy[],
+  observed: readonly LiveCopy[],
+): Promise<ReadonlySet<PlannedCopy>> {
+  const lastObserved = new Map<PlannedCopy, LiveCopy>();
+  const hasCopied = async (copy: PlannedCopy): Promise<boolean> => {
+    const previous = observed.filter((live) => isSameCopy(copy, live)).map((live) => lastObserved.get(copy) ?? live);
+    const [current] = await copiesNow(api, previous);
+    if (!current) return false;
+    lastObserved.set(copy, current);
+    return current.seen >= copy.continuesAt;
+  };
+  const idle = new Set(copies);
+  await until(context, firstMessage, async () => {
+    for (const copy of idle) if (await hasCopied(copy)) idle.delete(copy);
+    return idle.size === 0;
+  });
+  return idle;
 }
 
 async function setStarts(
@@ -100,14 +119,14 @@ async function setStarts(
   startOf: (copy: PlannedCopy) => unknown,
 ): Promise<void> {
   const sources = (config.sources ?? []).map((source): StreamSource => {
-    const copy = copies.find((one) => one.source === sourceKey(source));
+    const copy = copies.find((candidate) => candidate.source === sourceKey(source));
     return copy ? { ...source, opt_start_seq: startOf(copy) } : source;
   });
   await api.updateStream({ ...config, sources });
 }
 
 /** A new leader connects to the origin at once. */
-async function electAgain(context: Context, api: JetStreamApi, { config, cluster }: StreamInfo): Promise<void> {
+async function stepDownLeader(context: Context, api: JetStreamApi, { config, cluster }: StreamInfo): Promise<void> {
   const followers = cluster?.replicas ?? [];
   if (followers.length === 0 || !followers.every(({ current }) => current)) return;
   await api.request(`STREAM.LEADER.STEPDOWN.${config.name}`);
@@ -118,39 +137,44 @@ async function electAgain(context: Context, api: JetStreamApi, { config, cluster
   });
 }
 
-/** Attaches the sources that a killed restore left detached, and returns the account as it is then. */
+/** Reattaches the sources that an interrupted restore left detached, and returns the updated target. */
 export async function attachLeftSources(api: JetStreamApi, target: RestoreTarget): Promise<RestoreTarget> {
   if (!target.streams.some(({ config }) => isDetached(config))) return target;
-  const attach = async (info: StreamInfo): Promise<StreamInfo> =>
-    (isDetached(info.config) && (await api.updateStream(withAllSources(info.config)).catch(ignoreUnlessCancelled))) ||
-    info;
+  const attach = async (info: StreamInfo): Promise<StreamInfo> => {
+    if (!isDetached(info.config)) return info;
+    return (await api.updateStream(withAllSources(info.config)).catch(ignoreUnlessCancelled)) ?? info;
+  };
   return { ...target, streams: await Promise.all(target.streams.map(attach)) };
 }
 
-/** Origins are restored side by side, and two updates of one copy would undo each other. */
-const turns = new WeakMap<JetStreamApi, Promise<unknown>>();
+/** Serializes updates. Origins are restored concurrently, and two read-modify-write cycles on one copy would race. */
+const updateQueues = new WeakMap<JetStreamApi, Promise<unknown>>();
 
-/** `before` tells in which account each copy is. */
-async function eachStream(
-  { api, before }: { readonly api: JetStreamApi; readonly before: readonly LiveCopy[] },
+/**
+ * Calls `change` once for each stream among `copies`, with the API of that stream's account. Returns failures as notes.
+ */
+async function updateEachStream(
+  { api, observed }: { readonly api: JetStreamApi; readonly observed: readonly LiveCopy[] },
   copies: readonly PlannedCopy[],
-  failed: (copy: PlannedCopy, why: string) => string,
-  change: (home: JetStreamApi, info: StreamInfo, own: readonly PlannedCopy[]) => Promise<void>,
+  failureNote: (copy: PlannedCopy, reason: string) => string,
+  change: (copyApi: JetStreamApi, info: StreamInfo, streamCopies: readonly PlannedCopy[]) => Promise<void>,
 ): Promise<string[]> {
   const notes: string[] = [];
-  for (const [name, own] of Map.groupBy(copies, ({ stream }) => stream)) {
-    const live = before.find((one) => copyName(one) === name);
-    const home = live?.home?.api ?? api;
+  for (const [name, streamCopies] of Map.groupBy(copies, ({ stream }) => stream)) {
+    const live = observed.find((candidate) => copyName(candidate) === name);
+    const copyApi = live?.home?.api ?? api;
     const changeOne = async (): Promise<void> => {
       try {
-        const info = await home.findStream(live?.info.config.name ?? name);
-        if (info) await change(home, info, own);
+        const info = await copyApi.findStream(live?.info.config.name ?? name);
+        if (info) await change(copyApi, info, streamCopies);
       } catch (error) {
-        notes.push(...own.map((copy) => failed(copy, error instanceof Error ? error.message : String(error))));
+        notes.push(
+          ...streamCopies.map((copy) => failureNote(copy, error instanceof Error ? error.message : String(error))),
+        );
       }
     };
-    const done = (turns.get(home) ?? Promise.resolve()).then(changeOne);
-    turns.set(home, done);
+    const done = (updateQueues.get(copyApi) ?? Promise.resolve()).then(changeOne);
+    updateQueues.set(copyApi, done);
     await done;
   }
   return notes;

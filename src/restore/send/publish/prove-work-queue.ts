@@ -8,8 +8,8 @@ import { proveRestored, type ReadBack } from "../read-back.ts";
 import { overtakenNotes, recreateConsumers } from "./recreate-consumers.ts";
 
 /**
- * Proves a replicated work queue like `proveRestored`, and creates the consumers again that somebody else has created
- * while the archive arrived. They lose nothing by that: a work queue has only unacknowledged messages.
+ * Verifies a replicated work queue like `proveRestored`, and recreates the consumers that another client created during
+ * the transfer. That loses nothing, because a work queue holds only unacknowledged messages.
  */
 export async function proveWorkQueue(context: Context, session: Session, prepared: PreparedRestore): Promise<ReadBack> {
   const { api } = session;
@@ -19,18 +19,20 @@ export async function proveWorkQueue(context: Context, session: Session, prepare
     config.durable_name && plan.expected.consumers.includes(name) ? name : [],
   );
   const halfStarted = mayBeHalfStarted ? await findHalfStarted(context, api, plan.stream, durables) : [];
-  // Those count their deliveries from 0.
-  const consumers = facts.consumers.map((one) => (halfStarted.includes(one.name) ? { ...one, state: undefined } : one));
+  // A half-started consumer counts its deliveries from 0, so its backed-up position is not compared.
+  const consumers = facts.consumers.map((consumer) =>
+    halfStarted.includes(consumer.name) ? { ...consumer, state: undefined } : consumer,
+  );
   const {
     info,
     outcome: { overtaken = [], ...outcome },
   } = await proveRestored(session, { ...prepared, facts: { ...facts, consumers } }, context);
-  const again = facts.consumers.filter(({ name }) => halfStarted.includes(name) || overtaken.includes(name));
-  for (const consumer of again) {
+  const toRecreate = facts.consumers.filter(({ name }) => halfStarted.includes(name) || overtaken.includes(name));
+  for (const consumer of toRecreate) {
     await api.request(`CONSUMER.DELETE.${plan.stream}.${consumer.name}`).catch(ignoring("API_ERROR", "TIMEOUT"));
     await recreateConsumers(api, plan.config, { ...facts, consumers: [consumer] });
   }
-  const names = again.map(({ name }) => name);
+  const names = toRecreate.map(({ name }) => name);
   const outdated = outcome.consumers.filter(({ name }) => names.includes(name)).map(({ text }) => text);
   const notes = [...outcome.notes.filter((note) => !outdated.includes(note)), ...overtakenNotes(names)];
   return { info, outcome: { ...outcome, notes } };

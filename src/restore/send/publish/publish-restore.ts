@@ -20,7 +20,7 @@ import { gapConfig, type Interim, interimConfig } from "./interim-config.ts";
 import { MessagePublisher } from "./message-publisher.ts";
 import { recreateConsumers } from "./recreate-consumers.ts";
 
-const nothing = new Uint8Array(0);
+const emptyBytes = new Uint8Array(0);
 
 /**
  * Restores a stream in memory to a server that cannot restore its archive: creates the stream, adds the messages with
@@ -45,30 +45,32 @@ export async function publishRestore(
   const interim = interimConfig(inHomeCluster(prepared, config), api.serverVersion, id);
   try {
     const wantsMirror = plan.route === "through-mirror" && facts.messages > 0;
-    const { refused, removed = new RemovedHeaders() } = wantsMirror ? await copy(context, session, prepared, id) : {};
-    const mirror = wantsMirror && refused === undefined;
-    if (!mirror) await api.createStream(interim.config);
-    await fill(context, session, prepared, { interim, removed, mirror });
+    const { refused, removed = new RemovedHeaders() } = wantsMirror
+      ? await tryMirrorCopy(context, session, prepared, id)
+      : {};
+    const isMirrored = wantsMirror && refused === undefined;
+    if (!isMirrored) await api.createStream(interim.config);
+    await publishRemaining(context, session, prepared, { interim, removed, isMirrored });
     context.onEvent?.({ kind: "finishing", stream: config.name });
     const consumers = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name));
-    const notes = await settle(session, config, () => recreateConsumers(api, config, { ...facts, consumers }));
-    if (mirror) await api.deleteStream(interimNames.origin(config.name, id));
+    const notes = await finalizeStream(session, config, () => recreateConsumers(api, config, { ...facts, consumers }));
+    if (isMirrored) await api.deleteStream(interimNames.origin(config.name, id));
     const published = `messages were republished with new timestamps because ${refused}`;
     return [...(refused === undefined ? [] : [published]), ...removed.notes(), ...notes];
   } catch (error) {
     await removeInterim(session, config.name, id);
-    throw failed(config.name, error);
+    throw toRestoreError(config.name, error);
   }
 }
 
 interface Filling {
   readonly interim: Interim;
   readonly removed: RemovedHeaders;
-  readonly mirror: boolean;
+  readonly isMirrored: boolean;
 }
 
 /** What a server says if it has no room for the temporary stream. Its own limits are not visible beforehand. */
-const noRoom: ReadonlySet<unknown> = new Set([
+const capacityErrorCodes: ReadonlySet<unknown> = new Set([
   ApiErrorCode.storageExceeded,
   ApiErrorCode.insufficientResources,
   ApiErrorCode.streamsLimit,
@@ -76,33 +78,33 @@ const noRoom: ReadonlySet<unknown> = new Set([
 ]);
 
 /** Returns the reason if the server has no room for the copy. Nothing is left of it then. */
-async function copy(
+async function tryMirrorCopy(
   context: EventContext<StreamRestoreEvent>,
   session: Session,
   prepared: PreparedRestore,
   id: string,
 ): Promise<{ readonly refused?: string; readonly removed: RemovedHeaders }> {
   const { plan, facts, source, edit, content } = prepared;
-  const left = new RemovedHeaders();
+  const droppedHeaders = new RemovedHeaders();
   const refusal = await copyByMirror(context, session, {
     source,
     cut: edit?.spec,
     watch: {
       begin: () => (batch) => {
-        for (const { headers } of messagesOf(batch)) left.add(leftOutByMirrors(headers));
+        for (const { headers } of messagesOf(batch)) droppedHeaders.add(leftOutByMirrors(headers));
       },
     },
     config: inHomeCluster(prepared, plan.config),
     id,
     messages: facts.messages,
     lastSequence: facts.lastSequence,
-    onProgress: (messages) => context.onEvent?.(sending(prepared, messages)),
+    onProgress: (messages) => context.onEvent?.(progressEvent(prepared, messages)),
   }).catch(async (error: unknown) => {
-    if (!isRelightError(error) || !noRoom.has(error.context.errCode)) throw error;
+    if (!isRelightError(error) || !capacityErrorCodes.has(error.context.errCode)) throw error;
     if (content.unpublishable) throw error;
     return error;
   });
-  if (!refusal) return { removed: left };
+  if (!refusal) return { removed: droppedHeaders };
   return {
     refused: `there was no capacity for a temporary file stream (${refusal.message})`,
     removed: new RemovedHeaders(),
@@ -114,27 +116,27 @@ async function* messagesToPublish(
   { signal }: Context,
   { source, plan, edit }: PreparedRestore,
 ): AsyncGenerator<Message[]> {
-  const found: Message[] = [];
-  const begin = () => (batch: EntryBatch) => void found.push(...messagesOf(batch));
+  const pending: Message[] = [];
+  const begin = () => (batch: EntryBatch) => void pending.push(...messagesOf(batch));
   for await (const _part of readEdited(source, { format: "v2", config: plan.config, cut: edit?.spec, signal, begin })) {
-    yield found.splice(0);
+    yield pending.splice(0);
   }
-  yield found;
+  yield pending;
 }
 
 /** Publishes the missing messages: all of them, or after a mirror only the gap after the last message. */
-async function fill(
+async function publishRemaining(
   context: EventContext<StreamRestoreEvent>,
   session: Session,
   prepared: PreparedRestore,
-  { interim, removed, mirror }: Filling,
+  { interim, removed, isMirrored }: Filling,
 ): Promise<void> {
   const { api } = session;
   const { plan, facts } = prepared;
   const { name } = plan.config;
   const last = facts.streamLastSequence;
-  if (mirror && facts.lastSequence === last) return;
-  if (mirror) await api.updateStream(gapConfig(interim));
+  if (isMirrored && facts.lastSequence === last) return;
+  if (isMirrored) await api.updateStream(gapConfig(interim));
   else {
     // On every version, a purge up to a future sequence makes that the next sequence.
     const first = facts.messages > 0 ? facts.firstSequence : last + 1;
@@ -143,7 +145,7 @@ async function fill(
   }
   const publisher = new MessagePublisher(context, api.connection, {
     stream: name,
-    first: mirror ? facts.lastSequence + 1 : facts.firstSequence,
+    first: isMirrored ? facts.lastSequence + 1 : facts.firstSequence,
     inboxPrefix: session.apiOptions.inboxPrefix,
   });
   const rules = {
@@ -152,14 +154,14 @@ async function fill(
     allowRollups: plan.config.allow_rollup_hdrs === true,
     allowTtl: plan.config.allow_msg_ttl === true,
   };
-  const gapTo = mirror ? interim.gapStored : interim.gapTo;
+  const gapTo = isMirrored ? interim.gapStored : interim.gapTo;
   try {
     let gaps = 0;
     const fillUpTo = async (sequence: number): Promise<void> => {
-      for (; publisher.next < sequence; gaps++) await publisher.publish(gapTo, nothing, nothing);
+      for (; publisher.next < sequence; gaps++) await publisher.publish(gapTo, emptyBytes, emptyBytes);
     };
     let published = 0;
-    for await (const messages of mirror ? [] : messagesToPublish(context, prepared)) {
+    for await (const messages of isMirrored ? [] : messagesToPublish(context, prepared)) {
       for (const message of messages) {
         await fillUpTo(message.sequence);
         const { block, removed: names } = withoutActedUpon(message.headers, message.sequence, rules);
@@ -167,7 +169,7 @@ async function fill(
         await publisher.publish(interim.publishTo(message.subject), block, message.payload);
       }
       published += messages.length;
-      context.onEvent?.(sending(prepared, published));
+      context.onEvent?.(progressEvent(prepared, published));
     }
     await fillUpTo(last + 1);
     await publisher.drained();
@@ -184,17 +186,21 @@ async function fill(
  * Sets the final configuration and creates the consumers. Retention `interest` comes last: without consumers the server
  * would delete the messages.
  */
-async function settle<Made>({ api }: Session, config: StreamConfig, consumers: () => Promise<Made>): Promise<Made> {
+async function finalizeStream<Result>(
+  { api }: Session,
+  config: StreamConfig,
+  consumers: () => Promise<Result>,
+): Promise<Result> {
   const interest = config.retention === "interest";
   const { sealed, ...open } = config;
   const first = interest ? { ...open, retention: "limits" as const } : open;
   await api.updateStream(first);
-  const made = await consumers();
+  const result = await consumers();
   if (interest || sealed) await api.updateStream(config);
-  return made;
+  return result;
 }
 
-function sending({ plan, backup, facts }: PreparedRestore, messages: number): StreamRestoreEvent {
+function progressEvent({ plan, backup, facts }: PreparedRestore, messages: number): StreamRestoreEvent {
   const { storedBytes: archiveBytes } = backup;
   const bytes = Math.round((archiveBytes * messages) / Math.max(1, facts.messages));
   return { kind: "sending", stream: plan.stream, bytes, totalBytes: archiveBytes };
@@ -204,14 +210,14 @@ function sending({ plan, backup, facts }: PreparedRestore, messages: number): St
 async function removeInterim({ api }: Session, stream: string, id: string): Promise<void> {
   try {
     await api.deleteStream(interimNames.origin(stream, id));
-    const found = await api.findStream(stream);
-    if (found?.config.description === interimNames.description(id)) await api.deleteStream(stream);
+    const info = await api.findStream(stream);
+    if (info?.config.description === interimNames.description(id)) await api.deleteStream(stream);
   } catch {
     // The connection may be gone.
   }
 }
 
-function failed(stream: string, error: unknown): unknown {
+function toRestoreError(stream: string, error: unknown): unknown {
   if (!isRelightError(error, "API_ERROR")) return error;
   if (error.context.errCode === ApiErrorCode.streamNameInUse) {
     return new RelightError("STREAM_EXISTS", `Stream "${stream}" already exists`, {

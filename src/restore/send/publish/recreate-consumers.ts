@@ -14,9 +14,9 @@ import type { PreparedRestore } from "../../plan/prepare-restore.ts";
 import { startWithin } from "./start-within.ts";
 
 /**
- * The configuration to create a consumer again. If it had started, it now starts after its acknowledgement floor,
- * because no request can set a position. It needs no start if its acknowledged messages are gone, as in a work queue. Its
- * application can then go on updating it with its own deliver policy. Pure.
+ * The configuration that recreates a consumer. A create request cannot set a position, so a consumer that had started
+ * gets a start sequence after its ack floor. If the acknowledged messages are gone, as in a work queue, it keeps its
+ * deliver policy, so that its application's updates still succeed. Pure.
  */
 export function recreatedConsumer(
   { name, config, state }: ConsumerFacts,
@@ -25,14 +25,14 @@ export function recreatedConsumer(
   firstSequence = 1,
 ): Readonly<Record<string, unknown>> {
   const { metadata, ...rest } = config as { readonly metadata?: Readonly<Record<string, string>> | null };
-  const made: Record<string, unknown> = { ...rest, name };
-  const kept = Object.entries(metadata ?? {}).filter(([key]) => !key.startsWith("_nats."));
-  if (kept.length > 0) made.metadata = Object.fromEntries(kept);
-  const adapted = withFields(made, adaptConsumer(made, { stream, version }).fields);
+  const fields: Record<string, unknown> = { ...rest, name };
+  const userMetadata = Object.entries(metadata ?? {}).filter(([key]) => !key.startsWith("_nats."));
+  if (userMetadata.length > 0) fields.metadata = Object.fromEntries(userMetadata);
+  const adapted = withFields(fields, adaptConsumer(fields, { stream, version }).fields);
   const floor = state?.ack_floor.stream_seq ?? 0;
   // A consumer of new messages may have started without receiving any yet.
-  const begun = floor >= firstSequence || (state !== undefined && (config.deliver_policy ?? "all") !== "all");
-  if (begun && stream.retention !== "workqueue") {
+  const hasStarted = floor >= firstSequence || (state !== undefined && (config.deliver_policy ?? "all") !== "all");
+  if (hasStarted && stream.retention !== "workqueue") {
     return {
       ...withFields(adapted, { opt_start_time: null }),
       deliver_policy: "by_start_sequence",
@@ -42,7 +42,7 @@ export function recreatedConsumer(
   return adapted;
 }
 
-/** Creates the consumers of an archive. Returns a sentence if somebody else was quicker. Throws what the API throws. */
+/** Creates the consumers of an archive. Returns a note if another client had created any first. Throws API errors. */
 export async function recreateConsumers(
   api: JetStreamApi,
   stream: StreamConfig,
@@ -50,12 +50,12 @@ export async function recreateConsumers(
 ): Promise<string[]> {
   const { consumers, streamLastSequence } = facts;
   const first = facts.messages > 0 ? facts.firstSequence : Number.POSITIVE_INFINITY;
-  const taken: string[] = [];
+  const replaced: string[] = [];
   for (const consumer of consumers) {
     const config = startWithin(recreatedConsumer(consumer, stream, api.serverVersion, first), streamLastSequence);
-    if ((await createConsumer(api, stream.name, consumer.name, config)) > 1) taken.push(consumer.name);
+    if ((await createConsumer(api, stream.name, consumer.name, config)) > 1) replaced.push(consumer.name);
   }
-  return overtakenNotes(taken);
+  return overtakenNotes(replaced);
 }
 
 export function overtakenNotes(names: readonly string[]): string[] {
@@ -66,12 +66,12 @@ export function overtakenNotes(names: readonly string[]): string[] {
   ];
 }
 
-/** A controller may be quicker each time. */
-const attempts = 5;
+/** A controller may win the race again after each deletion. */
+const maxAttempts = 5;
 
 /**
- * A controller may have created the consumer already, at the start of the stream. No update can change that. Returns the
- * number of attempts.
+ * Creates a consumer, and returns the number of attempts. A controller may have created it first, at the start of the
+ * stream. No update can move that consumer, so it is deleted.
  */
 async function createConsumer(api: JetStreamApi, stream: string, name: string, config: object): Promise<number> {
   for (let attempt = 1; ; attempt++) {
@@ -79,7 +79,7 @@ async function createConsumer(api: JetStreamApi, stream: string, name: string, c
       await api.request(`CONSUMER.CREATE.${stream}.${name}`, { stream_name: stream, config });
       return attempt;
     } catch (error) {
-      if (attempt === attempts || !isRelightError(error) || error.context.errCode === undefined) throw error;
+      if (attempt === maxAttempts || !isRelightError(error) || error.context.errCode === undefined) throw error;
       await api.request(`CONSUMER.DELETE.${stream}.${name}`).catch(() => Promise.reject(error));
     }
   }
@@ -124,8 +124,10 @@ export async function recreateDropped(
 ): Promise<void> {
   const consumers = facts.consumers
     .filter(({ name }) => names.includes(name))
-    .map((one) =>
-      isLongLivedConsumer(one.config) && canBeReset(one.config, api.serverVersion) ? { ...one, state: undefined } : one,
+    .map((consumer) =>
+      isLongLivedConsumer(consumer.config) && canBeReset(consumer.config, api.serverVersion)
+        ? { ...consumer, state: undefined }
+        : consumer,
     );
   await recreateConsumers(api, stream, { ...facts, consumers });
 }
