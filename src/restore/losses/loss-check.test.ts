@@ -1,0 +1,214 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { refuse } from "../../../test/support/memory-jetstream/memory-jetstream.ts";
+import { MergeScene, outcomeText } from "../../../test/support/memory-jetstream/merge-scene.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import type { EndedStream } from "../job/loss-review.ts";
+import { RestoreJob } from "../job/restore-job.ts";
+import type { Choices } from "../plan/choices.ts";
+import { observeTarget } from "../plan/observe-target.ts";
+import type { RestorePlan } from "../plan/restore-plan.ts";
+import { readKnownBackups } from "./find-losses.ts";
+import { LossCheck } from "./loss-check.ts";
+
+/** The `early` backup has 15 messages, and the `last` one 10 more on another subject. Then the stream was purged. */
+async function afterPurge(settings: Partial<StreamConfig> = {}) {
+  const scene = new MergeScene(settings);
+  scene.publish(15, "orders.a");
+  const early = await scene.backUp();
+  scene.publish(10, "orders.b");
+  const last = await scene.backUp();
+  const { messages } = scene.stream;
+  scene.stream.purge();
+  await scene.backUp();
+  return { scene, early, last, messages };
+}
+
+interface Review extends Partial<EndedStream> {
+  readonly choices?: Partial<Choices>;
+  /** Stands for the restore: it runs after the job has observed the server, and before the check. */
+  readonly restore?: () => unknown;
+}
+
+/** Runs the check as it runs after a merge of the source. */
+async function review(scene: MergeScene, source: BackupSource, { choices, restore, ...ended }: Review = {}) {
+  const { repository, server } = scene;
+  await using job = new RestoreJob(server.session, {
+    repository,
+    tool: "test",
+    choices: { ifExists: "merge", ...choices },
+  });
+  const check = new LossCheck(job, await readKnownBackups(job, [source]), await observeTarget(server.session));
+  restore?.();
+  const { report, compared } = await check.of({ plan: planOf(scene), sources: [source], returned: 0, ...ended }, true);
+  const reasons = report?.onlyInBackup.map(({ reason }) => reason);
+  return { report, compared, reasons, missing: compared.map(({ missing }) => missing) };
+}
+
+const planOf = ({ name, stream }: MergeScene, fields: object = {}): RestorePlan =>
+  ({ stream: name, action: "merge", config: stream.config, merge: { way: "swap" }, ...fields }) as RestorePlan;
+
+const shared = await afterPurge();
+
+describe("the check after a restore that leaves 15 of 25 messages on the server", () => {
+  const { scene, early, last, messages } = shared;
+  scene.stream.messages = messages.slice(0, 15);
+  const chosenEarly = scene.source(early, { chosenAt: early.takenAt });
+  const filter = { cut: { select: { subjects: ["orders.a"] } } };
+
+  it("records how many messages of the last backup before the loss are missing", async () => {
+    const { compared, report } = await review(scene, scene.source(early));
+    assert.deepEqual(compared, [{ backups: [last.takenAt], missing: 10 }]);
+    assert.deepEqual(
+      report?.onlyInBackup.map(({ count, isOpen }) => [count, isOpen]),
+      [[10, true]],
+    );
+  });
+
+  it("records a failed comparison as unknown, and not as nothing missing", async () => {
+    const restore = () => scene.server.intercept(/STREAM\.INFO/, refuse);
+    const { missing, report } = await review(scene, scene.source(early), { restore });
+    assert.deepEqual(missing, [null]);
+    assert.deepEqual(
+      report?.onlyInBackup.map(({ count, isOpen }) => [count, isOpen]),
+      [[null, true]],
+    );
+  });
+
+  it("trusts a restore that has read and verified all of that backup", async () => {
+    assert.deepEqual((await review(scene, scene.source(last))).compared, []);
+  });
+
+  const partial: Record<string, Review> = {
+    "filtered by subject": { choices: filter },
+    "filtered by subject, with other filters unset": {
+      choices: { cut: { select: { subjects: ["orders.a"], firstSequence: undefined } } },
+    },
+    "selected keys": { choices: { bucket: { keys: ["a"] } } },
+    "had failed writes": { hasFailures: true },
+    "was skipped": { plan: planOf(scene, { action: "skip", merge: undefined }) },
+    "only moved a consumer": { plan: planOf(scene, { merge: { moved: { isAlone: true } } }) },
+  };
+  for (const [title, options] of Object.entries(partial)) {
+    it(`compares after a restore that ${title}`, async () => {
+      assert.deepEqual((await review(scene, scene.source(last), options)).missing, [10]);
+    });
+  }
+
+  it("compares after a restore that salvaged the backup or ended before it", async () => {
+    const salvaged = Object.defineProperty(scene.source(last), "hasLostMessages", { value: true });
+    for (const source of [salvaged, scene.source(last, { seenUntil: last.takenAt })]) {
+      assert.deepEqual((await review(scene, source)).missing, [10]);
+      assert.equal(source.whole, undefined);
+    }
+  });
+
+  it("accepts the loss of what follows a chosen time or sequence", async () => {
+    const untilSequence = { choices: { cut: { select: { lastSequence: 15 } } } };
+    for (const result of [await review(scene, chosenEarly), await review(scene, scene.source(last), untilSequence)]) {
+      assert.deepEqual([result.missing, result.reasons], [[0], ["later"]]);
+    }
+    assert.deepEqual((await review(scene, scene.source(early), untilSequence)).missing, [10]);
+  });
+
+  it("accepts nothing if the restore to a chosen time changed nothing, or only some keys", async () => {
+    assert.deepEqual((await review(scene, chosenEarly, { plan: planOf(scene, { action: "skip" }) })).missing, [10]);
+    const plan = planOf(scene, { merge: undefined, keys: { kind: "key-value", to: early.takenAt, keys: [] } });
+    assert.deepEqual((await review(scene, chosenEarly, { plan, choices: { bucket: { keys: ["a"] } } })).missing, [10]);
+  });
+
+  it("counts a filtered restore only up to its chosen end", async () => {
+    const choices = { cut: { select: { subjects: ["orders.a"], lastSequence: 18 } } };
+    assert.deepEqual((await review(scene, scene.source(last), { choices })).missing, [3]);
+  });
+
+  it("counts a part as restored only if it was read and the stream cannot show it", async () => {
+    const choices = { cut: { select: { firstSequence: 22 } } };
+    const plan = planOf(scene, { merge: { way: "append" } });
+    assert.deepEqual((await review(scene, scene.source(last), { choices })).missing, [10]);
+    assert.deepEqual((await review(scene, scene.source(early), { choices, plan })).missing, [10]);
+    const [record] = (await review(scene, scene.source(last), { choices, plan })).compared;
+    assert.deepEqual([record?.missing, record?.isPart, record?.part?.firstSequence], [6, true, 22]);
+  });
+
+  it("records nothing for a restore under another name, or from another account", async () => {
+    assert.equal((await review(scene, chosenEarly, { choices: { as: "ORDERS" } })).report, undefined);
+    for (const other of [{ stream: "ORDERS_2" }, { account: "APP_2" }]) {
+      const source = scene.source({ ...early, ...other }, { chosenAt: early.takenAt });
+      assert.deepEqual((await review(scene, source)).compared, []);
+    }
+  });
+});
+
+describe("a loss", () => {
+  it("stays open until every part is restored", async () => {
+    const { scene, last } = await afterPurge();
+    await scene.undo({ cut: { select: { subjects: ["orders.a"] } } });
+    assert.equal(scene.stream.texts.length, 15);
+    assert.deepEqual(await scene.openLosses(), [last.takenAt]);
+    await scene.undo({ cut: { select: { subjects: ["orders.b"] } } });
+    assert.deepEqual(await scene.openLosses(), []);
+  });
+
+  it("counts messages as missing whose room older ones have taken", async () => {
+    const { scene, early, messages } = await afterPurge();
+    scene.configure({ max_msgs: 15 });
+    scene.stream.messages = messages.slice(0, 15);
+    assert.deepEqual((await review(scene, scene.source(early))).missing, [10]);
+  });
+
+  it("is not accepted by a merge to a time before an earlier loss", async () => {
+    const { scene, early } = await afterPurge();
+    scene.publish(20);
+    await scene.backUp();
+    scene.stream.purge();
+    const source = scene.source(early, { chosenAt: early.takenAt });
+    assert.deepEqual((await review(scene, source)).missing, [20, 0]);
+    const replaced = { plan: planOf(scene, { action: "replace", merge: undefined }), done: {} };
+    assert.deepEqual((await review(scene, source, replaced)).missing, [0, 0]);
+  });
+
+  it("is reported as unchecked if the repository cannot be read", async () => {
+    const { scene, early } = await afterPurge();
+    const repository = scene.repository.through(scene.repository.store);
+    scene.deniedReads = /./;
+    const { reasons, compared } = await review(Object.assign(scene, { repository }), scene.source(early));
+    assert.deepEqual([reasons, compared], [["unchecked"], []]);
+  });
+
+  it("stays open for the history that a tail leaves out", async () => {
+    const { scene, last } = await afterPurge();
+    const source = scene.source(last, { start: { firstSequence: 21 } as never });
+    assert.equal(source.whole, undefined);
+    const created = { plan: planOf(scene, { action: "create", merge: undefined }), done: {} };
+    const { compared } = await review(scene, source, created);
+    const record = compared.find(({ backups }) => backups.includes(last.takenAt));
+    assert.deepEqual([record?.missing, record?.part?.firstSequence, record?.tail?.firstSequence], [20, 21, 21]);
+  });
+
+  it("stays open if lowered limits leave no room for any message", async () => {
+    for (const [original, lowered] of [
+      [{}, { max_msgs: 1 }],
+      [{}, { max_age: 1 }],
+      [{ max_age: 86_400e9 }, { max_age: 1 }],
+    ]) {
+      const { scene, last } = await afterPurge(original);
+      scene.publish(1);
+      scene.configure(lowered!);
+      const sources = [scene.source(last, { isBeforeLoss: true })];
+      assert.equal(outcomeText(await scene.undo({}, { sources })), "skipped");
+      assert.deepEqual(await scene.openLosses(), [last.takenAt]);
+    }
+  });
+
+  it("is resolved by an undo that finds nothing missing, but not by its dry run", async () => {
+    const { scene, last, messages } = await afterPurge();
+    scene.stream.messages = messages;
+    const sources = [scene.source(last, { isBeforeLoss: true })];
+    for (const dryRun of [true, false]) {
+      assert.equal(outcomeText(await scene.undo({ dryRun }, { sources })), "skipped");
+      assert.deepEqual(await scene.openLosses(), dryRun ? [last.takenAt] : []);
+    }
+  });
+});

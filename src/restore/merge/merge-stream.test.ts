@@ -1,0 +1,453 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { dropRequest, precededBy, refuse } from "../../../test/support/memory-jetstream/memory-jetstream.ts";
+import { errorReply } from "../../../test/support/memory-jetstream/memory-stream.ts";
+import {
+  letTimePass,
+  MergeScene,
+  outcomeText,
+  type UndoOptions,
+} from "../../../test/support/memory-jetstream/merge-scene.ts";
+import { SleeplessClock } from "../../../test/support/test-clock.ts";
+import { RelightError } from "../../errors.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { held, isMarked } from "../../jetstream/held-consumer.ts";
+import { interimNames } from "../../jetstream/restore-leftovers.ts";
+import { type AsideStage, setAside } from "../../jetstream/set-aside-config.ts";
+import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
+import { RepositoryJournal } from "../journal/repository-journal.ts";
+import { cancelUndo } from "./cancel-undo.ts";
+import { resetConsumer } from "./consumers/reset-consumer.ts";
+
+const all = ["m1", "m2", "m3", "m4", "m5"];
+const restoreId = "a".repeat(22);
+
+/** The stream was purged after the backup of m1 to m4, and now has m5. */
+async function afterPurge(settings: Partial<StreamConfig> = {}): Promise<MergeScene> {
+  const scene = new MergeScene(settings);
+  scene.publish(4);
+  scene.stream.setConsumer("ship", 0);
+  await scene.backUp();
+  scene.stream.purge();
+  scene.publish(1);
+  return scene;
+}
+
+const swap = async (scene: MergeScene, options?: UndoOptions): Promise<string> =>
+  outcomeText(await scene.undo({ append: false }, options));
+
+const openJournal = ({ repository, server }: MergeScene) => RepositoryJournal.open(repository, server.session);
+const journalEntry = async (scene: MergeScene) => (await openJournal(scene)).unfinished(scene.name);
+const positionOf = ({ stream }: MergeScene, name = "ship") => stream.consumers.get(name)?.delivered.stream_seq;
+
+/** Leaves the stream saved and deleted, as a crash in the middle of the swap would. */
+async function interruptAfterDeletion(scene: MergeScene, options?: UndoOptions): Promise<void> {
+  let isFailing = true;
+  scene.server.intercept(
+    /STREAM\.RESTORE\.ORDERS$/,
+    (proceed) => (isFailing && !scene.server.streams.has("ORDERS") ? refuse(proceed) : proceed()),
+    { times: 1_000 },
+  );
+  assert.notEqual(await swap(scene, options), "restored");
+  assert.ok(!scene.server.streams.has("ORDERS"));
+  isFailing = false;
+}
+
+describe("the swap of a merge", () => {
+  it("keeps the messages, consumers and settings that are newer than the backup or the plan", async () => {
+    const scene = await afterPurge();
+    scene.configure({ description: "new" });
+    const afterPlan = () => {
+      scene.publish(1);
+      scene.stream.setConsumer("late", 0);
+    };
+    assert.equal(await swap(scene, { afterPlan }), "restored");
+    assert.deepEqual(scene.stream.texts, [...all, "m6"]);
+    assert.deepEqual([...scene.stream.consumers.keys()].sort(), ["late", "ship"]);
+    assert.deepEqual([scene.stream.config.description, scene.stream.config.subjects], ["new", ["orders.>"]]);
+    assert.equal(await journalEntry(scene), undefined);
+    assert.equal((await scene.restores())[0]?.action, "merge");
+    assert.equal(await swap(scene), "skipped");
+  });
+
+  it("plans again if new messages take the room of lost ones", async () => {
+    const scene = await afterPurge({ max_msgs: 5, discard: "new" });
+    assert.equal(await swap(scene, { afterPlan: () => scene.publish(1) }), "restored");
+    assert.deepEqual(scene.stream.texts, [...all.slice(1), "m6"]);
+  });
+
+  it("merges a stream that a client creates during the transfer, with its consumers", async () => {
+    for (const consumers of [["ship"], ["late", "ship"]]) {
+      const scene = await afterPurge();
+      const { config } = scene.stream;
+      let isCreated = false;
+      const createAfterAccepting = async (proceed: () => unknown) => {
+        const reply = proceed();
+        if (isCreated || scene.server.streams.has("ORDERS")) return reply;
+        isCreated = true;
+        await letTimePass();
+        scene.server.create(config).add("orders.a", "late");
+        for (const name of consumers) scene.stream.setConsumer(name, 0);
+        return reply;
+      };
+      scene.server.intercept(/STREAM\.RESTORE\.ORDERS$/, createAfterAccepting, { times: 100 });
+      assert.equal(await swap(scene), "restored");
+      assert.deepEqual(scene.stream.texts, [...all, "late"]);
+      assert.deepEqual([...scene.stream.consumers.keys()].sort(), consumers);
+    }
+  });
+
+  it("resumes from the saved stream, and allows no other operation until then", async () => {
+    const scene = await afterPurge();
+    const sources = [scene.source(await scene.lastBackup())];
+    scene.configure({ description: "new" });
+    const { config } = scene.stream;
+    await interruptAfterDeletion(scene);
+    assert.deepEqual(await scene.restores(), []);
+    scene.server.create(config).add("orders.a", "late");
+    await assert.rejects(cancel(scene), /can no longer be cancelled/);
+    assert.match(outcomeText(await scene.undo({ append: true }, { sources })), /already started/);
+    const consumer = { name: "ship", former: [] };
+    assert.match(outcomeText(await scene.undo({ consumer }, { sources })), /has not finished/);
+    assert.equal(await swap(scene, { sources }), "restored");
+    assert.deepEqual(scene.stream.texts, [...all, "late"]);
+    assert.ok(scene.stream.consumers.has("ship"));
+  });
+
+  it("applies a filter only to the backup when it resumes, and keeps the live configuration", async () => {
+    const scene = await afterPurge();
+    const sources = [scene.source(await scene.lastBackup())];
+    scene.configure({ description: "new" });
+    await interruptAfterDeletion(scene);
+    await scene.undo({ cut: { select: { lastSequence: 2 } } }, { sources });
+    assert.deepEqual(scene.stream.texts, ["m1", "m2", "m5"]);
+    assert.equal(scene.stream.config.description, "new");
+  });
+
+  const obstacles: Record<string, [(scene: MergeScene) => unknown, RegExp]> = {
+    "the stream was recreated": [(scene) => scene.recreate(), /^PLAN_OUTDATED/],
+    "a mirror was added": [
+      ({ server }) => server.create({ name: "COPY", mirror: { name: "ORDERS" } }),
+      /^PLAN_OUTDATED/,
+    ],
+    "the server would reject the restore": [
+      ({ server }) =>
+        server.intercept(/STREAM\.RESTORE/, () => errorReply(ApiErrorCode.invalidStreamConfig), { times: 2 }),
+      /rejected the stream configuration/,
+    ],
+  };
+  for (const [title, [change, outcome]] of Object.entries(obstacles)) {
+    it(`changes nothing if ${title} after the plan`, async () => {
+      const scene = await afterPurge();
+      assert.match(await swap(scene, { afterPlan: () => change(scene) }), outcome);
+      assert.deepEqual(scene.server.changes, []);
+      assert.equal(await journalEntry(scene), undefined);
+    });
+  }
+
+  it("changes nothing if the backup is damaged", async () => {
+    const scene = await afterPurge();
+    const source = scene.source(await scene.lastBackup());
+    const afterPlan = () => {
+      source.read = () => {
+        throw new RelightError("ARCHIVE_DAMAGED", "damaged");
+      };
+    };
+    assert.match(await swap(scene, { sources: [source], afterPlan }), /^ARCHIVE_DAMAGED/);
+    assert.deepEqual(scene.server.changes, []);
+  });
+
+  it("changes nothing if the repository is read-only, which a dry run predicts", async () => {
+    const scene = await afterPurge();
+    scene.deniedWrites = /./;
+    for (const dryRun of [true, false]) await assert.rejects(scene.undo({ dryRun }), { code: "STORE_DENIED" });
+    assert.deepEqual(scene.server.changes, []);
+  });
+
+  it("changes nothing if asked to rename, or if another restore is filling the stream", async () => {
+    const scene = await afterPurge();
+    const sources = [scene.source(await scene.lastBackup())];
+    await assert.rejects(scene.undo({ as: "OTHER" }), { code: "USAGE" });
+    scene.configure({ description: interimNames.description(restoreId) });
+    assert.match(await swap(scene, { sources }), /^RESTORE_REFUSED/);
+    assert.deepEqual(scene.server.changes, []);
+  });
+
+  it("is refused for a work queue that only a source reads", async () => {
+    const scene = await afterPurge({ retention: "workqueue" });
+    scene.server.create({ name: "COPY", sources: [{ name: "ORDERS" }] });
+    assert.equal(outcomeText(await scene.undo({ evenIfConsumed: true, dryRun: true })), "planned");
+    scene.stream.consumers.clear();
+    assert.match(outcomeText(await scene.undo({ evenIfConsumed: true })), /only consumed by "COPY"/);
+    assert.deepEqual(scene.server.changes, []);
+  });
+
+  it("does not restore jobs that a worker may have finished, unless the operator asks", async () => {
+    const scene = await afterPurge({ retention: "workqueue" });
+    scene.stream.setConsumer("ship", 4);
+    assert.equal(await swap(scene), "skipped");
+    assert.deepEqual(await scene.restores(), []);
+    await scene.undo({ evenIfConsumed: true });
+    assert.deepEqual(scene.stream.texts, all);
+  });
+
+  it("deletes only the temporary streams of the merged stream, and none in a dry run", async () => {
+    const scene = await afterPurge();
+    const subjects = [interimNames.originSubject(restoreId)];
+    const others = [interimNames.origin("ORDERS_2", restoreId), interimNames.origin("ORDERS", "b".repeat(22))];
+    for (const name of [interimNames.origin("ORDERS", restoreId), ...others]) scene.server.create({ name, subjects });
+    await scene.undo({ dryRun: true });
+    assert.deepEqual(scene.server.changes, []);
+    assert.equal(await swap(scene), "restored");
+    assert.deepEqual([...scene.server.streams.keys()].sort(), ["ORDERS", ...others]);
+  });
+
+  it("releases the consumers that an interrupted swap left on hold, but not in a dry run", async () => {
+    const scene = new MergeScene();
+    scene.publish(1);
+    scene.stream.setConsumer("other", 0);
+    const { config } = scene.stream.setConsumer("ship", 0);
+    await scene.backUp();
+    scene.stream.setConsumer("ship", 0, held(config, 0));
+    for (const dryRun of [true, false]) {
+      assert.equal(outcomeText(await scene.undo({ dryRun })), "skipped");
+      assert.equal(isMarked(scene.stream.consumers.get("ship")!.config), dryRun);
+    }
+  });
+});
+
+describe("the merge of a recreated stream together with its mirror", () => {
+  const request = { purpose: "merge", streams: ["ORDERS", "COPY"] } as const;
+
+  async function withMirror(): Promise<MergeScene> {
+    const scene = new MergeScene();
+    const replicate = (): void => {
+      const { messages, lastSequence, lastTime } = scene.stream;
+      const mirror = scene.server.create({ name: "COPY", mirror: { name: "ORDERS" } });
+      Object.assign(mirror, { messages: [...messages], lastSequence, lastTime });
+    };
+    scene.publish(4);
+    replicate();
+    await scene.backUp();
+    scene.recreate();
+    scene.publish(1);
+    replicate();
+    return scene;
+  }
+
+  it("deletes the mirror first, and restores it only after the origin", async () => {
+    const scene = await withMirror();
+    const { server } = scene;
+    await interruptAfterDeletion(scene, { request });
+    const deletions = server.changes.filter((change) => /STREAM\.DELETE\.[A-Z]+$/.test(change));
+    assert.deepEqual(deletions.slice(0, 2), ["STREAM.DELETE.COPY", "STREAM.DELETE.ORDERS"]);
+    assert.ok(!server.streams.has("COPY"));
+    assert.equal(await swap(scene, { request }), "restored");
+    assert.deepEqual(scene.stream.texts, all);
+    assert.deepEqual(server.streams.get("COPY")?.messages, scene.stream.messages);
+    assert.equal(await journalEntry(scene), undefined);
+  });
+
+  it("keeps the origin's journal entry until the mirror is restored", async () => {
+    const scene = await withMirror();
+    scene.server.intercept(/STREAM\.RESTORE\.COPY$/, refuse, { times: 1_000 });
+    assert.equal(await swap(scene, { request }), "restored");
+    assert.ok(await journalEntry(scene));
+  });
+
+  for (const rejected of request.streams) {
+    it(`does not delete the mirror if ${rejected} could not be restored`, async () => {
+      const scene = await withMirror();
+      const reject = () => errorReply(ApiErrorCode.invalidJson);
+      scene.server.intercept(new RegExp(`STREAM.RESTORE.${rejected}$`), reject, { times: 2 });
+      await swap(scene, { request });
+      assert.ok(!scene.server.changes.includes("STREAM.DELETE.COPY"));
+    });
+  }
+});
+
+const cancel = (scene: MergeScene, dryRun = false) =>
+  cancelUndo({}, scene.server.session, scene.name, {
+    openJournal: () => openJournal(scene),
+    log: { announce: async () => {} },
+    dryRun,
+  });
+
+describe("cancelling an undo", () => {
+  async function interrupted(stage: AsideStage, hasEntry = true): Promise<MergeScene> {
+    const scene = await afterPurge();
+    const { config } = scene.stream;
+    if (hasEntry)
+      await (await openJournal(scene)).begin([{ config, backups: [scene.source(await scene.lastBackup())] }]);
+    scene.configure(setAside(config, stage));
+    return scene;
+  }
+
+  it("reopens a blocked stream and ends its journal entry, but not in a dry run", async () => {
+    const scene = await interrupted("blocked");
+    assert.equal((await cancel(scene, true)).wasBegun, true);
+    assert.deepEqual(scene.server.changes, []);
+    await cancel(scene);
+    assert.deepEqual(scene.stream.config.subjects, ["orders.>"]);
+    assert.equal((await cancel(scene)).wasBegun, false);
+  });
+
+  it("is refused unless the live stream is certainly the original", async () => {
+    const deleted = await interrupted("blocked");
+    deleted.server.streams.clear();
+    for (const scene of [deleted, await interrupted("restored"), await interrupted("blocked", false)]) {
+      await assert.rejects(cancel(scene), /can no longer be cancelled/);
+    }
+  });
+});
+
+describe("the undo of a consumer", () => {
+  const request = { consumer: "ship" };
+
+  /** "ship" had acknowledged 4 of 10 messages, and was deleted after the backup. */
+  async function afterDeletion(config = {}): Promise<MergeScene> {
+    const scene = new MergeScene();
+    scene.publish(10);
+    scene.stream.setConsumer("ship-2", 9);
+    scene.stream.setConsumer("ship", 4, config);
+    await scene.backUp();
+    scene.stream.consumers.delete("ship");
+    return scene;
+  }
+
+  it("creates it paused, resets it and resumes it, and touches nothing else", async () => {
+    const scene = await afterDeletion();
+    const pauseOf = () => scene.stream.consumers.get("ship")?.config.pause_until;
+    scene.server.intercept(
+      /RESET/,
+      precededBy(() => assert.ok(Date.parse(`${pauseOf()}`) > Date.now())),
+    );
+    assert.equal(outcomeText(await scene.undo({}, { request })), "restored");
+    assert.deepEqual(
+      scene.server.changes,
+      ["CREATE", "RESET", "PAUSE"].map((verb) => `CONSUMER.${verb}.ORDERS.ship`),
+    );
+    assert.deepEqual([positionOf(scene), pauseOf()], [4, undefined]);
+    scene.stream.setConsumer("ship", 6);
+    assert.equal(outcomeText(await scene.undo({}, { request })), "skipped");
+  });
+
+  it("restores no message and resolves no loss", async () => {
+    const scene = await afterDeletion();
+    scene.stream.purge();
+    scene.publish(1);
+    await scene.backUp();
+    assert.equal(await swap(scene, { request }), "restored");
+    assert.deepEqual(scene.stream.texts, ["m11"]);
+    assert.deepEqual((await scene.restores())[0]?.backups, []);
+    assert.equal((await scene.openLosses()).length, 1);
+  });
+
+  it("uses a swap for a deliver policy that allows no reset", async () => {
+    const scene = await afterDeletion({ deliver_policy: "new" });
+    assert.equal((await scene.undo({}, { request })).plan?.merge?.way, "swap");
+    assert.deepEqual([positionOf(scene), positionOf(scene, "ship-2"), scene.stream.texts.length], [4, 9, 10]);
+  });
+
+  it("does not skip new messages that have reused its sequences", async () => {
+    const scene = await afterDeletion();
+    scene.stream.messages.length = 2;
+    scene.stream.lastSequence = 2;
+    scene.publish(10);
+    await scene.undo({}, { request });
+    assert.equal(positionOf(scene), 2);
+  });
+
+  it("rewinds a successor to exactly the first message that it skipped", async () => {
+    const scene = await afterDeletion();
+    await letTimePass();
+    scene.stream.setConsumer("ship", 5, { deliver_policy: "by_start_sequence", opt_start_seq: 6 });
+    const { plan } = await scene.undo({ dryRun: true }, { request });
+    const [move] = plan?.merge?.moved?.moves ?? [];
+    assert.deepEqual([plan?.merge?.way, move?.position, move?.missed], ["swap", 4, 1]);
+  });
+});
+
+describe("resetConsumer", () => {
+  /** Plans a move to position 4 from the given one, or of a missing consumer. */
+  function planned(from: number | null, fields: Partial<ConsumerMove> = {}) {
+    const scene = new MergeScene();
+    scene.publish(10);
+    if (from !== null) scene.stream.setConsumer("ship", from);
+    const info = scene.stream.info();
+    const move = { name: "ship", from, position: 4, config: { durable_name: "ship" }, ...fields } as ConsumerMove;
+    return { scene, reset: () => resetConsumer({ clock: new SleeplessClock() }, scene.server.session.api, info, move) };
+  }
+
+  it("changes nothing if the stream or the consumer is not the planned one", async () => {
+    const cases: [number | null, (scene: MergeScene) => unknown][] = [
+      [8, ({ stream }) => Object.assign(stream, { created: "2020-01-01T00:00:00Z" })],
+      [8, ({ stream }) => stream.lastSequence--],
+      [8, ({ stream }) => stream.consumers.clear()],
+      [null, ({ stream }) => stream.setConsumer("ship", 0)],
+    ];
+    for (const [from, change] of cases) {
+      const { scene, reset } = planned(from);
+      change(scene);
+      await assert.rejects(reset(), { code: "PLAN_OUTDATED" });
+      assert.deepEqual(scene.server.changes, []);
+    }
+  });
+
+  it("does not take a failed lookup for a missing consumer", async () => {
+    const { scene, reset } = planned(null);
+    scene.server.intercept(/CONSUMER\.INFO/, refuse);
+    await assert.rejects(reset(), { code: "API_ERROR" });
+    assert.deepEqual(scene.server.changes, []);
+  });
+
+  it("neither updates nor deletes a consumer that a client creates first", async () => {
+    const { scene, reset } = planned(null);
+    scene.server.intercept(
+      /CONSUMER\.CREATE/,
+      precededBy(() => scene.stream.setConsumer("ship", 7)),
+    );
+    await assert.rejects(reset(), { code: "API_ERROR" });
+    assert.equal(positionOf(scene), 7);
+  });
+
+  it("skips a forward move once the consumer has reached the target", async () => {
+    for (const reached of [3, 4, 5]) {
+      const { scene, reset } = planned(0, { kept: { least: 4, pending: [] } });
+      scene.stream.setConsumer("ship", reached);
+      await reset();
+      assert.deepEqual(scene.server.changes, reached < 4 ? ["CONSUMER.RESET.ORDERS.ship"] : []);
+    }
+  });
+
+  it("rolls back only a consumer that it has created", async () => {
+    for (const from of [8, null]) {
+      for (const reply of [refuse, () => ({ reset_seq: 6 }), () => ({ reset_seq: 4 }), () => ({})]) {
+        const { scene, reset } = planned(from);
+        scene.server.intercept(/RESET/, reply);
+        await assert.rejects(reset(), /refused|expected consumer "ship" to resume at sequence 5/);
+        assert.equal(positionOf(scene), from ?? undefined);
+      }
+    }
+  });
+
+  it("retries an unanswered reset, and reports progress since the plan", async () => {
+    const { scene, reset } = planned(7);
+    scene.publish(1);
+    scene.stream.setConsumer("ship", 9);
+    scene.server.intercept(/RESET/, dropRequest);
+    assert.match(String(await reset()), /up to 2 more messages/);
+    assert.equal(positionOf(scene), 4);
+    assert.deepEqual(await planned(7).reset(), []);
+  });
+
+  it("restores the consumer's own pause, and reports a failed resume", async () => {
+    const paused = planned(null, { config: { pause_until: "2999-01-01T00:00:00Z" } });
+    await paused.reset();
+    assert.equal(paused.scene.stream.consumers.get("ship")?.config.pause_until, "2999-01-01T00:00:00Z");
+    const { scene, reset } = planned(null);
+    scene.server.intercept(/PAUSE/, refuse);
+    assert.match(String(await reset()), /stay paused for up to 60 s/);
+  });
+});

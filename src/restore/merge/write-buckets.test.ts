@@ -1,0 +1,513 @@
+import assert from "node:assert/strict";
+import { hash } from "node:crypto";
+import { describe, it } from "node:test";
+import { dropReply, dropRequest, precededBy, refuse } from "../../../test/support/memory-jetstream/memory-jetstream.ts";
+import { errorReply, headerValue } from "../../../test/support/memory-jetstream/memory-stream.ts";
+import { letTimePass, MergeScene, outcomeText } from "../../../test/support/memory-jetstream/merge-scene.ts";
+import { SleeplessClock } from "../../../test/support/test-clock.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { executeKeys } from "./keys/execute-keys.ts";
+import { ObjectChunks } from "./keys/object-chunks.ts";
+import { type KeysOptions, type PreparedKeys, prepareKeys } from "./keys/prepare-keys.ts";
+import type { BucketBackup } from "./keys/read-contents.ts";
+
+class BucketScene extends MergeScene {
+  readonly backups: BucketBackup[] = [];
+
+  /** Backs up the bucket, and returns a time between the backup and the next write. */
+  async checkpoint(): Promise<Date> {
+    const source = this.source(await this.backUp());
+    const time = await this.now();
+    this.backups.push({ source, takenAt: new Date(+time - 1).toISOString(), isAfterLoss: false });
+    return time;
+  }
+
+  async now(): Promise<Date> {
+    await letTimePass();
+    const time = new Date();
+    await letTimePass();
+    return time;
+  }
+
+  prepare(options: Partial<KeysOptions> = {}): Promise<PreparedKeys> {
+    return prepareKeys(this.server.session.api, this.name, { backups: this.backups, ...options });
+  }
+
+  async actions(options?: Partial<KeysOptions>): Promise<string[]> {
+    return (await this.prepare(options)).plan.keys.map(({ key, action }) => `${action} ${key}`);
+  }
+
+  /** Returns the keys that were not written, each with its outcome. */
+  async execute(prepared: PreparedKeys): Promise<string[]> {
+    const { left } = await executeKeys(this.server.session.api, prepared, { clock: new SleeplessClock() });
+    return left.map(({ key, outcome }) => `${outcome} ${key}`);
+  }
+}
+
+class KeyValueScene extends BucketScene {
+  constructor(settings: Partial<StreamConfig> = {}, version?: string) {
+    super({ name: "KV_b", subjects: ["$KV.b.>"], max_msgs_per_subject: 5, discard: "new", ...settings }, version);
+  }
+
+  put(value: string, ...keys: string[]): void {
+    for (const key of keys) this.stream.add(`$KV.b.${key}`, value);
+  }
+
+  delete(...keys: string[]): void {
+    for (const key of keys) this.stream.add(`$KV.b.${key}`, "", { "KV-Operation": "DEL" });
+  }
+
+  /** The value of each key, or the operation of its marker. */
+  get values(): Record<string, string> {
+    const entries = this.stream.messages.map((message) => [
+      message.subject.slice("$KV.b.".length),
+      headerValue(message, "KV-Operation") ?? message.payload.toString(),
+    ]);
+    return Object.fromEntries(entries);
+  }
+}
+
+const keyWrites = /^\$KV\./;
+const manyKeys = Array.from({ length: 20 }, (_, index) => `k${index}`);
+
+/** Each key is named after what happened to it since the backup. */
+async function changedBucket() {
+  const scene = new KeyValueScene();
+  scene.put("old", "same", "changed", "deleted", "purged");
+  const to = await scene.checkpoint();
+  scene.put("new", "changed", "added");
+  scene.delete("deleted");
+  scene.stream.purge("$KV.b.purged");
+  return { scene, to };
+}
+
+async function purgedBucket(keys = ["a"], version?: string): Promise<KeyValueScene> {
+  const scene = new KeyValueScene({}, version);
+  scene.put("old", ...keys);
+  await scene.checkpoint();
+  scene.stream.purge();
+  return scene;
+}
+
+describe("the plan for a KV bucket", () => {
+  it("overwrites and deletes only for a point in time, and only the selected keys", async () => {
+    const { scene, to } = await changedBucket();
+    assert.deepEqual(await scene.actions(), ["bring-back purged"]);
+    assert.deepEqual(await scene.actions({ to, keys: ["changed"] }), ["change-back changed"]);
+    await assert.rejects(scene.execute(await scene.prepare({ to, keys: ["added", "change"] })), /matches "change"/);
+    assert.deepEqual(await scene.execute(await scene.prepare({ to })), []);
+    assert.deepEqual(scene.values, { same: "old", changed: "old", deleted: "old", purged: "old", added: "DEL" });
+    assert.deepEqual(await scene.actions({ to }), []);
+  });
+
+  it("deletes no key if even one write before the point in time is unknown", async () => {
+    const scene = await purgedBucket();
+    scene.put("unsaved", "b");
+    const to = await scene.now();
+    scene.put("new", "b");
+    assert.deepEqual(await scene.actions({ to }), ["bring-back a", "change-back b"]);
+    scene.stream.remove(2);
+    assert.deepEqual(await scene.execute(await scene.prepare({ to })), ["failed b"]);
+    assert.deepEqual(scene.values, { a: "old", b: "new" });
+  });
+
+  it("deletes no key if the backup is incomplete, or the bucket was restored or recreated since", async () => {
+    const { scene, to } = await changedBucket();
+    const keys = ["added"];
+    const backups = scene.backups.map((backup) => ({ ...backup, subjects: 5 }));
+    assert.deepEqual(await scene.actions({ to, keys, backups, select: { lastSequence: 3 } }), ["impossible added"]);
+    assert.deepEqual(await scene.actions({ to, keys, historySinceMs: Date.now() }), ["impossible added"]);
+    scene.stream.created = new Date(Date.now() + 60_000).toISOString();
+    assert.deepEqual(await scene.actions({ to, keys }), ["impossible added"]);
+  });
+
+  it("overwrites a rolled-back value, unless it was written since or the backup is foreign", async () => {
+    const scene = new KeyValueScene();
+    scene.put("first", "a", "b", "c");
+    scene.put("second", "a", "b");
+    scene.delete("c");
+    await scene.checkpoint();
+    scene.stream.remove(4, 5, 6);
+    scene.stream.lastSequence = 3;
+    scene.put("third", "b");
+    assert.deepEqual(await scene.actions(), ["change-back a", "delete c"]);
+    assert.deepEqual(await scene.actions({ isForeign: true }), []);
+    const sources = [scene.source(await scene.lastBackup())];
+    assert.equal(outcomeText(await scene.undo({ dryRun: true }, { sources, fromSite: "other" })), "skipped");
+    assert.equal(outcomeText(await scene.undo({ dryRun: true }, { sources })), "planned");
+  });
+
+  it("prefers the newer value of an exact mirror, and of no other stream", async () => {
+    const scene = await purgedBucket();
+    const copies: [Partial<StreamConfig>, string][] = [
+      [{ mirror: { name: "KV_b" } }, "mirrored"],
+      [{ mirror: { name: "KV_b2" } }, "old"],
+      [{ sources: [{ name: "KV_b" }] }, "old"],
+      [
+        { mirror: { name: "KV_b", subject_transforms: [{ src: "$KV.b.y" }, { src: "$KV.b.x", dest: "$KV.b.a" }] } },
+        "old",
+      ],
+    ];
+    for (const [settings, value] of copies) {
+      const copy = scene.server.create({ name: "KV_copy", ...settings });
+      copy.add("$KV.b.a", "mirrored");
+      scene.stream.purge();
+      await scene.execute(await scene.prepare({ streams: [copy.info()] }));
+      assert.equal(scene.values.a, value);
+    }
+  });
+
+  it("skips expired and oversized values, and refuses a bucket that takes no safe write", async () => {
+    const scene = await purgedBucket();
+    const { config } = scene.stream;
+    scene.configure({ max_age: 1 });
+    assert.deepEqual(await scene.actions(), ["expired a"]);
+    scene.stream.config = { ...config, max_msg_size: 10 };
+    assert.deepEqual(await scene.actions(), ["impossible a"]);
+    const unsafe = [
+      { sealed: true },
+      { no_ack: true },
+      { subject_transform: { dest: ">" } },
+      { mirror: { name: "KV_x" } },
+    ];
+    for (const settings of unsafe) {
+      scene.stream.config = { ...config, ...settings };
+      await assert.rejects(scene.execute(await scene.prepare()), { code: "RESTORE_REFUSED" });
+    }
+  });
+
+  it("fails if the bucket is recreated between its two passes", async () => {
+    const { scene, to } = await changedBucket();
+    const { source } = scene.backups[0]!;
+    const describe = source.describe.bind(source);
+    let passes = 0;
+    source.describe = () => {
+      if (++passes === 2) scene.recreate();
+      return describe();
+    };
+    await assert.rejects(scene.prepare({ to }), { code: "SOURCE_CHANGED" });
+  });
+});
+
+describe("writing keys", () => {
+  it("never overwrites or deletes a revision that is newer than the plan", async () => {
+    const { scene, to } = await changedBucket();
+    const prepared = await scene.prepare({ to });
+    const keys = ["added", "changed", "deleted", "purged"];
+    scene.put("racing", ...keys);
+    assert.deepEqual(
+      await scene.execute(prepared),
+      keys.map((key) => `changed ${key}`),
+    );
+    for (const key of keys) assert.equal(scene.values[key], "racing");
+  });
+
+  it("writes nothing into a recreated bucket, or one that would now evict keys", async () => {
+    const scene = await purgedBucket();
+    const prepared = await scene.prepare();
+    scene.put("new", "b");
+    scene.configure({ discard: "old", max_bytes: 200 });
+    await assert.rejects(scene.execute(prepared), /exceed max_bytes/);
+    scene.configure({ max_bytes: -1, max_msgs: 1 });
+    await assert.rejects(scene.execute(prepared), /exceed max_msgs/);
+    scene.configure({ max_msgs: 2 });
+    assert.deepEqual(await scene.execute(prepared), []);
+    scene.recreate();
+    await assert.rejects(scene.execute(prepared), { code: "PLAN_OUTDATED" });
+  });
+
+  it("writes no value that has changed in the history or left it", async () => {
+    const scene = await purgedBucket([]);
+    scene.put("old", "a", "b");
+    const to = await scene.now();
+    scene.put("new", "a", "b");
+    const prepared = await scene.prepare({ to });
+    scene.stream.messages[0]!.payload.fill("x");
+    scene.stream.remove(2);
+    assert.deepEqual(await scene.execute(prepared), ["failed a", "changed b"]);
+  });
+
+  for (const version of ["2.15.0", "2.10.29"]) {
+    it(`tells its own unacknowledged write from a client's, with a mirror on ${version}`, async () => {
+      const scene = await purgedBucket(["a"], version);
+      scene.server.create({ name: "KV_copy", mirror: { name: "KV_b" } });
+      const prepared = await scene.prepare();
+      const loseRace = (proceed: () => unknown) => {
+        scene.put("racing", "a");
+        return dropRequest(proceed);
+      };
+      const cases = [
+        [dropReply, [], ["old"]],
+        [dropRequest, [], ["old"]],
+        [() => ({ stream: "KV_b2", seq: 1 }), [], ["old"]],
+        [() => errorReply(ApiErrorCode.subjectInFlight), [], ["old"]],
+        [loseRace, ["changed a"], ["racing"]],
+        [refuse, ["failed a"], []],
+      ] as const;
+      for (const [fault, left, stored] of cases) {
+        scene.stream.purge();
+        scene.server.intercept(keyWrites, fault);
+        assert.deepEqual([await scene.execute(prepared), scene.stream.texts], [left, stored]);
+      }
+    });
+  }
+
+  it("omits the revision check only for a missing key whose own mirror would stall", async () => {
+    const scene = await purgedBucket(["a"], "2.10.29");
+    const to = await scene.now();
+    const condition = () => headerValue(scene.stream.last("$KV.b.a")!, "Nats-Expected-Last-Subject-Sequence");
+    const mirrors = [
+      [{ name: "KV_b2" }, "0"],
+      [{ name: "KV_b", external: { api: "X" } }, "0"],
+      [{ name: "KV_b" }, undefined],
+    ] as const;
+    for (const [mirror, expected] of mirrors) {
+      scene.stream.purge();
+      scene.server.create({ name: "KV_copy", mirror });
+      await scene.execute(await scene.prepare());
+      assert.equal(condition(), expected);
+    }
+    scene.put("new", "a");
+    await scene.execute(await scene.prepare({ to }));
+    assert.equal(condition(), "5");
+  });
+});
+
+describe("the undo of a bucket", () => {
+  it("saves the bucket before the first write, and backs it up after the last", async () => {
+    const { scene, to } = await changedBucket();
+    const before = scene.values;
+    assert.equal(outcomeText(await scene.undo({ dryRun: true }, { request: { at: to } })), "planned");
+    scene.deniedWrites = /./;
+    await assert.rejects(scene.undo({}, { request: { at: to } }), { code: "STORE_DENIED" });
+    assert.deepEqual(scene.values, before);
+    scene.deniedWrites = undefined;
+    const result = await scene.undo({}, { request: { at: to }, afterPlan: () => scene.put("racing", "changed") });
+    assert.match(outcomeText(result), /^KEYS_LEFT/);
+    assert.ok((await scene.restores())[0]?.safety);
+    assert.equal((await scene.lastBackup()).lastSequence, scene.stream.lastSequence);
+    assert.deepEqual(scene.server.changes, []);
+  });
+
+  it("resolves the loss only once every key is restored", async () => {
+    const scene = await purgedBucket(manyKeys);
+    await scene.backUp();
+    const missing = async () => (await scene.restores()).at(-1)?.compared?.[0]?.missing;
+    await scene.undo({}, { request: { keys: ["k1"] } });
+    assert.equal(await missing(), 19);
+    scene.server.intercept(keyWrites, refuse, { skip: 3 });
+    assert.match(outcomeText(await scene.undo({}, { afterPlan: () => scene.put("racing", "k0") })), /^KEYS_LEFT/);
+    assert.equal(await missing(), 1);
+    scene.configure({ max_msg_size: 10 });
+    assert.match(outcomeText(await scene.undo()), /^KEYS_LEFT/);
+    assert.deepEqual(
+      (await scene.restores()).flatMap(({ backups }) => backups),
+      [],
+    );
+    assert.equal((await scene.openLosses()).length, 1);
+    scene.configure({ max_msg_size: -1 });
+    assert.equal(outcomeText(await scene.undo()), "restored");
+    assert.deepEqual(await scene.openLosses(), []);
+  });
+
+  it("resolves a loss whose keys were all rewritten, but not in a dry run", async () => {
+    const scene = await purgedBucket(manyKeys);
+    await scene.backUp();
+    scene.put("new", ...manyKeys);
+    for (const dryRun of [true, false]) {
+      assert.equal(outcomeText(await scene.undo({ dryRun })), "skipped");
+      assert.equal((await scene.openLosses()).length, dryRun ? 1 : 0);
+    }
+  });
+
+  it("reverts a mass deletion, but no later write, and a doubtful deletion only on request", async () => {
+    const scene = new KeyValueScene();
+    scene.put("old", ...manyKeys, "doubtful", "unrelated");
+    await scene.checkpoint();
+    scene.put("last", "k1");
+    scene.put("held", "lock");
+    scene.delete("lock", ...manyKeys);
+    const deletions = [{ after: 22, upTo: scene.stream.lastSequence }];
+    scene.put("new", "k0");
+    for (const [key, minutes] of [
+      ["doubtful", 2n],
+      ["unrelated", 600n],
+    ] as const) {
+      scene.delete(key);
+      const marker = scene.stream.messages.pop()!;
+      scene.stream.messages.push({ ...marker, time: marker.time + minutes * 60_000_000_000n });
+    }
+    assert.deepEqual(await scene.actions({ deletions, keys: ["doubtful"] }), ["bring-back doubtful"]);
+    assert.deepEqual(await scene.execute(await scene.prepare({ deletions })), ["failed doubtful"]);
+    const { k0, k1, k19, lock, doubtful, unrelated } = scene.values;
+    assert.deepEqual([k0, k1, k19, lock, doubtful, unrelated], ["new", "last", "old", "DEL", "DEL", "DEL"]);
+  });
+});
+
+class ObjectScene extends BucketScene {
+  constructor() {
+    super({ name: "OBJ_b", subjects: ["$O.b.C.>", "$O.b.M.>"], allow_rollup_hdrs: true, discard: "new" });
+  }
+
+  /** Stores one chunk for each letter of the content, which is also the nuid. */
+  upload(content: string): void {
+    for (const letter of content) this.stream.add(`$O.b.C.${content}`, letter);
+  }
+
+  describe(name: string, content: string, fields: object = {}): void {
+    const digest = `SHA-256=${hash("sha256", content, "base64url")}=`;
+    const meta = { name, bucket: "b", nuid: content, size: content.length, chunks: content.length, digest, ...fields };
+    this.stream.add(metaSubject(name), JSON.stringify(meta), { "Nats-Rollup": "sub" });
+  }
+
+  put(name: string, content: string, fields?: object): void {
+    this.upload(content);
+    this.describe(name, content, fields);
+  }
+
+  get(name: string): string | undefined {
+    const { nuid, deleted } = JSON.parse(String(this.stream.last(metaSubject(name))?.payload));
+    return deleted ? undefined : this.#contentOf(`$O.b.C.${nuid}`);
+  }
+
+  /** The content under each nuid, whether or not an object refers to it. */
+  get uploads(): string[] {
+    const subjects = new Set(this.stream.messages.map(({ subject }) => subject));
+    return [...subjects].flatMap((subject) => (subject.includes(".C.") ? this.#contentOf(subject) : [])).sort();
+  }
+
+  #contentOf(chunkSubject: string): string {
+    return this.stream.messages.map(({ subject, payload }) => (subject === chunkSubject ? payload : "")).join("");
+  }
+}
+
+const metaSubject = (name: string): string => `$O.b.M.${Buffer.from(name).toString("base64url")}`;
+const chunkWrites = /^\$O\.b\.C\./;
+const metaWrites = /^\$O\.b\.M\./;
+
+/** The object "a" was "old" in the backup, and is "new" now. */
+async function replacedObject(fieldsInBackup?: object) {
+  const scene = new ObjectScene();
+  scene.put("a", "old", fieldsInBackup);
+  const to = await scene.checkpoint();
+  scene.put("a", "new");
+  scene.stream.purge("$O.b.C.old");
+  return { scene, to };
+}
+
+describe("writing objects", () => {
+  it("purges the chunks of reverted and deleted objects, but not a client's upload", async () => {
+    const { scene, to } = await replacedObject();
+    scene.put("b", "added");
+    scene.upload("xrelight");
+    assert.deepEqual(await scene.actions(), []);
+    assert.deepEqual(await scene.execute(await scene.prepare({ to })), []);
+    assert.deepEqual([scene.get("a"), scene.get("b"), scene.uploads], ["old", undefined, ["old", "xrelight"]]);
+    await scene.execute(await scene.prepare({ to }));
+    assert.equal(scene.get("a"), "old");
+  });
+
+  it("keeps chunks that a renamed object uses", async () => {
+    for (const deleted of [false, true]) {
+      const { scene, to } = await replacedObject();
+      scene.describe("renamed", "new");
+      scene.describe("a", "new", { deleted });
+      await scene.execute(await scene.prepare({ to, keys: ["a"] }));
+      assert.deepEqual([scene.get("a"), scene.get("renamed")], ["old", "new"]);
+    }
+  });
+
+  it("never purges by a wildcard", async () => {
+    const { server } = new ObjectScene();
+    for (const nuid of [">", "*", "a.*", ""]) await new ObjectChunks(server.session.api, "OBJ_b").purge(nuid);
+    assert.deepEqual(server.changes, []);
+  });
+
+  it("keeps the live object and removes its own chunks if a step fails", async () => {
+    const { scene, to } = await replacedObject();
+    const faults = [
+      [chunkWrites, refuse, 1, "failed a"],
+      [chunkWrites, () => ({ stream: "OBJ_b", seq: 1 }), 1, "failed a"],
+      [metaWrites, refuse, 0, "failed a"],
+      [metaWrites, precededBy(() => scene.describe("a", "new")), 0, "changed a"],
+    ] as const;
+    for (const [pattern, fault, skip, outcome] of faults) {
+      scene.server.intercept(pattern, fault, { skip });
+      assert.deepEqual(await scene.execute(await scene.prepare({ to })), [outcome]);
+      assert.deepEqual([scene.get("a"), scene.uploads], ["new", ["new"]]);
+    }
+    scene.server.intercept(chunkWrites, dropReply, { skip: 2 });
+    await assert.rejects(scene.execute(await scene.prepare({ to })), { code: "TIMEOUT" });
+    assert.deepEqual(scene.uploads, ["new"]);
+  });
+
+  it("keeps the live object if the backed-up one is damaged", async () => {
+    for (const fields of [{ size: 4 }, { digest: "SHA-256=AAAA" }, { chunks: 4 }, { chunks: 2 }]) {
+      const { scene, to } = await replacedObject(fields);
+      assert.deepEqual(await scene.actions({ to }), [fields.chunks ? "impossible a" : "change-back a"]);
+      assert.deepEqual(await scene.execute(await scene.prepare({ to })), ["failed a"]);
+      assert.deepEqual([scene.get("a"), scene.uploads], ["new", ["new"]]);
+    }
+  });
+
+  it("keeps both versions while the outcome is unknown, and cleans up in the next run", async () => {
+    const { scene, to } = await replacedObject();
+    scene.server.intercept(metaWrites, dropReply, { times: 10_000 });
+    await assert.rejects(scene.execute(await scene.prepare({ to })), { code: "TIMEOUT" });
+    assert.deepEqual([scene.get("a"), scene.uploads], ["old", ["new", "old"]]);
+    await scene.execute(await scene.prepare({ to }));
+    assert.deepEqual(scene.uploads, ["old"]);
+  });
+
+  it("purges only orphans that both the plan and a read of the idle store show", async () => {
+    const { scene } = await replacedObject();
+    for (const content of ["relightA", "relightB", "relightC"]) scene.upload(content);
+    const prepared = await scene.prepare();
+    scene.describe("b", "relightB");
+    scene.upload("relightD");
+    scene.server.intercept(
+      /MSG\.GET/,
+      precededBy(() => scene.describe("c", "relightC")),
+    );
+    await scene.execute(prepared);
+    assert.deepEqual(scene.server.changes, []);
+    await scene.execute(prepared);
+    assert.deepEqual(scene.uploads, ["new", "relightB", "relightC", "relightD"]);
+  });
+
+  it("repairs an object that has lost chunks", async () => {
+    const scene = new ObjectScene();
+    scene.put("a", "old");
+    await scene.checkpoint();
+    scene.stream.remove(1);
+    await scene.execute(await scene.prepare());
+    assert.deepEqual([scene.get("a"), scene.uploads], ["old", ["old"]]);
+  });
+
+  it("overwrites a rolled-back object, unless it was written since or the backup is foreign", async () => {
+    const scene = new ObjectScene();
+    scene.put("a", "1");
+    const rolledBack = { messages: [...scene.stream.messages], lastSequence: 2 };
+    scene.put("a", "2");
+    scene.put("b", "3");
+    await scene.checkpoint();
+    Object.assign(scene.stream, rolledBack);
+    scene.put("b", "4");
+    assert.deepEqual(await scene.actions(), ["change-back a"]);
+    assert.deepEqual(await scene.actions({ isForeign: true }), []);
+  });
+
+  it("is refused if a store of the same name in the local domain would get the writes", async () => {
+    const { scene, to } = await replacedObject();
+    const remote = new JetStreamApi(scene.server.session.api.connection, { domain: "hub" });
+    const refusals = async () => (await prepareKeys(remote, "OBJ_b", { backups: scene.backups, to })).refusals;
+    assert.deepEqual(await refusals(), []);
+    scene.server.intercept(/^\$JS\.API\.STREAM\.INFO/, () => ({
+      ...scene.stream.info(),
+      created: "2020-01-01T00:00:00Z",
+    }));
+    assert.equal((await refusals())[0]?.code, "unwritable");
+  });
+});
