@@ -27,8 +27,9 @@ export async function applyLimits(stream: BetweenBackups): Promise<SequenceRange
 
 /** Finds the messages that `max_msgs_per_subject` and rollups removed. */
 export async function overwritten({ config, live, added, gone, read }: BetweenBackups): Promise<SequenceRanges> {
-  const most = limitOf(config.max_msgs_per_subject);
-  if (!Number.isFinite(most) && !config.allow_rollup_hdrs) return new SequenceRanges();
+  const maxPerSubject = limitOf(config.max_msgs_per_subject);
+  if (!Number.isFinite(maxPerSubject) && !config.allow_rollup_hdrs) return new SequenceRanges();
+  // For each subject with added messages: its `older` and `newer` sequences, and the `room` that is left for older ones.
   const subjects = new Map<string, { room: number; readonly older: number[]; readonly newer: number[] }>();
   /** The last message that rolled up all, and the added ones that a rollup of their subject removed. */
   let allRolledUpAt = 0;
@@ -38,7 +39,7 @@ export async function overwritten({ config, live, added, gone, read }: BetweenBa
       const subject = subjectOf(batch, row);
       const rollup = config.allow_rollup_hdrs && rollupOf(batch, row);
       if (rollup === "all") allRolledUpAt = batch.rows.sequence[row] as number;
-      const values = subjects.get(subject) ?? { room: most, older: [], newer: [] };
+      const values = subjects.get(subject) ?? { room: maxPerSubject, older: [], newer: [] };
       subjects.set(subject, values);
       values.room = rollup ? 0 : values.room - 1;
       if (rollup) rolledUp.push(values.newer.splice(0));
@@ -46,14 +47,14 @@ export async function overwritten({ config, live, added, gone, read }: BetweenBa
     }
   });
   // With one value for each key, the values that stay need not be counted.
-  await read((most === 1 ? gone : live).difference(added).above(allRolledUpAt), (batch) => {
+  await read((maxPerSubject === 1 ? gone : live).difference(added).above(allRolledUpAt), (batch) => {
     for (let row = 0; row < batch.count; row++) {
       subjects.get(subjectOf(batch, row))?.older.push(batch.rows.sequence[row] as number);
     }
   });
   const removed = [...subjects.values()].flatMap(({ room, older, newer }) => [
     ...older.filter((sequence) => gone.has(sequence)).slice(0, Math.max(0, older.length - room)),
-    ...newer.slice(0, -most),
+    ...newer.slice(0, -maxPerSubject),
   ]);
   const all = [...removed, ...rolledUp.flat()].sort((a, b) => a - b);
   return SequenceRanges.from(all.map((sequence) => [sequence, sequence])).union(gone.upTo(allRolledUpAt - 1));
@@ -78,12 +79,12 @@ async function overBytes({ config, live, gone, read }: BetweenBackups): Promise<
 
 /** The lowest `count` sequences. Pure. */
 export function oldest(sequences: SequenceRanges, count: number): SequenceRanges {
-  const found = new SequenceRanges();
+  const lowest = new SequenceRanges();
   for (const [first, last] of sequences) {
-    if (found.count >= count) break;
-    found.appendRun(first, Math.min(last, first + count - found.count - 1));
+    if (lowest.count >= count) break;
+    lowest.appendRun(first, Math.min(last, first + count - lowest.count - 1));
   }
-  return found;
+  return lowest;
 }
 
 /** Latin-1 keeps subjects apart that are not valid UTF-8. */

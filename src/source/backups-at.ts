@@ -24,36 +24,46 @@ export async function backupsAt(repository: Repository, at: Date, withSafety: bo
   const moment = at.toISOString();
   const search = new NextBackupSearch(repository, await lastBackupsAt(repository, at, withSafety), { at, withSafety });
   await search.run();
-  const { earlier, later, withEarlier, expired, expiredFirst, withExpiredNext } = search;
-  for (const [key, entry] of later) {
-    if (earlier.has(key)) continue;
-    const existed = await existedAt(repository, entry, at);
-    const expiredBase = expired.get(key);
-    // A stream that had been deleted may have been created again by then.
-    if (existed && expiredBase) expired.set(key, { ...expiredBase, vanishedAt: null });
-    if (!existed) expiredFirst.delete(key);
-    // A later backup never stands in for an expired one.
-    if (!existed || expiredBase || expiredFirst.has(key)) later.delete(key);
-  }
-  for (const [key, entry] of expiredFirst) if (!earlier.has(key)) expired.set(key, { ...entry, vanishedAt: null });
+  await dropUnusableLaterBackups(repository, search, at);
+  const { earlier, later, withEarlier, expired, withExpiredNext } = search;
   // After a restore the stream had what the next backup shows, and no longer what the one before it shows.
   for (const [key, next] of later) {
     const last = withEarlier.has(key) && earlier.get(key);
     if (last && (await wasRestoredBetween(repository, { last, next }, moment))) earlier.delete(key);
   }
-  // The snapshot that says that a stream vanished may be from a time after the moment.
-  const asOfThen = (entry: StreamEntry): StreamEntry =>
-    entry.vanishedAt !== null && entry.vanishedAt > moment ? { ...entry, vanishedAt: null } : entry;
-  const keys = new Set([...earlier.keys(), ...later.keys()]);
-  const states = [...keys].flatMap((key): readonly (readonly [string, StreamState])[] => {
-    const entry = earlier.get(key);
-    const next = later.get(key);
-    // The time of a backup means all of it, although the server's clock may be ahead of the store's.
-    if (entry?.takenAt === moment) return [[key, { entry: asOfThen(entry) }]];
-    if (entry) return [[key, { entry: asOfThen(entry), next, until: at }]];
-    return next ? [[key, { entry: next, until: at }]] : [];
-  });
-  return { states: new Map(states), expired, withExpiredNext };
+  const states = new Map<string, StreamState>();
+  for (const [key, base] of earlier) states.set(key, stateFromBase(base, later.get(key), at));
+  for (const [key, next] of later) if (!earlier.has(key)) states.set(key, { entry: next, until: at });
+  return { states, expired, withExpiredNext };
+}
+
+/**
+ * A stream without an earlier backup can be read from its next one, but only if it existed at the requested time. A
+ * later backup never stands in for an expired one: such a stream is reported as expired.
+ */
+async function dropUnusableLaterBackups(repository: Repository, search: NextBackupSearch, at: Date): Promise<void> {
+  const { earlier, later, expired, expiredFirst } = search;
+  for (const [key, entry] of later) {
+    if (earlier.has(key)) continue;
+    if (!(await existedAt(repository, entry, at))) {
+      expiredFirst.delete(key);
+      later.delete(key);
+      continue;
+    }
+    const expiredBase = expired.get(key);
+    // Even if the expired backup says that the stream was deleted, it had been recreated by then.
+    if (expiredBase) expired.set(key, { ...expiredBase, vanishedAt: null });
+    if (expiredBase || expiredFirst.has(key)) later.delete(key);
+  }
+  for (const [key, entry] of expiredFirst) if (!earlier.has(key)) expired.set(key, { ...entry, vanishedAt: null });
+}
+
+function stateFromBase(base: StreamEntry, next: StreamEntry | undefined, at: Date): StreamState {
+  const moment = at.toISOString();
+  const wasDeletedLater = base.vanishedAt !== null && base.vanishedAt > moment;
+  const entry = wasDeletedLater ? { ...base, vanishedAt: null } : base;
+  // The exact time of a backup selects all of it, even if the server's clock is ahead of the store's.
+  return base.takenAt === moment ? { entry } : { entry, next, until: at };
 }
 
 type Bases = Pick<LastBackups, "entries" | "expired">;
@@ -69,7 +79,7 @@ async function lastBackupsAt(repository: Repository, at: Date, withSafety: boole
   return { entries: new Map([...entries, ...[...saved].filter(([, { takenAt }]) => takenAt >= from)]), expired };
 }
 
-/** After so many snapshots without news of the streams that are sought, a search costs less than reading on. */
+/** After this many snapshots without a new backup of the remaining streams, a search is cheaper than a scan. */
 const manyRepeats = 4;
 
 /** Reads the snapshots after a time, until each stream has its next backup. All keys are "ACCOUNT/STREAM". */
@@ -104,29 +114,30 @@ class NextBackupSearch {
     const repository = this.#repository;
     const cover = new ShardCover();
     const names = (await repository.snapshots()).filter(({ time }) => time > this.#at);
-    let open: readonly StreamName[] = [];
+    let remaining: readonly StreamName[] = [];
     let repeats = 0;
     for (let index = 0; index < names.length; index++) {
       const name = names[index] as SnapshotName;
       // The first snapshot of a shard after the moment may have streams that no earlier one has.
       const isFirst = cover.add(name.shard);
-      const ofShard = open.filter((stream) => isInShard(stream, name.shard));
+      const ofShard = remaining.filter((stream) => isInShard(stream, name.shard));
       if (!isFirst && ofShard.every((stream) => isNotedExpired(repository, name, stream))) {
         for (const stream of ofShard) this.withExpiredNext.add(keyOf(stream));
         continue;
       }
       await this.#read(name, isFirst);
-      const before = open.length;
-      open = this.#openStreams();
-      if (open.length === 0 && cover.isComplete) break;
-      repeats = cover.isComplete && open.length === before ? repeats + 1 : 0;
+      const before = remaining.length;
+      remaining = this.#remainingStreams();
+      if (remaining.length === 0 && cover.isComplete) break;
+      repeats = cover.isComplete && remaining.length === before ? repeats + 1 : 0;
       if (repeats < manyRepeats) continue;
-      index = await lastRepeat(repository, names, index, open);
+      index = await lastRepeat(repository, names, index, remaining);
       repeats = 0;
     }
   }
 
-  #openStreams(): readonly StreamName[] {
+  /** The streams whose next backup has not been found yet. */
+  #remainingStreams(): readonly StreamName[] {
     const existing = [...this.earlier.values()].filter(({ vanishedAt }) => vanishedAt === null);
     // A later snapshot may repeat the very backup that has expired from this one.
     const unmatched = [...this.expired].flatMap(([key, entry]) =>
@@ -148,7 +159,8 @@ class NextBackupSearch {
     for (const key of snapshot.expired?.map(keyOf) ?? []) {
       if (!this.later.has(key) && !this.earlier.get(key)?.vanishedAt) this.withExpiredNext.add(key);
     }
-    for (const entry of (isFirst && snapshot.expired) || []) this.#placeExpired(entry);
+    if (!isFirst) return;
+    for (const entry of snapshot.expired ?? []) this.#placeExpired(entry);
   }
 
   /** A run takes a while: it may have looked at some streams before the moment, and at others after it. */

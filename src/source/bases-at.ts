@@ -21,68 +21,90 @@ export interface Bases {
 }
 
 const concurrency = 16;
-/** Whole seconds and slow links explain a smaller difference between the clocks. */
+/** Smaller clock skew is ignored, because rounding and slow links can explain it. */
 export const noticedMs = 5_000;
 let scanner: SegmentReader | undefined;
 
 /**
- * The backups around a moment. The moment is a time of the server, like those of the messages, and snapshots have the
- * store's time. So `backupsAt` only proposes them, and what they have seen on the server decides. Throws the
- * repository's read errors.
+ * Finds each stream's base, the last backup before a point in time, and the backup after it, despite clock skew.
+ *
+ * The point in time is on the NATS server's clock, like the timestamps of messages. Snapshots are on the store's clock.
+ * So `backupsAt` only proposes candidates, and the server times recorded in them decide. Throws the repository's read
+ * errors.
  */
 export async function basesAt(repository: Repository, at: Date, backupsAt: BackupsAt): Promise<Bases> {
-  const asked = new Map<number, Promise<States>>();
+  const cache = new Map<number, Promise<States>>();
   const allAround = (ms: number): Promise<States> => {
-    const states = asked.get(ms) ?? backupsAt(new Date(ms));
-    asked.set(ms, states);
+    const states = cache.get(ms) ?? backupsAt(new Date(ms));
+    cache.set(ms, states);
     return states;
   };
-  const around: Search["around"] = async (ms, key) => {
-    const state = (await allAround(ms)).get(key);
-    if (!state || state.until) return state && { ...state, until: at };
-    // The time of a backup gives that backup alone. The next one can be just 1 ms later.
-    const after = await around(ms + 1, key);
-    const isNext = after && Date.parse(after.entry.takenAt) === ms + 1 && !state.entry.isSafety;
-    return isNext ? { entry: state.entry, next: after.entry, until: at } : after;
-  };
-  const search = { repository, at, around };
+  const search = createSearch(repository, at, allAround);
   const byStore = await backupsAt(at);
   const states = new Map(byStore);
   let storeAheadMs = 0;
   await inParallel([...byStore], concurrency, async ([key, proposed]) => {
-    // The time of a backup means that backup.
-    const found = proposed.until && (await searchFrom(search, proposed));
-    if (!found) return;
-    storeAheadMs = Math.max(storeAheadMs, found.aheadMs);
-    states.set(key, found.state);
+    // Without `until`, the time names this exact backup.
+    if (!proposed.until) return;
+    const corrected = await correctForSkew(search, proposed);
+    if (!corrected) return;
+    storeAheadMs = Math.max(storeAheadMs, corrected.aheadMs);
+    states.set(key, corrected.state);
   });
-  // If the store's clock is ahead, the first proposal is too early. It misses the streams that were created since.
-  // The second one errs on the late side, because the search cannot go forward from a stream that is gone.
-  const laterMs = at.getTime() + inSeconds(storeAheadMs) + noticedMs;
-  const later = storeAheadMs > noticedMs ? [...(await allAround(laterMs))] : [];
-  await inParallel(later, concurrency, async ([key, proposed]) => {
-    const known = states.get(key);
-    if (known && (known.next || !known.until || known.entry.takenAt === proposed.entry.takenAt)) return;
-    const { state } = (await searchFrom(search, { ...proposed, until: at })) ?? {};
-    if (state && (!state.seenUntil || (await existedAt(repository, state.entry, at)))) states.set(key, state);
-  });
+  if (storeAheadMs > noticedMs) {
+    // The first proposal was too early, and misses the streams that were created since. The second errs on the late
+    // side, because the search cannot go forward from a deleted stream.
+    const laterMs = at.getTime() + roundUpToSeconds(storeAheadMs) + noticedMs;
+    await addFromLaterProposal(search, await allAround(laterMs), states);
+  }
   return { proposed: byStore, states, storeAheadMs };
 }
 
-/** Undefined if a backup cannot be read: whoever reads the stream reports that. */
-async function searchFrom(
+function createSearch(repository: Repository, at: Date, allAround: (ms: number) => Promise<States>): Search {
+  const around: Search["around"] = async (ms, key) => {
+    const state = (await allAround(ms)).get(key);
+    if (!state) return undefined;
+    if (state.until) return { ...state, until: at };
+    // The exact time of a backup returns it without its successor, so ask again 1 ms later. That may hit the successor.
+    const after = await around(ms + 1, key);
+    const isSuccessor = after && Date.parse(after.entry.takenAt) === ms + 1 && !state.entry.isSafety;
+    return isSuccessor ? { entry: state.entry, next: after.entry, until: at } : after;
+  };
+  return { repository, at, around };
+}
+
+async function addFromLaterProposal(search: Search, proposal: States, states: Map<string, StreamState>): Promise<void> {
+  const { repository, at } = search;
+  await inParallel([...proposal], concurrency, async ([key, proposed]) => {
+    const current = states.get(key);
+    const isSettled = current && (current.next || !current.until || current.entry.takenAt === proposed.entry.takenAt);
+    if (isSettled) return;
+    const { state } = (await correctForSkew(search, { ...proposed, until: at })) ?? {};
+    if (!state) return;
+    const hasBase = !state.seenUntil;
+    if (hasBase || (await existedAt(repository, state.entry, at))) states.set(key, state);
+  });
+}
+
+/**
+ * Corrects a proposal in three steps: jump forward by the skew, go back until the base precedes the point in time, then
+ * step forward to the last such base. Undefined if a backup is unreadable, which reading the stream reports later.
+ */
+async function correctForSkew(
   search: Search,
   proposed: StreamState,
 ): Promise<{ readonly state: StreamState; readonly aheadMs: number } | undefined> {
   try {
-    const state = await withLastBase(search, await withOlderBase(search, await withLaterNext(search, proposed)));
+    const lateEnough = await jumpForward(search, proposed);
+    const earlyEnough = await goBackToBase(search, lateEnough);
+    const state = await advanceToLastBase(search, earlyEnough);
     const last = state.next ?? state.entry;
     const record = await search.repository.readRecord(last.record);
     const aheadMs = aheadMsOf(record);
     // The record of a quiet stream may be from before a clock was fixed.
-    const matters = record.takenAt === last.takenAt || state.entry.takenAt !== proposed.entry.takenAt;
-    const differ = matters && Math.abs(aheadMs) > noticedMs;
-    return { state: differ ? { ...state, warnings: [clockWarning(record)] } : state, aheadMs };
+    const isSkewCurrent = record.takenAt === last.takenAt || state.entry.takenAt !== proposed.entry.takenAt;
+    const isSkewed = isSkewCurrent && Math.abs(aheadMs) > noticedMs;
+    return { state: isSkewed ? { ...state, warnings: [clockWarning(record)] } : state, aheadMs };
   } catch (error) {
     return ignoreUnreadableBase(error);
   }
@@ -112,26 +134,28 @@ interface Search {
 export const aheadMsOf = ({ takenAt, serverTime = takenAt }: StreamRecord): number =>
   Date.parse(takenAt) - Date.parse(serverTime);
 
-/** Streams share a search if its time has whole seconds. */
-const inSeconds = (ms: number): number => 1_000 * Math.ceil(ms / 1_000);
+/** Rounds up to whole seconds, so that streams with similar skew share a cached lookup. */
+const roundUpToSeconds = (ms: number): number => 1_000 * Math.ceil(ms / 1_000);
 
-/** A backup that is proposed as the one after the moment may be from before it. */
-async function withLaterNext({ repository, at, around }: Search, proposed: StreamState): Promise<StreamState> {
-  for (let [state, ms] = [proposed, at.getTime()]; ; ) {
+/** Moves forward while the proposed next backup precedes the point in time on the server's clock. */
+async function jumpForward({ repository, at, around }: Search, proposed: StreamState): Promise<StreamState> {
+  let state = proposed;
+  let ms = at.getTime();
+  for (;;) {
     const next = Date.parse(state.entry.takenAt) > ms ? state.entry : state.next;
     if (next === undefined) return state;
     const aheadMs = aheadMsOf(await repository.readRecord(next.record));
     // A stream that was found unchanged has the record of an earlier run, and the time of this one.
     if (Date.parse(next.takenAt) - aheadMs >= at.getTime()) return state;
-    ms = at.getTime() + inSeconds(aheadMs);
+    ms = at.getTime() + roundUpToSeconds(aheadMs);
     const later = await around(ms, keyOf(next));
     if (later === undefined || later.entry.takenAt < next.takenAt || Date.parse(later.entry.takenAt) > ms) return state;
     state = later;
   }
 }
 
-/** A base that has seen anything after the moment lacks what that has replaced, so the backup before it is taken. */
-async function withOlderBase(search: Search, proposed: StreamState): Promise<StreamState> {
+/** Moves back while the base has seen anything after the point in time, because it lacks the values replaced since. */
+async function goBackToBase(search: Search, proposed: StreamState): Promise<StreamState> {
   const { repository, at } = search;
   for (let state = proposed; ; ) {
     const record = await repository.readRecord(state.entry.record);
@@ -151,7 +175,7 @@ async function backupBefore({ at, around }: Search, record: StreamRecord): Promi
   // After a restore the stream no longer had what the backups before it show.
   const earliest = Date.parse(restoredAt) - aheadMsOf(record) <= at.getTime() ? restoredAt : "";
   // With a store's clock that is far behind, many backups are too new. The leap over them may go too far.
-  for (const ms of [Math.min(takenMs - 1, at.getTime() + inSeconds(aheadMs)), takenMs - 1]) {
+  for (const ms of [Math.min(takenMs - 1, at.getTime() + roundUpToSeconds(aheadMs)), takenMs - 1]) {
     const older = await around(ms, keyOf(record));
     // A stream that was gone at that time has no next backup, so the search could not go forward again.
     if (older?.next === undefined && ms < takenMs - 1) continue;
@@ -164,8 +188,8 @@ async function backupBefore({ at, around }: Search, record: StreamRecord): Promi
  * Goes on to the last backup before the moment, one by one. A leap by the difference of the clocks can miss it, because
  * a slow answer makes that difference seem larger.
  */
-async function withLastBase({ repository, at, around }: Search, found: StreamState): Promise<StreamState> {
-  for (let state = found; ; ) {
+async function advanceToLastBase({ repository, at, around }: Search, start: StreamState): Promise<StreamState> {
+  for (let state = start; ; ) {
     const { entry, next } = state;
     if (next === undefined || next.takenAt <= entry.takenAt) return state;
     const record = await repository.readRecord(next.record);
@@ -192,7 +216,7 @@ async function withRunBefore(
   for (let state = proposed; ; ) {
     const takenMs = Date.parse(state.entry.takenAt);
     if (takenMs - aheadMs < at.getTime()) return state;
-    const older = await around(Math.min(takenMs - 1, at.getTime() + inSeconds(aheadMs)), keyOf(record));
+    const older = await around(Math.min(takenMs - 1, at.getTime() + roundUpToSeconds(aheadMs)), keyOf(record));
     const isSame = older && older.entry.takenAt >= record.takenAt && older.entry.takenAt < state.entry.takenAt;
     if (!isSame) return { ...state, next: state.next ?? state.entry };
     state = { ...older, next: older.next ?? state.entry };
@@ -204,7 +228,7 @@ async function seenUntil(repository: Repository, record: StreamRecord): Promise<
   const { state, takenAt, serverTime = takenAt, segments } = record;
   let newest = parseRfc3339(state.last_ts) ?? 0n;
   const last = segments.at(-1);
-  // It has read on after the state that it saw, which can take as long as the link is slow.
+  // The backup may have read messages that are newer than its recorded state.
   if (last && last.last > state.last_seq && repository.readsMessages) {
     scanner ??= new SegmentReader();
     scanner.read(await repository.readPiece(last), ({ rows, count }) => {

@@ -46,38 +46,37 @@ export interface MomentStates {
 export const statesOf = async (repository: Repository, moment: Moment): Promise<MomentStates["states"]> =>
   (await readStatesAt(repository, moment)).states;
 
-/** Throws SNAPSHOT_NOT_FOUND. */
+/** Resolves "latest", a snapshot or a time to the state of each stream, by "ACCOUNT/STREAM". Throws SNAPSHOT_NOT_FOUND. */
 export async function readStatesAt(repository: Repository, moment: Moment): Promise<MomentStates> {
   const { snapshot, at = timeIn(snapshot), withSafety } = moment;
   const chosen = await (at ? readTime(repository, at, moment) : statesOfSnapshot(repository, moment));
-  const found = [...chosen.states];
   const reports = await listReports(repository);
-  const search = { reports, statesAt: (time: Date) => statesAt(repository, time, moment) };
-  const states = at ? await withRestores(repository, found, { ...search, at }) : found;
+  let states: States = [...chosen.states];
+  if (at) {
+    const search = { at, reports, statesAt: (time: Date) => statesAt(repository, time, moment) };
+    states = await withRestores(repository, states, search);
+  }
   const differencesOf = await readDifferences(repository, reports);
   const isLastBackup = snapshot === "latest" && !at && !withSafety;
-  const annotated = new Map(
-    (isLastBackup ? await warnOfMerges(repository, states, reports, moment) : states).map(([key, state]) => {
-      const differences = [...new Set([state.entry, state.next ?? state.entry].flatMap(differencesOf))];
-      const chosenAt = at?.toISOString() ?? (snapshot === "latest" ? undefined : state.entry.takenAt);
-      const coveredAcksOnly = state.entry.record.followed !== undefined && !moment.withAllAcks;
-      return [
-        key,
-        {
-          ...state,
-          ...(differences.length > 0 && { differences }),
-          ...(chosenAt && { chosenAt }),
-          ...(coveredAcksOnly && { coveredAcksOnly }),
-        },
-      ];
-    }),
-  );
-  return { states: annotated, expired: chosen.expired };
+  if (isLastBackup) states = await warnOfMerges(repository, states, reports, moment);
+
+  const annotate = (state: StreamState): StreamState => {
+    const differences = [...new Set([state.entry, state.next ?? state.entry].flatMap(differencesOf))];
+    const chosenAt = at?.toISOString() ?? (snapshot === "latest" ? undefined : state.entry.takenAt);
+    const coveredAcksOnly = state.entry.record.followed !== undefined && !moment.withAllAcks;
+    return {
+      ...state,
+      ...(differences.length > 0 && { differences }),
+      ...(chosenAt && { chosenAt }),
+      ...(coveredAcksOnly && { coveredAcksOnly }),
+    };
+  };
+  return { states: new Map(states.map(([key, state]) => [key, annotate(state)])), expired: chosen.expired };
 }
 
 type States = readonly (readonly [string, StreamState])[];
 
-/** No backup has the result of a merge until the next one, nor what a killed merge has saved. */
+/** Warns where the last backup predates a merge, or lacks messages that an interrupted merge has saved. */
 async function warnOfMerges(
   repository: Repository,
   states: States,
@@ -89,7 +88,9 @@ async function warnOfMerges(
   const unfinished = unfinishedMerges(finishesMerges ? [] : await readMergeReports(repository, reports), restores);
   return states.map(([key, state]) => {
     const merge = inEffect(since(state.entry)).findLast(({ action, safety }) => action === "merge" && safety);
-    const saved = unfinished.get(key)?.saved.filter((one) => one.messages > 0 && one.takenAt > state.entry.takenAt);
+    const saved = unfinished
+      .get(key)
+      ?.saved.filter((entry) => entry.messages > 0 && entry.takenAt > state.entry.takenAt);
     const warnings = [...(merge ? [mergedText(merge.at)] : []), ...(saved ?? []).map(savedText)];
     return [key, warnings.length > 0 ? { ...state, warnings: [...(state.warnings ?? []), ...warnings] } : state];
   });
@@ -193,9 +194,9 @@ async function readEntries(
     if (entries.size + expired.size > 0) return { entries, areLast, expired: lastExpired };
   }
   const snapshot = await repository.readSnapshot(await findSnapshot(repository, wanted));
-  const meant = snapshot.streams.filter(({ isSafety }) => wanted !== "latest" || !isSafety);
+  const selected = snapshot.streams.filter(({ isSafety }) => wanted !== "latest" || !isSafety);
   return {
-    entries: new Map(meant.map((entry) => [keyOf(entry), entry])),
+    entries: new Map(selected.map((entry) => [keyOf(entry), entry])),
     areLast: until === undefined,
     expired: snapshot.expired ?? [],
   };

@@ -13,36 +13,44 @@ export function consumersOfMoment(
   { record, between }: StreamReader,
 ): readonly ConsumerOutcome[] {
   if (until === undefined) return [];
-  const said = ({ name }: ConsumerInfo, outcome: ConsumerOutcome["outcome"], text: string): ConsumerOutcome => {
+  const describe = ({ name }: ConsumerInfo, outcome: ConsumerOutcome["outcome"], text: string): ConsumerOutcome => {
     return { name, outcome, text: `consumer "${name}" ${text}` };
   };
   if (seenUntil !== undefined) {
     return record.consumers
       .filter(({ delivered }) => delivered.stream_seq > 0)
-      .map((one) =>
-        said(one, "ahead", `uses its position from a later backup (${timeText(takenAt)}) and may skip messages`),
+      .map((consumer) =>
+        describe(
+          consumer,
+          "ahead",
+          `uses its position from a later backup (${timeText(takenAt)}) and may skip messages`,
+        ),
       );
   }
-  const later = new Map(between?.later.consumers.map((one) => [one.name, one]));
-  const setBack = record.consumers.flatMap((one) => {
-    const then = later.get(one.name);
-    later.delete(one.name);
-    if (then && positionOf(then) === positionOf(one)) return [];
-    const back = `uses its position from ${timeText(takenAt)} (ack floor ${one.ack_floor.stream_seq})`;
-    return [said(one, "behind", `${back}. ${since(one, then, between !== undefined)}`)];
+  const later = new Map(between?.later.consumers.map((consumer) => [consumer.name, consumer]));
+  const rewound = record.consumers.flatMap((consumer) => {
+    const inLaterBackup = later.get(consumer.name);
+    later.delete(consumer.name);
+    if (inLaterBackup && positionOf(inLaterBackup) === positionOf(consumer)) return [];
+    const back = `uses its position from ${timeText(takenAt)} (ack floor ${consumer.ack_floor.stream_seq})`;
+    return [
+      describe(consumer, "behind", `${back}. ${describeProgress(consumer, inLaterBackup, between !== undefined)}`),
+    ];
   });
   const created = [...later.values()]
-    .filter((one) => one.config.durable_name && Date.parse(one.created) <= until.getTime())
-    .map((one) => said(one, "missing", `is missing because it was created after the backup from ${timeText(takenAt)}`));
-  return [...setBack, ...created];
+    .filter((consumer) => consumer.config.durable_name && Date.parse(consumer.created) <= until.getTime())
+    .map((consumer) =>
+      describe(consumer, "missing", `is missing because it was created after the backup from ${timeText(takenAt)}`),
+    );
+  return [...rewound, ...created];
 }
 
-function since(one: ConsumerInfo, then: ConsumerInfo | undefined, hasLater: boolean): string {
+function describeProgress(consumer: ConsumerInfo, inLaterBackup: ConsumerInfo | undefined, hasLater: boolean): string {
   if (!hasLater) return "Messages acknowledged after that time will be redelivered";
-  if (then === undefined) return "The consumer was deleted before the next backup";
-  const floor = then.ack_floor.stream_seq;
+  if (inLaterBackup === undefined) return "The consumer was deleted before the next backup";
+  const floor = inLaterBackup.ack_floor.stream_seq;
   const moved =
-    floor === one.ack_floor.stream_seq
+    floor === consumer.ack_floor.stream_seq
       ? "The position had changed by the next backup"
       : `The ack floor in the next backup is ${floor}`;
   return `${moved}, so messages may be redelivered`;

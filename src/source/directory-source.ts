@@ -20,13 +20,13 @@ import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import type { BackupDescription, BackupSource } from "./backup-source.ts";
 
 export const directorySources = (stored: readonly StoredStream[]): BackupSource[] =>
-  stored.map((one) => new DirectorySource(one));
+  stored.map((stream) => new DirectorySource(stream));
 
 /** A backup on disk. Throws ARCHIVE_DAMAGED, BACKUP_INVALID, FILE_SYSTEM, CANCELLED. */
 export class DirectorySource implements BackupSource {
   readonly stream: string;
   readonly location: string;
-  readonly #given: StoredStream;
+  readonly #stored: StoredStream;
   #opened: Promise<OpenedArchive> | undefined;
   /** v1 only: its live messages and its consumers are known only at its end. */
   #report: ArchiveReport | undefined;
@@ -34,18 +34,18 @@ export class DirectorySource implements BackupSource {
   constructor(stored: StoredStream) {
     this.stream = stored.stream;
     this.location = stored.path;
-    this.#given = stored;
+    this.#stored = stored;
   }
 
   async describe(signal?: AbortSignal): Promise<BackupDescription> {
     const stored = await this.#open();
     const { config, manifest } = stored;
     const verify = async (options: ProveOptions): Promise<ProvenArchive> => {
-      const { facts, expired } = await inTurn(stored, () => proveArchive(stored, options));
+      const { facts, expired } = await serializeIfSmall(stored, () => proveArchive(stored, options));
       return { facts: withUnarchived(facts, manifest), expired };
     };
-    const said = config && (manifest ? withUnarchived(manifest.content, manifest) : factsOfHead(stored));
-    const facts = said ?? (await verify({ signal })).facts;
+    const declared = config && (manifest ? withUnarchived(manifest.content, manifest) : factsOfHead(stored));
+    const facts = declared ?? (await verify({ signal })).facts;
     if (!config) throw noConfiguration(stored);
     return {
       config,
@@ -72,8 +72,8 @@ export class DirectorySource implements BackupSource {
     const stored = await this.#open();
     const report = await this.#inspect(stored, options.signal);
     const end = yield* readBatches(stored, take, { ...options, live: report?.live.ranges });
-    const said = Math.max(report?.lastSequence ?? 0, stored.manifest?.content.streamLastSequence ?? 0);
-    return { ...end, lastSequence: Math.max(end.lastSequence, said) };
+    const declared = Math.max(report?.lastSequence ?? 0, stored.manifest?.content.streamLastSequence ?? 0);
+    return { ...end, lastSequence: Math.max(end.lastSequence, declared) };
   }
 
   async close(): Promise<void> {
@@ -84,12 +84,13 @@ export class DirectorySource implements BackupSource {
   }
 
   async #open(): Promise<StoredStream> {
-    this.#opened ??= openArchive(this.#given);
+    this.#opened ??= openArchive(this.#stored);
     return (await this.#opened).stored;
   }
 
   async #inspect(stored: StoredStream, signal: AbortSignal | undefined): Promise<ArchiveReport | undefined> {
-    if (formatOf(stored.archive) === "v1") this.#report ??= await inTurn(stored, () => wholeReport(stored, signal));
+    if (formatOf(stored.archive) === "v1")
+      this.#report ??= await serializeIfSmall(stored, () => wholeReport(stored, signal));
     return this.#report;
   }
 }
@@ -97,7 +98,7 @@ export class DirectorySource implements BackupSource {
 let lastTurn: Promise<unknown> = Promise.resolve();
 
 /** Small archives are decoded one after another, because each that is decoded at the same time takes a thread. */
-function inTurn<Result>({ archiveBytes }: StoredStream, work: () => Promise<Result>): Promise<Result> {
+function serializeIfSmall<Result>({ archiveBytes }: StoredStream, work: () => Promise<Result>): Promise<Result> {
   if (archiveBytes > smallArchiveBytes) return work();
   const result = lastTurn.then(work);
   lastTurn = result.catch(() => {});
@@ -107,8 +108,8 @@ function inTurn<Result>({ archiveBytes }: StoredStream, work: () => Promise<Resu
 /** Undefined if neither the head of the archive nor backup.json has the stream's state. */
 function factsOfHead({ archive, state }: StoredStream): ArchiveFacts | undefined {
   const head = archiveHead(archive);
-  const said = head.state ?? (head.stream && state);
-  if (!said) return undefined;
-  const facts = factsOfState(said, head.consumers.map(consumerFacts));
+  const declared = head.state ?? (head.stream && state);
+  if (!declared) return undefined;
+  const facts = factsOfState(declared, head.consumers.map(consumerFacts));
   return head.stream ? { ...facts, format: "v1", inside: head.stream } : facts;
 }

@@ -104,7 +104,8 @@ class PieceQueue {
       at += length;
       if (this.#filled < pieceBytes) continue;
       this.#full.push(this.#open);
-      [this.#open, this.#filled] = [undefined, 0];
+      this.#open = undefined;
+      this.#filled = 0;
     }
   }
 
@@ -113,7 +114,8 @@ class PieceQueue {
     const open = this.#open;
     const filled = this.#filled;
     if (this.#full.length === 0 && !open) return;
-    [this.#open, this.#filled] = [undefined, 0];
+    this.#open = undefined;
+    this.#filled = 0;
     for (const piece of this.#full.splice(0)) yield* this.#hand(piece, piece);
     if (open && filled >= smallBytes) yield* this.#hand(open.subarray(0, filled), open);
     else if (open) {

@@ -65,9 +65,10 @@ export function askedOn(api: JetStreamApi, info: StreamInfo): JudgedStream {
       return (await findMessage(api, info, { seq }))?.timeMs;
     } catch (error) {
       // The message cannot be read from here, but the state has the times of both ends.
-      const time = seq === state.first_seq ? state.first_ts : seq === state.last_seq ? state.last_ts : undefined;
-      if (time === undefined || !isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
-      return Date.parse(time);
+      if (!isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
+      if (seq === state.first_seq) return Date.parse(state.first_ts);
+      if (seq === state.last_seq) return Date.parse(state.last_ts);
+      throw error;
     }
   };
   return { info, timeOf };

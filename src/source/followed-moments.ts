@@ -17,12 +17,15 @@ const commitMs = 500;
 /** A change that spans more than this is a gap. */
 const gapMs = 10_000;
 /** How far after a moment the log is read at most. */
-const aheadMs = 3_600_000;
+const maxLookaheadMs = 3_600_000;
 const concurrency = 16;
 
 /**
- * Replaces the backups around a moment by the followed states around it, which are about a second apart. `backupsAt`
- * gives the states by snapshots alone. Throws the repository's read errors.
+ * Refines a point in time with the log of continuous backup. The log has chains of "followed" states, about a second
+ * apart, each of which continues a backup. Where a chain covers the time, its two nearest states replace the two
+ * backups.
+ *
+ * `backupsAt` finds the states from snapshots alone. Throws the repository's read errors.
  */
 export async function followedAt(
   repository: Repository,
@@ -36,33 +39,43 @@ export async function followedAt(
     ...[...proposed.values()].filter(isOlder),
   ];
   // The names of the log's objects have the store's time.
-  const then = at.getTime() + storeAheadMs;
-  const endOf = ({ next }: StreamState): number =>
-    Math.min(then + aheadMs, next ? Math.max(then, Date.parse(next.takenAt)) + 6 * marginMs : Number.POSITIVE_INFINITY);
+  const atByStoreMs = at.getTime() + storeAheadMs;
+  const lastLogTimeFor = ({ next }: StreamState): number =>
+    Math.min(
+      atByStoreMs + maxLookaheadMs,
+      next ? Math.max(atByStoreMs, Date.parse(next.takenAt)) + 6 * marginMs : Number.POSITIVE_INFINITY,
+    );
   const begins = await repository.log.begins();
-  if (begins === undefined || bases.every((base) => begins > endOf(base))) return states;
+  if (begins === undefined || bases.every((base) => begins > lastLogTimeFor(base))) return states;
   const listings = await Promise.all([lastListed(repository, at), lastListed(repository)]);
   const spans = bases.map((base) => ({
     entry: base.entry,
-    last: endOf(base),
+    last: lastLogTimeFor(base),
     listedAt: Math.max(...listings.map((listedAt) => listedAt(base.entry))),
   }));
   const log = await repository.log.read(isInSpans(spans));
-  const found = new Map(states);
+  const refined = new Map(states);
   await inParallel([...states], concurrency, async ([key, state]) => {
     // The time of a backup or of a followed state means that one, whatever the server's clock said.
     if (state.until === undefined) return;
-    const moment = { log, begins, at, then };
+    const moment = { log, begins, at, atByStoreMs };
     const byStore = proposed.get(key);
     const named = byStore && isOlder(byStore) && namedState(at, await continuationsOf(repository, log, byStore.entry));
-    if (named) found.set(key, named);
-    if (named || state.seenUntil !== undefined) return;
+    if (named) {
+      refined.set(key, named);
+      return;
+    }
+    const hasBase = state.seenUntil === undefined;
+    if (!hasBase) return;
     const chains = await continuationsOf(repository, log, state.entry);
     const followed = inChain(at, state.entry, chains) ?? afterChain(moment, state, chains);
     const warnings = [...(state.warnings ?? []), ...(followed.warnings ?? [])];
-    found.set(key, warnings.length > 0 ? { ...followed, warnings } : followed);
+    refined.set(key, warnings.length > 0 ? { ...followed, warnings } : followed);
   });
-  return withExpiredChanges(found, log.expired, { at: new Date(then), isExact: ({ until }) => until === undefined });
+  return withExpiredChanges(refined, log.expired, {
+    at: new Date(atByStoreMs),
+    isExact: ({ until }) => until === undefined,
+  });
 }
 
 interface FollowedMoment {
@@ -71,10 +84,10 @@ interface FollowedMoment {
   readonly begins: number;
   readonly at: Date;
   /** The moment by the store's clock, in ms. */
-  readonly then: number;
+  readonly atByStoreMs: number;
 }
 
-/** Pure. */
+/** The followed state whose timestamp is exactly `at`, if any. Pure. */
 function namedState(at: Date, chains: readonly Continued[]): StreamState | undefined {
   const time = at.toISOString();
   for (const { base, states } of chains) {
@@ -103,7 +116,8 @@ function inChain(at: Date, older: StreamEntry, chains: readonly Continued[]): St
 /** What is unknown about a moment that is in the span of a change. */
 function spanWarnings(at: Date, { seen, end }: SeenChange): readonly string[] | undefined {
   if (seen.from > at.getTime()) return undefined;
-  const [from, to] = [seen.from, seen.to].map((ms) => new Date(ms).toISOString()) as [string, string];
+  const from = new Date(seen.from).toISOString();
+  const to = new Date(seen.to).toISOString();
   if (end)
     return [
       `${end.reason} between ${timeText(from)} and ${timeText(to)}. Assuming that the change happened after the specified time`,
@@ -113,9 +127,9 @@ function spanWarnings(at: Date, { seen, end }: SeenChange): readonly string[] | 
 
 /** The state at a moment that no chain reaches: the last followed state before it, and the next backup. Pure. */
 function afterChain(moment: FollowedMoment, state: StreamState, chains: readonly Continued[]): StreamState {
-  const { log, begins, at, then } = moment;
-  const lasts = chains.flatMap((chain) => chain.states.slice(-1).map((last) => ({ ...chain, last })));
-  const older = lasts.filter(({ last }) => last.seen.to <= at.getTime());
+  const { log, begins, at, atByStoreMs } = moment;
+  const chainEnds = chains.flatMap((chain) => chain.states.slice(-1).map((last) => ({ ...chain, last })));
+  const older = chainEnds.filter(({ last }) => last.seen.to <= at.getTime());
   const newest = older.sort((a, b) => a.last.seen.to - b.last.seen.to).at(-1);
   const entry = newest ? followedEntry(newest.base, newest.last) : state.entry;
   // The next backup has other messages under these sequences, and may have begun too early to know that.
@@ -123,8 +137,8 @@ function afterChain(moment: FollowedMoment, state: StreamState, chains: readonly
   // Chain and backup may have looked at nearly the same time.
   const isLater = state.next && (state.next.takenAt > entry.takenAt || state.next.lastSequence > entry.lastSequence);
   const next = isLater ? state.next : state.next && entry;
-  const hasExpired = hasExpiredChanges(entry, log.expired, new Date(then));
-  const isGap = next && next.lastSequence !== entry.lastSequence && begins <= then && !hasExpired;
+  const hasExpired = hasExpiredChanges(entry, log.expired, new Date(atByStoreMs));
+  const isGap = next && next.lastSequence !== entry.lastSequence && begins <= atByStoreMs && !hasExpired;
   const gap = isGap ? [gapWarning(entry.takenAt, next.takenAt)] : [];
   return { entry, next, until: at, warnings: [...damageWarnings(log), ...gap] };
 }

@@ -45,6 +45,10 @@ export function repositorySources(
   return states.map((state) => new RepositorySource(repository, state, onLost, latest));
 }
 
+/** The states of the sources that come from a repository. Directories are skipped. */
+export const repositoryStates = (sources: readonly BackupSource[]): StreamState[] =>
+  sources.flatMap((source) => (source instanceof RepositorySource ? source.state : []));
+
 /**
  * A stream of a repository at some moment. Its description comes from its record. Only a moment between two backups
  * needs messages for that. Throws the repository's read errors.
@@ -114,7 +118,7 @@ export class RepositorySource implements BackupSource {
     const bytes = Math.round(state.bytes * (state.messages > 0 ? all.count / state.messages : 1));
     const tail = start && measureTail(start, { live: all, bytes, segments: reader.segments });
     const live = this.firstSequence > 0 ? all.above(this.firstSequence - 1) : all;
-    const said = {
+    const declared = {
       last_seq: Math.max(all.last, this.#end(reader).lastSequence),
       bytes: tail?.restored.bytes ?? bytes,
       first_ts: live.count > 0 ? state.first_ts : null,
@@ -128,7 +132,7 @@ export class RepositorySource implements BackupSource {
       config: this.state.config ?? record.config,
       created: record.created || undefined,
       cluster: record.cluster,
-      facts: factsOfSequences(live, said, consumers),
+      facts: factsOfSequences(live, declared, consumers),
       live,
       storedBytes: reader.storedBytesFrom(this.firstSequence),
       lastBefore: lastBeforeIn(reader, all),
@@ -152,7 +156,7 @@ export class RepositorySource implements BackupSource {
     const reader = await this.#open();
     const firstSequence = Math.max(this.firstSequence, options.select?.firstSequence ?? 0);
     const select = firstSequence > 0 ? { ...options.select, firstSequence } : options.select;
-    yield* reader.read(take, { ...options, select, onLost: (lost) => this.#lose(lost) });
+    yield* reader.read(take, { ...options, select, onLost: (lost) => this.#reportDamage(lost) });
     const end = this.#end(reader);
     // The stream goes on after its last message, also if the start leaves that out.
     return this.firstSequence > 0
@@ -161,9 +165,9 @@ export class RepositorySource implements BackupSource {
   }
 
   async newest(): Promise<BackupDescription | undefined> {
-    const { entry: own, until } = this.state;
-    const entry = (await this.#latest()).get(keyOf(own));
-    if (!entry || (entry.takenAt === own.takenAt && !until)) return undefined;
+    const { entry: current, until } = this.state;
+    const entry = (await this.#latest()).get(keyOf(current));
+    if (!entry || (entry.takenAt === current.takenAt && !until)) return undefined;
     return await new RepositorySource(this.repository, { entry }).describe();
   }
 
@@ -181,14 +185,14 @@ export class RepositorySource implements BackupSource {
     return this.#opened;
   }
 
-  /** Messages of a later backup may follow it. */
+  /** The end of the stream in the base backup. Messages from the next backup may follow it. */
   #end({ record: { through, state } }: StreamReader): StreamEnd {
     const { until, continuesAfter = 0 } = this.state;
     const lastSequence = Math.max(continuesAfter, until ? Math.min(through, state.last_seq) : through);
     return { lastSequence, lastTime: parseRfc3339(state.last_ts) ?? 0n };
   }
 
-  #lose(lost: LostMessages): void {
+  #reportDamage(lost: LostMessages): void {
     const { stream, first, last, error } = lost;
     if (!this.#onLost) {
       throw new RelightError(error.code, `cannot read messages ${first} to ${last} of "${stream}": ${error.message}`, {
@@ -204,7 +208,10 @@ export class RepositorySource implements BackupSource {
   }
 }
 
-/** Times ascend, and a record has the second in which each slice of a segment begins. The result keeps no record alive. */
+/**
+ * Builds a lookup from a time to the last sequence that is certainly older, from the start second of each segment
+ * slice. The closure is created in `lastOlder`, so that it does not keep the record in memory.
+ */
 function lastBeforeIn({ record, segments }: StreamReader, live: SequenceRanges): (time: bigint) => number {
   const { first_ts, last_ts, last_seq } = record.state;
   // Times in ms, each with a sequence that is no younger.
@@ -226,7 +233,9 @@ const lastOlder =
 const rolledBack = (consumers: readonly StoredConsumer[]): readonly ConsumerOutcome[] =>
   consumers
     .filter(({ exactState }) => exactState === undefined)
-    .flatMap((one) => redeliveryNotes(one).map((text) => ({ name: one.name, outcome: "behind" as const, text })));
+    .flatMap((consumer) =>
+      redeliveryNotes(consumer).map((text) => ({ name: consumer.name, outcome: "behind" as const, text })),
+    );
 
 function redeliveryNotes(consumer: StoredConsumer): string[] {
   if (consumer.carriedState === undefined) return rolledBackNotes([consumer]);

@@ -73,26 +73,13 @@ export async function matchStreams(
 ): Promise<StreamMatches> {
   const { states: byKey, expired } = await readStatesAt(repository, { ...moment, withSafety });
   const states = [...byKey.values()];
-  const known = [...states.map(({ entry }) => entry), ...expired];
-  const names = await withAccountKeys(repository, typed, known);
+  const available = [...states.map(({ entry }) => entry), ...expired];
+  const names = await withAccountKeys(repository, typed, available);
   for (const name of names) {
-    if (known.some((entry) => matchesStreamName(entry, name))) continue;
-    const saved = withSafety ? [] : [...(await statesOf(repository, { ...moment, withSafety: true })).values()];
-    if (saved.some(({ entry }) => matchesStreamName(entry, name))) {
-      throw new RelightError("STREAM_NOT_FOUND", `stream ${name} exists only in a safety backup`, {
-        hint: hintWith`Specify the snapshot ID of the safety backup. List the snapshots with: ${suggested`relight snapshots`}`,
-      });
-    }
-    if (moment.snapshot === "latest" && !moment.at) await refuseExpectedDeletion(repository, name);
-    const meant = didYouMean(name, known);
-    throw new RelightError("STREAM_NOT_FOUND", `stream ${name} not found in the selected backups${meant}`, {
-      hint:
-        known.length === 0
-          ? hintWith`The repository has no backups that old. List the available snapshots with: ${suggested`relight snapshots`}`
-          : hintWith`List the backed-up streams with: ${suggested`relight show latest`}`,
-    });
+    if (available.some((entry) => matchesStreamName(entry, name))) continue;
+    await throwNotFound(repository, name, available, { ...moment, withSafety });
   }
-  const isMeant = (entry: ExpiredEntry, includesGone = false): boolean => {
+  const isSelected = (entry: ExpiredEntry, includesGone = false): boolean => {
     const isIncluded = includesGone || entry.vanishedAt === null;
     if (names.length === 0) return isIncluded;
     return names.some((name) => matchesStreamName(entry, name) && (isIncluded || !isPattern(name)));
@@ -100,10 +87,33 @@ export async function matchStreams(
   const gone = states.map(({ entry }) => entry).filter(({ vanishedAt }) => vanishedAt !== null);
   if (!withGone && names.length === 0 && gone.length > 0) onGone?.(gone);
   return {
-    states: states.filter(({ entry }) => isMeant(entry, withGone)),
-    expired: expired.filter((entry) => isMeant(entry)),
+    states: states.filter(({ entry }) => isSelected(entry, withGone)),
+    expired: expired.filter((entry) => isSelected(entry)),
     names,
   };
+}
+
+/** Throws the most specific STREAM_NOT_FOUND for a name that matches none of the available streams. */
+async function throwNotFound(
+  repository: Repository,
+  name: string,
+  available: readonly StreamName[],
+  moment: Moment,
+): Promise<never> {
+  const saved = moment.withSafety ? [] : [...(await statesOf(repository, { ...moment, withSafety: true })).values()];
+  if (saved.some(({ entry }) => matchesStreamName(entry, name))) {
+    throw new RelightError("STREAM_NOT_FOUND", `stream ${name} exists only in a safety backup`, {
+      hint: hintWith`Specify the snapshot ID of the safety backup. List the snapshots with: ${suggested`relight snapshots`}`,
+    });
+  }
+  if (moment.snapshot === "latest" && !moment.at) await refuseExpectedDeletion(repository, name);
+  const suggestion = didYouMean(name, available);
+  throw new RelightError("STREAM_NOT_FOUND", `stream ${name} not found in the selected backups${suggestion}`, {
+    hint:
+      available.length === 0
+        ? hintWith`The repository has no backups that old. List the available snapshots with: ${suggested`relight snapshots`}`
+        : hintWith`List the backed-up streams with: ${suggested`relight show latest`}`,
+  });
 }
 
 export const isPattern = (name: string): boolean => name.replace("@*/", "/").includes("*");
@@ -157,10 +167,10 @@ function inOneAccount<Match extends { readonly entry: StreamName }>(
   return [...Map.groupBy(matches, ({ entry }) => (isAll ? "*" : entry.stream))].flatMap(([stream, states]) => {
     const byAccount = Map.groupBy(states, ({ entry }) => entry.account);
     if (byAccount.size === 1) return states;
-    const isOpen = account !== undefined && (isAll || !typed.some((name) => name.includes("/")));
-    const own = isOpen ? byAccount.get(account) : undefined;
-    if (own) return own;
-    const names = [...byAccount.keys()].map((one) => `'${one}/${stream}'`).join(" or ");
+    const mayUseConnectedAccount = account !== undefined && (isAll || !typed.some((name) => name.includes("/")));
+    const ofConnectedAccount = mayUseConnectedAccount ? byAccount.get(account) : undefined;
+    if (ofConnectedAccount) return ofConnectedAccount;
+    const names = [...byAccount.keys()].map((name) => `'${name}/${stream}'`).join(" or ");
     throw new RelightError(
       "USAGE",
       `${isAll ? "the repository contains streams from" : `stream ${stream} exists in`} more than one account`,
@@ -186,7 +196,7 @@ export function nearMisses(
     if (streams.some(({ account }) => account === name)) {
       return `no stream matches "${name}"; for all streams of that account, use '${name}/*'`;
     }
-    const meant = didYouMean(name, streams);
-    return meant === "" ? [] : `no stream matches "${name}"${meant}`;
+    const suggestion = didYouMean(name, streams);
+    return suggestion === "" ? [] : `no stream matches "${name}"${suggestion}`;
   });
 }

@@ -27,7 +27,7 @@ export interface ReadStreamOptions extends ReadOptions {
   readonly onLost?: ((lost: LostMessages) => void) | undefined;
 }
 
-/** Decodes what finding a moment needs, for all streams: kernels for each of thousands would fill the memory. */
+/** One decoder serves the internal scans of all streams. A WebAssembly instance for each would exhaust the memory. */
 let scanner: SegmentReader | undefined;
 const sharedScanner = (): SegmentReader => (scanner ??= new SegmentReader());
 
@@ -47,7 +47,11 @@ export interface LostMessages {
   readonly error: RelightError;
 }
 
-/** Reads the messages that a stream had at one moment. */
+/**
+ * Reads the messages that a stream had at one point in time. For a time between two backups, it combines two parts: the
+ * earlier backup, and the messages of the later one up to that time. It then replays the stream's limits, to remove
+ * what those messages had evicted.
+ */
 export class StreamReader {
   readonly record: StreamRecord;
   /** Set if the moment has a later backup that continues this one. */
@@ -100,45 +104,67 @@ export class StreamReader {
     const { next, until } = state;
     const record = state.onlyPurged ? await StreamReader.#withOnlyPurged(repository, state, whole) : whole;
     const later = next && until && (await StreamReader.#readRecord(repository, next));
-    if (!later || isOtherBranch(record, later)) {
-      const part = { ...record, place: state.entry.record };
-      const alone = new StreamReader(repository, record, [part], until);
-      if (until === undefined || record.config.allow_atomic !== true) return alone;
-      try {
-        const { live } = await alone.#inWholeBatches();
-        return new StreamReader(repository, record, [{ ...part, live }], undefined);
-      } catch (error) {
-        // Reading the messages reports the damage, and can go on after it.
-        if (isDamage(error)) return alone;
-        throw error;
-      }
+    if (!later || isOtherBranch(record, later)) return await StreamReader.#openSingle(repository, state, record);
+    return await StreamReader.#openBetween(repository, { ...state, next }, record, later);
+  }
+
+  static async #openSingle(
+    repository: Repository,
+    { entry, until }: StreamState,
+    record: StreamRecord,
+  ): Promise<StreamReader> {
+    const part = { ...record, place: entry.record };
+    const reader = new StreamReader(repository, record, [part], until);
+    if (until === undefined || record.config.allow_atomic !== true) return reader;
+    try {
+      const { live } = await reader.#inWholeBatches();
+      return new StreamReader(repository, record, [{ ...part, live }], undefined);
+    } catch (error) {
+      // Reading the messages reports the damage, and can continue after it.
+      if (isDamage(error)) return reader;
+      throw error;
     }
+  }
+
+  static async #openBetween(
+    repository: Repository,
+    state: StreamState & { readonly next: StreamState["entry"] },
+    record: StreamRecord,
+    later: StreamRecord,
+  ): Promise<StreamReader> {
+    const { next, until } = state;
     const segments = later.segments.filter(({ last }) => last > record.through);
     // A follower also has the messages that came and went between two states.
     const stored = (later.followed ? later.live.union(later.followed.came) : later.live).above(record.through);
     const older = { ...record, place: state.entry.record };
     const newer = { segments, live: stored, place: next.record };
-    const both = new StreamReader(repository, record, [older, newer], until);
+    const combined = new StreamReader(repository, record, [older, newer], until);
     const hasBatches = [record, later].some(({ config }) => config.allow_atomic === true);
-    const { live: all, cut } = hasBatches ? await both.#inWholeBatches() : { live: await both.sequences() };
+    const { live: all, cut } = hasBatches ? await combined.#inWholeBatches() : { live: await combined.sequences() };
+
+    // Replay the limits. Only messages that the later backup lacks can have been evicted.
     const added = all.above(record.through);
     const config = added.count > 0 ? withHigherLimits(record.config, later.config) : record.config;
-    const ever = record.live.union(stored);
-    const gone = ever.difference(later.live);
-    const live = await both.#withinLimits({ config, added, live: all, gone });
+    const everStored = record.live.union(stored);
+    const gone = everStored.difference(later.live);
+    const live = await combined.#withinLimits({ config, added, live: all, gone });
     const parts = [
       { ...older, live: live.upTo(record.through) },
       { ...newer, segments: segments.filter(({ first }) => first <= added.last), live: live.above(record.through) },
     ];
-    const timeless = new StreamReader(repository, record, [older, newer], undefined);
-    const left = later.followed ? await timeless.#withinLimits({ config, added: stored, live: ever, gone }) : ever;
+
+    // A second replay up to the later state tells evictions, whose time is known, from deletions, whose time is not.
+    const unbounded = new StreamReader(repository, record, [older, newer], undefined);
+    const notEvicted = later.followed
+      ? await unbounded.#withinLimits({ config, added: stored, live: everStored, gone })
+      : everStored;
     const reader = new StreamReader(repository, { ...record, config }, parts, undefined);
     reader.between = betweenRecords(record, later, {
       live,
       last: all.last,
       cut,
       stored,
-      replaced: ever.difference(left),
+      replaced: everStored.difference(notEvicted),
     });
     return reader;
   }
@@ -165,8 +191,8 @@ export class StreamReader {
   /** The sequences of the moment, without an atomic batch that was being stored just then. `cut`: where that begins. */
   async #inWholeBatches(): Promise<{ readonly live: SequenceRanges; readonly cut?: number | undefined }> {
     const live = await this.sequences();
-    const timeless = new StreamReader(this.#repository, this.record, this.#parts, undefined);
-    const cut = await batchCutAfter((take, options) => timeless.#read(sharedScanner(), take, options), live.last);
+    const unbounded = new StreamReader(this.#repository, this.record, this.#parts, undefined);
+    const cut = await batchCutAfter((take, options) => unbounded.#read(sharedScanner(), take, options), live.last);
     return { live: cut === undefined ? live : live.upTo(cut - 1), cut };
   }
 
@@ -230,8 +256,8 @@ export class StreamReader {
     let bytes = 0;
     for (const part of this.#parts) {
       const live = only ? part.live.intersection(only) : part.live;
-      const takeSelected = (batch: EntryBatch, own: SequenceRanges): void => {
-        const count = filter.keep(this.#select(batch, own));
+      const takeSelected = (batch: EntryBatch, liveInSegment: SequenceRanges): void => {
+        const count = filter.keep(this.#select(batch, liveInSegment));
         if (count > 0) take({ ...batch, count });
       };
       const isWanted = ({ first, last }: Segment): boolean =>
@@ -247,10 +273,10 @@ export class StreamReader {
             signal?.throwIfAborted();
             if (checksHashes && this.#repository.hash.ofSegment(entries) !== segment.name)
               throw damagedSegment(this.record.stream, segment);
-            const own = segment.isPart ? live.above(segment.first - 1).upTo(segment.last) : live;
-            const found = reader.read(entries, (batch) => takeSelected(batch, own));
+            const liveInSegment = segment.isPart ? live.above(segment.first - 1).upTo(segment.last) : live;
+            const decoded = reader.read(entries, (batch) => takeSelected(batch, liveInSegment));
             if (!isProbe) freeMemory(entries);
-            if (found !== segment.messages) throw damagedSegment(this.record.stream, segment);
+            if (decoded !== segment.messages) throw damagedSegment(this.record.stream, segment);
             next++;
             bytes += segment.length;
             onRead?.(bytes);
@@ -259,7 +285,8 @@ export class StreamReader {
         } catch (error) {
           const moved = isRelightError(error, "OBJECT_MISSING") && (await this.#moved(part, wanted.slice(next)));
           if (moved) {
-            [wanted, next] = [moved.filter(isWanted), 0];
+            wanted = moved.filter(isWanted);
+            next = 0;
             continue;
           }
           if (!onLost || !isDamage(error)) throw error;
@@ -287,11 +314,11 @@ export class StreamReader {
    */
   async sequences(): Promise<SequenceRanges> {
     const until = this.#until;
-    let found = this.#parts.reduce((all, { live }) => all.union(live), new SequenceRanges());
-    if (until === undefined) return found;
+    let sequences = this.#parts.reduce((all, { live }) => all.union(live), new SequenceRanges());
+    if (until === undefined) return sequences;
     for (const segment of this.segments.toReversed()) {
       if (segment.firstTime > Number(until / 1_000_000_000n)) {
-        found = found.difference(SequenceRanges.from([[segment.first, segment.last]]));
+        sequences = sequences.difference(SequenceRanges.from([[segment.first, segment.last]]));
         continue;
       }
       const later = new SequenceRanges();
@@ -302,9 +329,9 @@ export class StreamReader {
         }
       });
       if (later.count === 0) break;
-      found = found.difference(later);
+      sequences = sequences.difference(later);
     }
-    return found;
+    return sequences;
   }
 
   /** Removes the rows of messages that the stream did not have. */

@@ -22,58 +22,74 @@ interface Search {
 }
 
 /**
- * Adds the recorded restores that have built a stream anew since its backup. If one has taken it back before the moment,
- * the stream no longer had what that backup shows, and the backup of that restore takes its place. Throws the
- * repository's read errors.
+ * Corrects the states at a point in time for restores that happened since their backups. If a restore rolled a stream
+ * back before that time, the stream no longer had what its last backup shows. The backup that was restored is used
+ * instead. Throws the repository's read errors.
  */
 export async function withRestores(repository: Repository, states: States, search: Search): Promise<States> {
   const { at, reports } = search;
-  const looks = await Array.fromAsync(states, ([, state]) => lastLook(repository, state));
-  const since = restoresSince(await readRestores(repository, { after: looks, reports }));
-  const asked = new Map<number, ReturnType<StatesAt>>();
-  const statesAt = (ms: number): ReturnType<StatesAt> =>
-    asked.get(ms) ?? (asked.set(ms, search.statesAt(new Date(ms))).get(ms) as ReturnType<StatesAt>);
+  const baselines = await Array.fromAsync(states, ([, state]) => findBaseline(repository, state));
+  const restoresAfter = restoresSince(await readRestores(repository, { after: baselines, reports }));
+  const cache = new Map<number, ReturnType<StatesAt>>();
+  const statesAt = (ms: number): ReturnType<StatesAt> => {
+    const lookup = cache.get(ms) ?? search.statesAt(new Date(ms));
+    cache.set(ms, lookup);
+    return lookup;
+  };
   return await Array.fromAsync(states, async ([key, state], index): Promise<States[number]> => {
-    const { entry, until, seenUntil } = state;
-    const look = looks[index] ?? entry;
-    const restores = since(look).filter((one) => !one.isElsewhere && !onlyPublishes(one) && one.at > look.takenAt);
-    const record = restores.length > 0 && (await repository.readRecord(entry.record).catch(ignoreUnreadableBase));
-    if (!record) return [key, state];
-    // The record of a restore has the store's time, and the moment the server's.
-    const aheadMs = Math.abs(aheadMsOf(record)) > noticedMs ? aheadMsOf(record) : 0;
-    const isBefore = (one: RestoreRecord): boolean => Date.parse(one.at) - aheadMs <= at.getTime();
-    const last = until ? restores.findLast(isBefore) : undefined;
-    const shownAt = [seenUntil ? "" : entry.takenAt, last?.at ?? ""].map((time) => Date.parse(time) - aheadMs || 0);
-    const next = restores.find((one) => !isBefore(one));
-    const around = { restored: last?.after, nextRestore: next && { at: next.at, sinceMs: Math.max(...shownAt) } };
-    if (!last) return [key, { ...state, ...around }];
-    if (!seenUntil && !hasGoneBack(last, state, record)) {
-      const warnings = [...(state.warnings ?? []), ...leftOutWarnings(last, state, record)];
-      return [key, { ...state, ...around, warnings }];
-    }
-    const { after } = last;
-    const brought = isOfOther(last)
-      ? undefined
-      : await broughtBy(repository, last, async (ms) => (await statesAt(ms)).get(key));
-    if (seenUntil) return [key, { ...state, ...around, restoredFrom: brought }];
-    const what = brought
-      ? "the same backup as that restore. Messages that the restore skipped are included, and later messages are missing"
-      : "the state before that restore instead of the state at the specified time";
-    const warning = `the stream was not backed up after a restore replaced it with ${countText(after.messages, "message")} at ${timeText(last.at)}. Using ${what}`;
-    const found = brought ?? state;
-    return [key, { ...found, ...around, hasGoneBack: true, warnings: [...(found.warnings ?? []), warning] }];
+    const baseline = baselines[index] ?? state.entry;
+    const rebuilds = restoresAfter(baseline).filter(
+      (restore) => !restore.isElsewhere && !onlyPublishes(restore) && restore.at > baseline.takenAt,
+    );
+    if (rebuilds.length === 0) return [key, state];
+    const stateAt = async (ms: number): Promise<StreamState | undefined> => (await statesAt(ms)).get(key);
+    return [key, await applyRestores(repository, state, rebuilds, { at, stateAt })];
   });
 }
 
-/** The restores after this are of interest. The first backup since a restore shows a moment only together with that. */
-async function lastLook(repository: Repository, { entry, seenUntil }: StreamState): Promise<StreamEntry> {
+async function applyRestores(
+  repository: Repository,
+  state: StreamState,
+  restores: readonly RestoreRecord[],
+  { at, stateAt }: { readonly at: Date; readonly stateAt: (ms: number) => Promise<StreamState | undefined> },
+): Promise<StreamState> {
+  const { entry, until, seenUntil } = state;
+  const record = await repository.readRecord(entry.record).catch(ignoreUnreadableBase);
+  if (!record) return state;
+  // Restores are recorded by the store's clock, and the point in time is on the server's.
+  const skewMs = Math.abs(aheadMsOf(record)) > noticedMs ? aheadMsOf(record) : 0;
+  const toServerMs = (time: string): number => Date.parse(time) - skewMs;
+  const isBefore = (restore: RestoreRecord): boolean => toServerMs(restore.at) <= at.getTime();
+  const last = until ? restores.findLast(isBefore) : undefined;
+  const next = restores.find((restore) => !isBefore(restore));
+  const sinceMs = Math.max(seenUntil ? 0 : toServerMs(entry.takenAt), last ? toServerMs(last.at) : 0);
+  const around = { restored: last?.after, nextRestore: next && { at: next.at, sinceMs } };
+  if (!last) return { ...state, ...around };
+  if (!seenUntil && !hasGoneBack(last, state, record)) {
+    const warnings = [...(state.warnings ?? []), ...leftOutWarnings(last, state, record)];
+    return { ...state, ...around, warnings };
+  }
+
+  const { after } = last;
+  const restoredState = isFromOtherStream(last) ? undefined : await findRestoredState(repository, last, stateAt);
+  if (seenUntil) return { ...state, ...around, restoredFrom: restoredState };
+  const what = restoredState
+    ? "the same backup as that restore. Messages that the restore skipped are included, and later messages are missing"
+    : "the state before that restore instead of the state at the specified time";
+  const warning = `the stream was not backed up after a restore replaced it with ${countText(after.messages, "message")} at ${timeText(last.at)}. Using ${what}`;
+  const chosen = restoredState ?? state;
+  return { ...chosen, ...around, hasGoneBack: true, warnings: [...(chosen.warnings ?? []), warning] };
+}
+
+/** The backup after which restores matter. If the state is the first backup after a restore, that is the one before. */
+async function findBaseline(repository: Repository, { entry, seenUntil }: StreamState): Promise<StreamEntry> {
   const record = seenUntil ? await repository.readRecord(entry.record).catch(ignoreUnreadableBase) : undefined;
   const [{ restoredAt, takenAt = entry.takenAt } = {}] = record?.before ?? [];
   return restoredAt ? { ...entry, takenAt } : entry;
 }
 
 /** The state that a restore was made from. A restore to a time names only the backup before that time. */
-async function broughtBy(
+async function findRestoredState(
   repository: Repository,
   { backups, after }: RestoreRecord,
   stateAt: (ms: number) => Promise<StreamState | undefined>,
@@ -85,7 +101,7 @@ async function broughtBy(
   return isWhole ? named : await stateAt(lastMs + 1);
 }
 
-const isOfOther = ({ copyOf, fromSite, fromAccount }: RestoreRecord): boolean =>
+const isFromOtherStream = ({ copyOf, fromSite, fromAccount }: RestoreRecord): boolean =>
   Boolean(copyOf || fromSite || fromAccount);
 
 /** Whether a restore has brought an earlier state than the backup's, or that of another stream. A merge drops nothing. Pure. */
@@ -93,11 +109,12 @@ function hasGoneBack(restore: RestoreRecord, { entry }: StreamState, record: Str
   const { action, backups, after } = restore;
   if (action === "merge" || backups.includes(entry.takenAt) || backups.includes(record.takenAt)) return false;
   const endsEarlier = after.messages > 0 && Date.parse(after.lastTime) < Date.parse(record.state.last_ts);
-  const isOlder = endsEarlier || after.lastSequence < entry.lastSequence || backups.some((one) => one < record.takenAt);
-  return isOlder || isOfOther(restore);
+  const isOlder =
+    endsEarlier || after.lastSequence < entry.lastSequence || backups.some((takenAt) => takenAt < record.takenAt);
+  return isOlder || isFromOtherStream(restore);
 }
 
-/** A restore with a filter. Where messages expire, their number shows nothing. Pure. */
+/** Warns if a filtered restore left fewer messages than the backup has. With expiry, the counts prove nothing. Pure. */
 function leftOutWarnings(
   { at, after }: RestoreRecord,
   { entry, next }: StreamState,

@@ -60,7 +60,8 @@ export async function align(older: History, newer: History, options: AlignOption
   const olderEnd = shared.older.place(older.lastSequence);
   const goesOn =
     forkPlace > shared.older.place(older.sequences.last) && shared.newer.place(newer.lastSequence) >= olderEnd;
-  const relation = !isSameStream ? "created-anew" : goesOn ? "continued" : "went-back";
+  const sameStreamRelation = goesOn ? "continued" : "went-back";
+  const relation = isSameStream ? sameStreamRelation : "created-anew";
   const isUnknown = options.mayHaveNewTimes && options.isRestored && shared.last === 0 && newer.sequences.count > 0;
   if (isUnknown && relation === "went-back") throw unrecognisable(newer.source.stream);
   const further = relation === "continued" ? 0 : Math.max(olderEnd, options.after ?? 0) + 1 - forkPlace;
@@ -158,11 +159,16 @@ async function firstMisfit(
 ): Promise<Stamp | undefined> {
   if (fitting.sequence >= last.sequence || (await fits(older, last, shared))) return undefined;
   let misfit = last;
-  for (let [low, high] = [fitting.sequence + 1, last.sequence - 1]; low <= high; ) {
+  let low = fitting.sequence + 1;
+  let high = last.sequence - 1;
+  while (low <= high) {
     const middle = Math.floor((low + high) / 2);
     const stamp = (await firstFrom(newer, middle)) ?? misfit;
     if (stamp.sequence < misfit.sequence && (await fits(older, stamp, shared))) low = stamp.sequence + 1;
-    else [misfit, high] = [stamp, middle - 1];
+    else {
+      misfit = stamp;
+      high = middle - 1;
+    }
   }
   return misfit;
 }

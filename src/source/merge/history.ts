@@ -116,16 +116,24 @@ export async function around(
     const { last } = sequences.upTo((since?.sequence ?? lastSequence + 1) - 1);
     return { before: last > 0 ? await firstFrom(history, last) : undefined, since };
   }
-  let [before, since]: (Stamp | undefined)[] = [];
+  let before: Stamp | undefined;
+  let since: Stamp | undefined;
   // A record tells the segment, so the search gallops from there, and reads no other.
   const near = description.lastBefore && Math.max(sequences.first, description.lastBefore(time));
-  for (let [low, high] = [sequences.first, sequences.last]; low <= high && sequences.count > 0; ) {
+  let low = sequences.first;
+  let high = sequences.last;
+  while (low <= high && sequences.count > 0) {
     const half = Math.floor((low + high) / 2);
     const middle: number =
       near === undefined || near > high || since ? half : Math.min(high, Math.max(near, 2 * low - near));
     const stamp = await firstFrom(history, middle);
-    if (stamp && stamp.time < time) [before, low] = [stamp, stamp.sequence + 1];
-    else [since, high] = [stamp ?? since, middle - 1];
+    if (stamp && stamp.time < time) {
+      before = stamp;
+      low = stamp.sequence + 1;
+    } else {
+      since = stamp ?? since;
+      high = middle - 1;
+    }
   }
   return { before, since };
 }

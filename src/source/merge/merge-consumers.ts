@@ -195,12 +195,8 @@ function mergeOne(
   const behind = wanted.upTo(position).count;
   const staysAhead = behind === 0 || (!isFree && because === undefined);
   const merged = staysAhead ? stateAt(consumer, position, open) : stateAt(consumer, back, new SequenceRanges());
-  const order: ConsumerOrder =
-    behind === 0 || isFree
-      ? {}
-      : because
-        ? { goesBack: { because, repeats: repeated, isExact } }
-        : { redelivered: behind };
+  const catchUp = because ? { goesBack: { because, repeats: repeated, isExact } } : { redelivered: behind };
+  const order: ConsumerOrder = behind === 0 || isFree ? {} : catchUp;
   // The merge of earlier backups may have set the consumer back already.
   const earlier = stream.older.past?.get(name)?.twice ?? 0;
   const wantedRepeats = Math.max(
