@@ -6,7 +6,7 @@ import type { RestoredPart } from "../../repository/restores/restore-records.ts"
 import type { BackupSource } from "../../source/backup-source.ts";
 import { type History, openHistory } from "../../source/merge/history.ts";
 import { findMerge, type MergeOptions, mergeHistories } from "../../source/merge/merge-histories.ts";
-import { RepositorySource } from "../../source/repository-source.ts";
+import { repositoryStates } from "../../source/repository-source.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { prepareKeys } from "../merge/keys/prepare-keys.ts";
 import { inParts } from "../merge/left-out.ts";
@@ -39,7 +39,7 @@ export async function countMissing(
   const { config } = info;
   const kind = config.mirror ? undefined : bucketKind(config);
   if (kind) {
-    const states = backups.flatMap((one) => (one instanceof RepositorySource ? one.state : []));
+    const states = repositoryStates(backups);
     const wanted = { backups: backups.map((source) => ({ source })), deletions: deletionsIn(states), select };
     const { plan } = await prepareKeys(session.api, stream, { ...wanted, signal, dedicate: session.dedicate });
     return { count: plan.keys.filter(({ action }) => action !== "expired").length, unit: entryWord(kind) };

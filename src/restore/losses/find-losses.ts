@@ -43,8 +43,8 @@ export async function readKnownBackups(
   sources: readonly BackupSource[],
 ): Promise<KnownBackups> {
   const repository = log.ownRepository;
-  const isLastBackup = (one: BackupSource): boolean =>
-    one instanceof RepositorySource && one.state.isLatest === true && !hasOpenLoss(one.state.entry);
+  const isLastBackup = (source: BackupSource): boolean =>
+    source instanceof RepositorySource && source.state.isLatest === true && !hasOpenLoss(source.state.entry);
   const takesAll = !choices.cut && !choices.start && !choices.bucket?.keys && choices.ifExists !== "skip";
   if (!repository || choices.as !== undefined || (takesAll && sources.every(isLastBackup))) return { kind: "sources" };
   const read = async (): Promise<ReadBackups> => {
@@ -55,9 +55,9 @@ export async function readKnownBackups(
     ]);
     return { repository, account, entries, accidents, losses: new LossReader(repository) };
   };
-  const known = alreadyRead.get(log) ?? (await read().catch(ignoring()));
-  if (known) alreadyRead.set(log, known);
-  return known ? { kind: "read", ...known } : { kind: "unreadable" };
+  const backups = alreadyRead.get(log) ?? (await read().catch(ignoring()));
+  if (backups) alreadyRead.set(log, backups);
+  return backups ? { kind: "read", ...backups } : { kind: "unreadable" };
 }
 
 /** The last backup before a loss. */
@@ -80,7 +80,7 @@ export interface Loss {
 export interface LossSearch {
   readonly stream: string;
   /** The newest source, if it is a backup of this very stream in the repository that gets the record. */
-  readonly own: RepositorySource | undefined;
+  readonly localBackup: RepositorySource | undefined;
   /** The stream as the job found it. */
   readonly before: StreamInfo | undefined;
   /** The job has created or replaced the stream. */
@@ -88,23 +88,24 @@ export interface LossSearch {
 }
 
 /** The losses that a stream had when a job began, newest first, also one that no backup has seen. Throws the store's errors. */
-export async function findLosses(known: KnownBackups, search: LossSearch): Promise<readonly Loss[]> {
-  const { stream, own, before, isRebuilt } = search;
-  const read = known.kind === "read" ? known : undefined;
-  const repository = read?.repository ?? own?.repository;
-  const last = read ? read.entries.get(keyOf({ account: read.account, stream })) : own?.state.entry;
+export async function findLosses(backups: KnownBackups, search: LossSearch): Promise<readonly Loss[]> {
+  const { stream, localBackup, before, isRebuilt } = search;
+  const read = backups.kind === "read" ? backups : undefined;
+  const repository = read?.repository ?? localBackup?.repository;
+  const last = read ? read.entries.get(keyOf({ account: read.account, stream })) : localBackup?.state.entry;
   if (!repository || !last) return [];
   const open = (await read?.accidents.stillOpen(last, { isRebuilt })) ?? [];
   const losses = await Array.fromAsync(open, async ({ backup, states, isPartlyRestored, audit }): Promise<Loss> => {
-    const seen =
+    const times =
       backup === last.takenAt || !read
         ? { notBefore: backup, seenAt: last.vanishedAt ?? undefined }
         : await read.losses.timesAround(last, states[0]?.entry.takenAt ?? backup);
     const { lostBy, earlierTail } = notedOfLoss(read?.accidents.restoresOf(last) ?? [], { states });
     // Without a later backup, this one has the tail too if that is lost again.
     const isLostAgain = backup === last.takenAt && !before;
-    const [seenAt] = [seen.seenAt ?? [], isLostAgain ? [] : (lostBy ?? [])].flat().sort();
-    const notBefore = newestTime([backup, seen.notBefore]);
+    const sightings = isLostAgain ? [times.seenAt] : [times.seenAt, lostBy];
+    const seenAt = sightings.flatMap((time) => time ?? []).sort()[0];
+    const notBefore = newestTime([backup, times.notBefore]);
     return {
       repository,
       backup,

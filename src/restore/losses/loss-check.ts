@@ -1,212 +1,165 @@
-import { isDeepStrictEqual } from "node:util";
 import { ignoring } from "../../errors.ts";
-import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { ComparedBackup, RestoredPart, TailOfBackup } from "../../repository/restores/restore-records.ts";
+import type { ComparedBackup } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import { RepositorySource, repositorySources } from "../../source/repository-source.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
 import { currentDate } from "../../system/context.ts";
 import type { EndedStream, LossReview, ReviewedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
-import { nanosecondsOf } from "../merge/keys/plan-keys.ts";
+import type { LossReport } from "../plan/loss-report.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
-import { classifyLoss, givenUpByTime } from "./classify-loss.ts";
-import { type Comparison, countMissing } from "./count-missing.ts";
 import { findLosses, type KnownBackups, type Loss } from "./find-losses.ts";
-import { leftHistory, lossOfHistory, startOf, withHistory } from "./left-history.ts";
-import { type JudgedLoss, type Missing, reportLosses, type StreamFacts } from "./report-losses.ts";
+import { type LeftHistory, leftHistory, lossOfHistory } from "./left-history.ts";
+import { LossComparer } from "./loss-comparer.ts";
+import { type Missing, reportLosses, type StreamFacts } from "./report-losses.ts";
 
-/** After each stream of a job, compares the server with the last backup before each of its losses. */
+/** How the restored stream relates to the backups in the repository. */
+interface RestoreOrigin {
+  /** The newest source of the restore. */
+  readonly source: BackupSource;
+  /** The same source, unless it is a directory. */
+  readonly backup: RepositorySource | undefined;
+  /** The same source, if it is also from this site and account. */
+  readonly localBackup: RepositorySource | undefined;
+  readonly isFromOtherAccount: boolean;
+}
+
+/**
+ * Runs after each stream of a job, and works out which of the stream's losses are resolved. The result is a report for
+ * the operator, and a `ComparedBackup` for each loss, which goes into the record of the restore.
+ *
+ * A record with `missing: 0` closes its loss, and retention may then delete the backup. So a failure here must never
+ * look like "nothing is missing".
+ */
 export class LossCheck implements LossReview {
   readonly #job: RestoreJob;
-  readonly #known: KnownBackups;
+  readonly #backups: KnownBackups;
   readonly #target: RestoreTarget;
   readonly #startedAt: string;
 
-  /** `target`: the account before any change. */
-  constructor(job: RestoreJob, known: KnownBackups, target: RestoreTarget) {
+  /** `backups` and `target` are the repository and the account before the job changed anything. */
+  constructor(job: RestoreJob, backups: KnownBackups, target: RestoreTarget) {
     this.#job = job;
-    this.#known = known;
+    this.#backups = backups;
     this.#target = target;
     this.#startedAt = currentDate(job.context).toISOString();
   }
 
   async of(ended: EndedStream, isRecorded: boolean): Promise<ReviewedStream> {
     const { plan, sources } = ended;
-    const { stream } = plan;
-    const { log, session } = this.#job;
-    const source = sources.at(-1);
-    const isCopy = this.#job.choices.as !== undefined || (source?.stream || stream) !== stream;
-    if (!source || isCopy) return { report: undefined, compared: [] };
-    const wasMissing = ended.done && plan.action !== "replace";
-    const before = wasMissing ? undefined : targetStreams(this.#target).byName.get(stream);
-    const newest = source instanceof RepositorySource ? source : undefined;
-    const isOfOtherAccount =
-      newest && this.#known.kind === "read" && newest.state.entry.account !== this.#known.account;
-    const own = log.ownRepository && !isOfOtherAccount ? newest : undefined;
-    const search = { stream, own, before, isRebuilt: ended.done !== undefined };
-    const losses = isOfOtherAccount ? [] : await findLosses(this.#known, search).catch(ignoring());
+    const origin = this.#findOrigin(ended);
+    if (!origin) return { report: undefined, compared: [] };
+
+    const before = this.#streamBeforeRestore(ended);
+    const openLosses = await this.#findOpenLosses(ended, origin, before);
     const history = await leftHistory(this.#job, ended);
-    const judged = await this.#judge(ended, losses ?? [], before, history?.missing);
-    // Without a loss, a cut still leaves messages in the backup that was read.
-    const isCutUnjudged = this.#isPart(ended) && !judged.some(({ isRead, isOfTail }) => isRead || isOfTail);
-    const leftInSource = isCutUnjudged
-      ? (history?.missing ?? (await this.#count(this.#comparison(ended, withHistory(sources), true))))
-      : undefined;
-    const newLoss =
-      history &&
-      newest &&
-      (await lossOfHistory(this.#job, newest, { ...history, missing: leftInSource }).catch(ignoring()));
-    const counts = sources.map((one) => (one instanceof RepositorySource ? one.countLostMessages().catch(() => 0) : 0));
-    const unreadable = Math.max(0, ...(await Promise.all(counts)));
+    const comparer = new LossComparer(this.#job, ended, history);
+    const losses = await comparer.compareAll(openLosses ?? [], before);
+    const leftInSource = await comparer.countLeftInSource(losses);
+    const historyLoss = await this.#openHistoryLoss(origin, history, leftInSource);
+    const unreadable = await countUnreadable(sources);
+
     const report = reportLosses({
       ...ended,
-      // A merge has counted before it met the damage.
+      // A merge counts its messages when it plans, before it finds that some are damaged.
       returned: plan.merge ? Math.max(0, ended.returned - unreadable) : ended.returned,
       before,
-      losses: judged,
+      losses,
       isRecorded,
       leftInSource,
       tail: history?.tail,
-      isHistoryOpen: isRecorded && own !== undefined && newLoss !== undefined,
-      isChecked: losses !== undefined && this.#known.kind !== "unreadable",
+      isHistoryOpen: isRecorded && origin.localBackup !== undefined && historyLoss !== undefined,
+      isChecked: openLosses !== undefined && this.#backups.kind !== "unreadable",
       startedAt: this.#startedAt,
       endedAt: currentDate(this.#job.context).toISOString(),
       unreadable,
-      source: {
-        location: source.location,
-        state: newest?.state,
-        oldest: sources[0] instanceof RepositorySource ? sources[0].state.entry.takenAt : undefined,
-        lastTime: newest ? null : ((await source.describe().catch(ignoring()))?.facts.lastTime ?? null),
-        canUndo: own !== undefined,
-        sites: newest && sitesOf(newest.repository),
-        isAlone: !newest && this.#known.kind !== "read",
-      },
-      // The flags of a site lead to every account, so a command has to name it.
-      typedName: newest && session.api.account !== undefined ? `${newest.state.entry.account}/${stream}` : stream,
+      source: await this.#describeSource(origin, sources),
+      typedName: this.#nameInCommands(plan.stream, origin),
     });
-    // The undo of a consumer brings no message back, so only a loss that it has come across is worth a report.
-    const isNews = !plan.merge?.moved?.isAlone || report.onlyInBackup.length > 0;
-    const compared = [
-      ...judged.flatMap((one) => this.#recordOf(one, sources, history?.tail)),
-      ...(newLoss ? [newLoss] : []),
-    ];
-    const lostBy = report.inNoBackup.length === 1 ? report.inNoBackup[0]?.until : this.#startedAt;
-    return {
-      report: isNews ? report : undefined,
-      compared: compared.map((one) => (one.isPart ? { ...one, lostBy } : one)),
-    };
+    const records = losses.flatMap((loss) => comparer.toRecord(loss) ?? []);
+    if (historyLoss) records.push(historyLoss);
+    // The undo of a consumer restores no messages, so it reports only if it has come across a loss.
+    const isWorthReporting = !plan.merge?.moved?.isAlone || report.onlyInBackup.length > 0;
+    return { report: isWorthReporting ? report : undefined, compared: this.#withLossTime(records, report) };
   }
 
-  async #judge(
-    ended: EndedStream,
-    losses: readonly Loss[],
+  /** Undefined for a restore under another name, which resolves no loss. */
+  #findOrigin({ plan, sources }: EndedStream): RestoreOrigin | undefined {
+    const source = sources.at(-1);
+    if (!source || this.#job.choices.as !== undefined) return undefined;
+    if (source.stream && source.stream !== plan.stream) return undefined;
+    const backup = source instanceof RepositorySource ? source : undefined;
+    const isFromOtherAccount =
+      backup !== undefined && this.#backups.kind === "read" && backup.state.entry.account !== this.#backups.account;
+    const isLocal = this.#job.log.ownRepository !== undefined && !isFromOtherAccount;
+    return { source, backup, localBackup: isLocal ? backup : undefined, isFromOtherAccount };
+  }
+
+  #streamBeforeRestore({ plan, done }: EndedStream): StreamInfo | undefined {
+    const wasMissing = done !== undefined && plan.action !== "replace";
+    return wasMissing ? undefined : targetStreams(this.#target).byName.get(plan.stream);
+  }
+
+  /** Undefined if the repository cannot be read. */
+  async #findOpenLosses(
+    { plan, done }: EndedStream,
+    { localBackup, isFromOtherAccount }: RestoreOrigin,
     before: StreamInfo | undefined,
-    history: Missing | undefined,
-  ): Promise<Judged[]> {
-    const { plan, sources } = ended;
-    const { before: endTime, lastSequence } = this.#job.choices.cut?.select ?? {};
-    // A stream that exists and is skipped has got nothing of its backup.
-    const read = (ended.done ?? plan.merge ?? plan.keys) && !plan.merge?.moved?.isAlone ? sources : [];
-    const cases = losses.map((loss) => ({ ...loss, isRead: read.some((source) => isBackupOf(loss, source)) }));
-    const chosenAt = plan.action === "skip" && !ended.done ? undefined : chosenAtOf(sources);
-    const goesBack = !before || ended.done !== undefined || Boolean(plan.keys?.to);
-    const givenUp = givenUpByTime({ losses: cases, chosenAt, goesBack });
-    const isPart = this.#isPart(ended);
-    return await Array.fromAsync(cases, async (loss) => {
-      const { isRead } = loss;
-      const isAfterChosenEnd = givenUp.includes(loss.backup) || (isRead && (endTime ?? lastSequence) !== undefined);
-      const verdict = classifyLoss({ isRead, isAfterChosenEnd, isPart });
-      if (verdict !== "compare") return { ...loss, verdict };
-      // A tail of an earlier moment leaves out the history of the last backup too.
-      const isOfTail = startOf(sources) > 0 && (isAfterChosenEnd || isBackupOf(loss, sources[0] as BackupSource));
-      if (isOfTail && history?.count) return { ...loss, verdict, missing: history, isOfTail };
-      const backups = repositorySources(loss.repository, loss.states);
-      const comparison = this.#comparison(ended, backups, isRead, isAfterChosenEnd);
-      // A later backup has the tail that was restored earlier, and its own loss counts what is missing of that.
-      const ofHistory = !isRead && cases.length > 1 && loss.earlierTail;
-      const select = ofHistory ? { lastSequence: ofHistory.firstSequence - 1 } : comparison.select;
-      const missing = await this.#count({ ...comparison, select });
-      await Promise.all(backups.map((one) => one.close()));
-      return { ...loss, verdict, missing, isOfTail };
-    });
+  ): Promise<readonly Loss[] | undefined> {
+    if (isFromOtherAccount) return [];
+    const search = { stream: plan.stream, localBackup, before, isRebuilt: done !== undefined };
+    return await findLosses(this.#backups, search).catch(ignoring());
   }
 
-  #comparison(
-    { plan, sources }: EndedStream,
-    backups: readonly BackupSource[],
-    isRead: boolean,
-    isAfterChosenEnd = false,
-  ): Comparison {
-    const { cut: { select: cut } = {} } = this.#job.choices;
-    // A time that was chosen for some keys gives up nothing of the others.
-    const chosenAt = isAfterChosenEnd && !plan.keys ? chosenAtOf(sources) : undefined;
-    const endTime = cut?.before ?? (chosenAt === undefined ? undefined : nanosecondsOf(new Date(chosenAt)));
-    const select = isAfterChosenEnd ? { before: endTime, lastSequence: cut?.lastSequence } : undefined;
-    const earlier = backups.flatMap((one) => (one instanceof RepositorySource ? (one.state.restoredParts ?? []) : []));
-    const hidesParts = removesAcknowledged(plan.config) || plan.merge?.way === "append";
-    const parts = [...(plan.merge ? earlier : []), ...(isRead && cut ? [partOf(cut)] : [])];
-    return { stream: plan.stream, backups, select, parts: hidesParts ? parts : [] };
+  /** The older messages that a tail restore leaves in the backup become an open loss of their own. */
+  async #openHistoryLoss(
+    { backup }: RestoreOrigin,
+    history: LeftHistory | undefined,
+    missing: Missing | undefined,
+  ): Promise<ComparedBackup | undefined> {
+    if (!history || !backup) return undefined;
+    return await lossOfHistory(this.#job, backup, { ...history, missing }).catch(ignoring());
   }
 
-  /** Missing evidence is no match, so what cannot be compared counts as missing. */
-  async #count(comparison: Comparison): Promise<Missing> {
-    const { context, session } = this.#job;
-    return (await countMissing(context, session, comparison).catch(ignoring())) ?? { count: null, unit: "message" };
+  /** After a partial restore the stream no longer shows when the loss happened, so the record has to. */
+  #withLossTime(records: readonly ComparedBackup[], { inNoBackup }: LossReport): ComparedBackup[] {
+    const lostBy = inNoBackup.length === 1 ? inNoBackup[0]?.until : this.#startedAt;
+    return records.map((record) => (record.isPart ? { ...record, lostBy } : record));
   }
 
-  #isPart({ hasFailures, sources }: EndedStream): boolean {
-    const { cut, bucket } = this.#job.choices;
-    const { before: _time, lastSequence: _sequence, ...others } = cut?.select ?? {};
-    const isSelective = Object.values(others).some((value) => value !== undefined) || Boolean(bucket?.keys?.length);
-    return isSelective || startOf(sources) > 0 || isSalvaged(sources) || hasFailures === true;
-  }
-
-  /** A backup that came back whole is named by the record anyway. */
-  #recordOf(
-    { backup, states, verdict, missing, isRead, isOfTail }: Judged,
-    sources: readonly BackupSource[],
-    tail: TailOfBackup | undefined,
-  ): ComparedBackup | [] {
-    if (verdict === "back" && !this.#job.choices.cut) return [];
-    const times = states.flatMap(({ entry }) => [entry.record.followed?.since ?? [], entry.takenAt].flat());
-    const { select: cut } = this.#job.choices.cut ?? {};
-    const select = startOf(sources) > 0 ? { ...cut, firstSequence: startOf(sources) } : cut;
-    const count = missing ? missing.count : 0;
+  async #describeSource(
+    { source, backup, localBackup }: RestoreOrigin,
+    [oldest]: readonly BackupSource[],
+  ): Promise<StreamFacts["source"]> {
+    const directory = backup ? undefined : await source.describe().catch(ignoring());
     return {
-      backups: [...new Set(times.filter((time) => time <= backup))],
-      missing: count,
-      ...(count !== 0 && isRead && { isPart: true, part: select && partOf(select) }),
-      ...(count !== 0 && isOfTail && tail && { isPart: true, tail }),
+      location: source.location,
+      state: backup?.state,
+      oldest: oldest instanceof RepositorySource ? oldest.state.entry.takenAt : undefined,
+      lastTime: directory?.facts.lastTime ?? null,
+      canUndo: localBackup !== undefined,
+      sites: backup && crossSiteNames(backup.repository),
+      isAlone: !backup && this.#backups.kind !== "read",
     };
   }
+
+  /** Credentials for a whole site reach every account, so a suggested command has to name the account. */
+  #nameInCommands(stream: string, { backup }: RestoreOrigin): string {
+    const hasSiteCredentials = this.#job.session.api.account !== undefined;
+    return backup && hasSiteCredentials ? `${backup.state.entry.account}/${stream}` : stream;
+  }
 }
 
-type Judged = JudgedLoss & Loss;
-
-/** Whether a source has every message of the last backup before a loss. Runs give an unchanged record later times. */
-function isBackupOf({ backup, states }: Loss, source: BackupSource): boolean {
-  const last = states.findLast(({ entry }) => entry.takenAt <= backup)?.entry;
-  const entry = source instanceof RepositorySource && !source.state.seenUntil ? source.state.entry : undefined;
-  return entry !== undefined && (entry.takenAt === backup || isDeepStrictEqual(entry.record, last?.record));
+/** How many damaged messages the restore has skipped. Backups overlap, so their counts are not added up. */
+async function countUnreadable(sources: readonly BackupSource[]): Promise<number> {
+  const backups = sources.filter((source) => source instanceof RepositorySource);
+  const counts = await Promise.all(backups.map((backup) => backup.countLostMessages().catch(() => 0)));
+  return Math.max(0, ...counts);
 }
 
-const sitesOf = ({ site, target }: Repository): StreamFacts["source"]["sites"] =>
-  site && target.site && target.site.number !== site.number ? { from: site.name, to: target.site.name } : undefined;
-
-const isSalvaged = (sources: readonly BackupSource[]): boolean =>
-  sources.some((one) => one instanceof RepositorySource && one.hasLostMessages);
-
-function chosenAtOf(sources: readonly BackupSource[]): string | undefined {
-  return sources.map((one) => (one instanceof RepositorySource ? one.state.chosenAt : undefined)).find(Boolean);
+function crossSiteNames({ site, target }: Repository): StreamFacts["source"]["sites"] {
+  if (!site || !target.site || target.site.number === site.number) return undefined;
+  return { from: site.name, to: target.site.name };
 }
-
-const partOf = ({ subjects, firstSequence, lastSequence, before }: MessageSelection): RestoredPart => ({
-  subjects,
-  firstSequence,
-  lastSequence,
-  before: before?.toString(),
-});

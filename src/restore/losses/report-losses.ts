@@ -118,7 +118,8 @@ function lacking(facts: StreamFacts): Part[] {
       isOpen,
       command: uncertainKeysCommand(facts) ?? command,
     };
-    return asHistory(facts, asRead(part, isRead), isOfTail ? facts.tail : isRead ? undefined : earlierTail);
+    const unreadTail = isRead ? undefined : earlierTail;
+    return asHistory(facts, asRead(part, isRead), isOfTail ? facts.tail : unreadTail);
   });
   if (!leftInSource || leftInSource.count === 0) return parts;
   const backup = source.state?.entry.takenAt ?? null;
@@ -147,10 +148,10 @@ function uncertainKeysCommand({ plan: { keys }, typedName }: StreamFacts): Sugge
 function asHistory(facts: StreamFacts, part: Part, tail: TailOfBackup | undefined): Part {
   if (!tail) return part;
   const { source, typedName } = facts;
-  const [merge, copyCommand] = ["merge", "side-by-side"].map((how) =>
-    restoreCommand({ ...facts, source: { ...source, state: undefined } }, tail.chosenAt ?? part.backup ?? null, how),
-  );
-  const command = part.isOpen ? historyCommand(typedName, tail) : (merge ?? null);
+  const withoutState = { ...facts, source: { ...source, state: undefined } };
+  const time = tail.chosenAt ?? part.backup ?? null;
+  const copyCommand = restoreCommand(withoutState, time, "side-by-side");
+  const command = part.isOpen ? historyCommand(typedName, tail) : restoreCommand(withoutState, time, "merge");
   return { ...part, reason: "history", command, copyCommand, expiresAt: tail.expiresAt, site: source.sites?.from };
 }
 

@@ -1,0 +1,175 @@
+import { isDeepStrictEqual } from "node:util";
+import { ignoring } from "../../errors.ts";
+import type { MessageSelection } from "../../formats/edit/message-filter.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import type { ComparedBackup, RestoredPart } from "../../repository/restores/restore-records.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { RepositorySource, repositorySources, repositoryStates } from "../../source/repository-source.ts";
+import type { EndedStream } from "../job/loss-review.ts";
+import type { RestoreJob } from "../job/restore-job.ts";
+import { nanosecondsOf } from "../merge/keys/plan-keys.ts";
+import { classifyLoss, givenUpByTime } from "./classify-loss.ts";
+import { countMissing } from "./count-missing.ts";
+import type { Loss } from "./find-losses.ts";
+import { type LeftHistory, startOf, withHistory } from "./left-history.ts";
+import type { JudgedLoss, Missing } from "./report-losses.ts";
+
+export type ComparedLoss = JudgedLoss & Loss;
+
+/** `isRead`: the restore has read the last backup before the loss. */
+type LossToCompare = Loss & { readonly isRead: boolean };
+
+/**
+ * Decides for each loss of one restored stream whether its messages are restored, were given up by the operator's choice
+ * of an earlier point in time, or have to be counted on the server.
+ *
+ * A "cut" is the filter of a restore, by subject, sequence or time. A "tail" restore leaves out the oldest messages of a
+ * backup, which are its "history".
+ */
+export class LossComparer {
+  readonly #job: RestoreJob;
+  readonly #ended: EndedStream;
+  readonly #history: LeftHistory | undefined;
+  readonly #cut: MessageSelection | undefined;
+
+  constructor(job: RestoreJob, ended: EndedStream, history: LeftHistory | undefined) {
+    this.#job = job;
+    this.#ended = ended;
+    this.#history = history;
+    this.#cut = job.choices.cut?.select;
+  }
+
+  /** `before`: the stream before the restore, if it existed. */
+  async compareAll(openLosses: readonly Loss[], before: StreamInfo | undefined): Promise<ComparedLoss[]> {
+    const { plan, sources, done } = this.#ended;
+    const losses = openLosses.map((loss) => ({ ...loss, isRead: this.#hasReadBackupOf(loss) }));
+    const wasSkipped = plan.action === "skip" && !done;
+    const givenUp = givenUpByTime({
+      losses,
+      chosenAt: wasSkipped ? undefined : findChosenTime(sources),
+      goesBack: !before || done !== undefined || Boolean(plan.keys?.to),
+    });
+    const cutHasEnd = this.#cut?.before !== undefined || this.#cut?.lastSequence !== undefined;
+    const isPart = this.#isPartialRestore();
+    return await Array.fromAsync(losses, async (loss) => {
+      const isAfterChosenEnd = givenUp.includes(loss.backup) || (loss.isRead && cutHasEnd);
+      const verdict = classifyLoss({ isRead: loss.isRead, isAfterChosenEnd, isPart });
+      if (verdict !== "compare") return { ...loss, verdict };
+      return {
+        ...loss,
+        verdict,
+        ...(await this.#compare(loss, { isAfterChosenEnd, isOnlyLoss: losses.length === 1 })),
+      };
+    });
+  }
+
+  /** What a partial restore has left in its own source. Undefined if one of the losses accounts for that already. */
+  async countLeftInSource(losses: readonly ComparedLoss[]): Promise<Missing | undefined> {
+    const isCountedByLoss = losses.some(({ isRead, isOfTail }) => isRead || isOfTail);
+    if (!this.#isPartialRestore() || isCountedByLoss) return undefined;
+    return this.#history?.missing ?? (await this.#count(withHistory(this.#ended.sources), { isRead: true }));
+  }
+
+  /** Undefined for a backup that was restored in full, because the record of the restore lists that anyway. */
+  toRecord({ backup, states, verdict, missing, isRead, isOfTail }: ComparedLoss): ComparedBackup | undefined {
+    if (verdict === "back" && !this.#job.choices.cut) return undefined;
+    const times = states.flatMap(({ entry }) => [entry.record.followed?.since ?? [], entry.takenAt].flat());
+    const backups = [...new Set(times.filter((time) => time <= backup))];
+    if (!missing || missing.count === 0) return { backups, missing: 0 };
+
+    const tailStart = startOf(this.#ended.sources);
+    const restored = tailStart > 0 ? { ...this.#cut, firstSequence: tailStart } : this.#cut;
+    const tail = this.#history?.tail;
+    return {
+      backups,
+      missing: missing.count,
+      ...(isRead && { isPart: true, part: restored && toRestoredPart(restored) }),
+      ...(isOfTail && tail && { isPart: true, tail }),
+    };
+  }
+
+  async #compare(
+    loss: LossToCompare,
+    { isAfterChosenEnd, isOnlyLoss }: { readonly isAfterChosenEnd: boolean; readonly isOnlyLoss: boolean },
+  ): Promise<Pick<ComparedLoss, "missing" | "isOfTail">> {
+    const { sources } = this.#ended;
+    const { isRead, earlierTail } = loss;
+    // The tail of an earlier point in time leaves out the history of the last backup too.
+    const isOfTail = startOf(sources) > 0 && (isAfterChosenEnd || isBackupBefore(loss, sources[0] as BackupSource));
+    if (isOfTail && this.#history?.missing?.count) return { missing: this.#history.missing, isOfTail };
+
+    let select = isAfterChosenEnd ? this.#upToChosenEnd() : undefined;
+    // A tail that was restored earlier is in a later backup, whose own loss counts it. Only the history counts here.
+    if (earlierTail && !isRead && !isOnlyLoss) select = { lastSequence: earlierTail.firstSequence - 1 };
+    const backups = repositorySources(loss.repository, loss.states);
+    const missing = await this.#count(backups, { isRead, select });
+    await Promise.all(backups.map((backup) => backup.close()));
+    return { missing, isOfTail };
+  }
+
+  /** A comparison that fails gives a count of null, which keeps the loss open. */
+  async #count(
+    backups: readonly BackupSource[],
+    { isRead, select }: { readonly isRead: boolean; readonly select?: MessageSelection | undefined },
+  ): Promise<Missing> {
+    const { context, session } = this.#job;
+    const comparison = { stream: this.#ended.plan.stream, backups, select, parts: this.#hiddenParts(backups, isRead) };
+    const missing = await countMissing(context, session, comparison).catch(ignoring());
+    return missing ?? { count: null, unit: "message" };
+  }
+
+  /** Restored parts that a comparison cannot see: a queue deletes finished jobs, and an append uses new sequences. */
+  #hiddenParts(backups: readonly BackupSource[], isRead: boolean): readonly RestoredPart[] {
+    const { config, merge } = this.#ended.plan;
+    if (!removesAcknowledged(config) && merge?.way !== "append") return [];
+    // Only a merge keeps what earlier restores have written.
+    const earlierParts = merge ? repositoryStates(backups).flatMap(({ restoredParts = [] }) => restoredParts) : [];
+    return isRead && this.#cut ? [...earlierParts, toRestoredPart(this.#cut)] : earlierParts;
+  }
+
+  #upToChosenEnd(): MessageSelection {
+    const { plan, sources } = this.#ended;
+    // A time that was chosen for some keys gives up nothing of the other keys.
+    const chosenAt = plan.keys ? undefined : findChosenTime(sources);
+    const chosenNs = chosenAt === undefined ? undefined : nanosecondsOf(new Date(chosenAt));
+    return { before: this.#cut?.before ?? chosenNs, lastSequence: this.#cut?.lastSequence };
+  }
+
+  /** Neither a skipped stream nor the undo of a consumer gets any message from its sources. */
+  #hasReadBackupOf(loss: Loss): boolean {
+    const { plan, sources, done } = this.#ended;
+    const hasUsedSources = Boolean(done ?? plan.merge ?? plan.keys) && !plan.merge?.moved?.isAlone;
+    return hasUsedSources && sources.some((source) => isBackupBefore(loss, source));
+  }
+
+  /** Whether the restore has left out anything other than the messages after a chosen end. */
+  #isPartialRestore(): boolean {
+    const { hasFailures = false, sources } = this.#ended;
+    const { before: _endTime, lastSequence: _endSequence, ...filters } = this.#cut ?? {};
+    const isFiltered = Object.values(filters).some((filter) => filter !== undefined);
+    const selectsKeys = Boolean(this.#job.choices.bucket?.keys?.length);
+    const isTail = startOf(sources) > 0;
+    const isSalvaged = sources.some((source) => source instanceof RepositorySource && source.hasLostMessages);
+    return isFiltered || selectsKeys || isTail || isSalvaged || hasFailures;
+  }
+}
+
+/** Whether a source has every message of the last backup before a loss. */
+function isBackupBefore({ backup, states }: Loss, source: BackupSource): boolean {
+  if (!(source instanceof RepositorySource) || source.state.seenUntil) return false;
+  const { takenAt, record } = source.state.entry;
+  // The backups of an unchanged stream share one record, but each has its own time.
+  const lastRecord = states.findLast(({ entry }) => entry.takenAt <= backup)?.entry.record;
+  return takenAt === backup || isDeepStrictEqual(record, lastRecord);
+}
+
+const findChosenTime = (sources: readonly BackupSource[]): string | undefined =>
+  repositoryStates(sources).find(({ chosenAt }) => chosenAt)?.chosenAt;
+
+const toRestoredPart = ({ subjects, firstSequence, lastSequence, before }: MessageSelection): RestoredPart => ({
+  subjects,
+  firstSequence,
+  lastSequence,
+  before: before?.toString(),
+});
