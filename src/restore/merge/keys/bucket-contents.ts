@@ -7,7 +7,7 @@ import { fieldOf } from "../../send/publish/acted-upon-headers.ts";
 import { type BucketEntry, entryOf, nuidOf } from "./bucket-entry.ts";
 import { replacesHeader } from "./entry-headers.ts";
 
-/** The stream that some contents were read from. */
+/** The live stream or backup that the contents were read from. "The moment" is the point in time of an undo. */
 export interface BucketOrigin {
   readonly config: StreamConfig;
   /** RFC 3339. */
@@ -15,21 +15,21 @@ export interface BucketOrigin {
   readonly lastSequence: number;
   /** When it was read from the server, if that is known; RFC 3339. */
   readonly takenAt: string | undefined;
-  /** Set if it was read while keys were overwritten, and so may lack some: how many subjects the server counted. */
+  /** The server's count of subjects. Set only if keys were overwritten during the backup, which may then lack some. */
   readonly subjects?: number | undefined;
-  /** Set if it was restored before the moment: the last sequence after that, which may follow a gap. */
+  /** Set if the bucket was restored before the moment: its last sequence after that restore, including any gap. */
   readonly restoredThrough?: number | undefined;
   /** Entries up to this time, in nanoseconds since 1970, count as later than the moment: a restore has brought them. */
   readonly since?: bigint | undefined;
   /** It was read after the moment, so no write from before the moment has a higher sequence. */
   readonly isAfterMoment?: boolean | undefined;
-  /** It was made after the loss that is undone. That the bucket agrees with it shows nothing. */
+  /** The backup follows the loss, so a live key that matches it is not necessarily intact. */
   readonly isAfterLoss?: boolean | undefined;
-  /** It lacks no write from before the moment. */
+  /** The backup is exactly the bucket at the moment. */
   readonly isOfMoment?: true | undefined;
 }
 
-/** Chooses the keys whose entries one reading keeps. */
+/** A filter that limits which keys one pass keeps in memory. */
 export interface KeptKeys {
   /** Gets each message in order, and must answer alike for all of one key. `isLater`: it is after the moment. */
   keeps(message: PassingMessage, isLater: boolean): boolean;
@@ -82,15 +82,19 @@ export class BucketContents {
     }
     const message = { ...passing, subject: subjectText(passing.subject) };
     const nuid = nuidOf(message.subject);
-    if (nuid !== undefined) this.chunks.set(nuid, (this.chunks.get(nuid) ?? 0) + 1);
-    if (nuid !== undefined && !this.#firstChunks.has(nuid)) this.#firstChunks.set(nuid, message.sequence);
+    if (nuid !== undefined) {
+      this.chunks.set(nuid, (this.chunks.get(nuid) ?? 0) + 1);
+      if (!this.#firstChunks.has(nuid)) this.#firstChunks.set(nuid, sequence);
+    }
     const entry = entryOf(this.#kind, message);
     if (!entry) return;
     if (time > this.lastWrite) this.lastWrite = time;
-    const before = this.newest.get(entry.name);
-    if (entry.fingerprint === undefined && before?.fingerprint !== undefined)
-      this.beforeDeletion.set(entry.name, before);
-    if (entry.fingerprint === undefined) this.lastMarker.set(entry.name, entry);
+    const isDeleteMarker = entry.fingerprint === undefined;
+    if (isDeleteMarker) {
+      const previous = this.newest.get(entry.name);
+      if (previous?.fingerprint !== undefined) this.beforeDeletion.set(entry.name, previous);
+      this.lastMarker.set(entry.name, entry);
+    }
     this.newest.set(entry.name, entry);
     if (!isLater) this.atMoment.set(entry.name, entry);
     const replaced = entry.object && fieldOf(message.headers, replacesHeader);

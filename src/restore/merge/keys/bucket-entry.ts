@@ -13,7 +13,7 @@ export interface BucketEntry {
   readonly sequence: number;
   /** Nanoseconds since 1970. */
   readonly time: bigint;
-  /** The same for entries that a client could not tell apart. Undefined: the entry marks a deletion. */
+  /** A hash of the value as clients see it. Undefined for a delete marker. */
   readonly fingerprint: string | undefined;
   /** The size of the value or the object. */
   readonly bytes: number;
@@ -37,8 +37,8 @@ const dot = 0x2e;
 /** Where the key begins in a subject's bytes. Undefined if the subject is of no KV bucket. Pure. */
 export function keyStart(subject: Uint8Array): number | undefined {
   for (let at = 0; at < keyPrefix.length; at++) if (subject[at] !== keyPrefix[at]) return undefined;
-  const border = subject.indexOf(dot, keyPrefix.length);
-  return border > keyPrefix.length && border < subject.length - 1 ? border + 1 : undefined;
+  const bucketEnd = subject.indexOf(dot, keyPrefix.length);
+  return bucketEnd > keyPrefix.length && bucketEnd < subject.length - 1 ? bucketEnd + 1 : undefined;
 }
 
 /** The nuid of the object that a subject has the chunks of. */
@@ -49,12 +49,12 @@ export function entryOf(kind: BucketKind, message: Message): BucketEntry | undef
   const { subject, sequence, time, headers, payload } = message;
   const tail = entrySubject[kind].exec(subject)?.[1];
   if (tail === undefined) return undefined;
-  const own = userHeaders(headers);
+  const userLines = userHeaders(headers);
   const ttl = headers.length > 0 ? messageTtl(headers) : undefined;
-  const messageBytes = own.length + payload.length;
+  const messageBytes = userLines.length + payload.length;
   if (kind === "key-value") {
     const isMarker = isKeyMarker(headerFields(headers));
-    const fingerprint = isMarker ? undefined : fingerprintOf(`${own}\r\n`, payload);
+    const fingerprint = isMarker ? undefined : fingerprintOf(`${userLines}\r\n`, payload);
     return { name: tail, tail, sequence, time, ttl, messageBytes, fingerprint, bytes: payload.length };
   }
   const object = objectDescription(message);
@@ -67,7 +67,7 @@ export function entryOf(kind: BucketKind, message: Message): BucketEntry | undef
 const fingerprintOf = (head: string, payload: Uint8Array): string =>
   hash("sha256", Buffer.concat([Buffer.from(head, "latin1"), payload]), "base64");
 
-/** Leaves out what each upload of the same object has anew. Clients differ in how they write empty fields. */
+/** Ignores the fields that change with each upload, and normalises empty fields, which clients write differently. */
 function objectFingerprint({ size, digest, mtime, description, headers, metadata, options }: ObjectMeta): string {
   const sorted = (map: object | null | undefined): unknown => Object.entries(map ?? {}).sort();
   const link = sorted(options?.link);

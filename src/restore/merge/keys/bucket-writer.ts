@@ -22,23 +22,26 @@ export type NotWritten = Omit<LeftKey, "key"> | undefined;
 export const failedWrite = (reason: string): NotWritten => ({ outcome: "failed", reason });
 export const changedMeanwhile: NotWritten = { outcome: "changed", reason: "modified after the plan was created" };
 
-const noAnswer = ["TIMEOUT", "JETSTREAM_UNAVAILABLE", "CONNECTION_LOST", "STREAM_OFFLINE"] as const;
+const unknownOutcomeCodes = ["TIMEOUT", "JETSTREAM_UNAVAILABLE", "CONNECTION_LOST", "STREAM_OFFLINE"] as const;
 
 export interface Writing {
   readonly kind: BucketKind;
-  /** A mirror keeps purged keys, and would stop for good at a write that expects its key to be new. */
+  /**
+   * Set if a mirror checks the expected revision again, as on servers before 2.11.5. A mirror still has purged keys, so
+   * it would stall forever at a write that expects its key to be new.
+   */
   readonly hasStrictMirror?: boolean | undefined;
   /** Gets the size of each payload that the server has acknowledged. */
   readonly onStored: (bytes: number) => void;
 }
 
-/** Publishes to a live bucket, next to its other clients. */
+/** Publishes to a live bucket while other clients may write to it. */
 export class BucketWriter {
   readonly #context: Context;
   readonly #api: JetStreamApi;
   readonly #info: StreamInfo;
-  readonly #entries: string;
-  /** What comes before a subject. Servers keep the subjects of keys inside a domain, and map this form to them. */
+  readonly #entryPrefix: string;
+  /** The API prefix for a bucket in another domain. KV subjects do not cross domains without it. */
   readonly #route: string;
   readonly #options: Writing;
 
@@ -47,44 +50,48 @@ export class BucketWriter {
     const { kind } = options;
     this.#api = api;
     this.#info = info;
-    this.#entries = entryPrefix(kind, info.config.name);
+    this.#entryPrefix = entryPrefix(kind, info.config.name);
     this.#route = kind === "key-value" && api.prefix !== "$JS.API" ? `${api.prefix}.` : "";
     this.#options = options;
   }
 
   /**
-   * Writes an entry whose headers expect a revision. That makes it safe to send again when no answer comes. Throws
+   * Writes an entry with compare-and-set on its revision, which makes a retry after a timeout idempotent. Throws
    * CANCELLED, PERMISSION_DENIED, and TIMEOUT or CONNECTION_LOST if the outcome stays unknown.
    */
   async writeEntry(tail: string, headers: Uint8Array, payload: Uint8Array): Promise<NotWritten> {
-    const subject = this.#entries + tail;
+    const subject = this.#entryPrefix + tail;
     let mayBeStored = false;
     let isBusy = false;
+    // After a timeout, the conflicting revision may be this very write.
+    const resolveConflict = async (): Promise<NotWritten> =>
+      mayBeStored && (await this.#isLast(subject, payload)) ? undefined : changedMeanwhile;
     const write = async (): Promise<NotWritten> => {
       isBusy = false;
+      // With a strict mirror, a lookup replaces the condition that the key is new.
       const unconditional = this.#options.hasStrictMirror ? withoutExpectingNew(headers) : undefined;
       if (unconditional && (await getMessage(this.#api, this.#info.config.name, { last_by_subj: subject }))) {
-        return mayBeStored && (await this.#isLast(subject, payload)) ? undefined : changedMeanwhile;
+        return await resolveConflict();
       }
       const error = await this.#publish(subject, unconditional ?? headers, payload);
       if (error?.err_code === ApiErrorCode.wrongLastSequence) {
-        return mayBeStored && (await this.#isLast(subject, payload)) ? undefined : changedMeanwhile;
+        return await resolveConflict();
       }
-      if (!error || !busyCodes.includes(error.err_code)) return refusalOf(error);
+      if (!error || !busyCodes.includes(error.err_code)) return toFailure(error);
       isBusy = true;
       throw new RelightError("TIMEOUT", `the server is still busy: ${error.description}`);
     };
-    const isPassing = (error: unknown): boolean => {
-      if (!isRelightError(error, ...noAnswer) || this.#api.connection.isClosed()) return false;
+    const isRetryable = (error: unknown): boolean => {
+      if (!isRelightError(error, ...unknownOutcomeCodes) || this.#api.connection.isClosed()) return false;
       mayBeStored ||= !isBusy;
       return true;
     };
-    return await retry(this.#context, timings.election, write, isPassing);
+    return await retry(this.#context, timings.election, write, isRetryable);
   }
 
-  /** Sends a chunk once, because a second one could be stored too. Throws what `writeEntry` throws. */
+  /** A chunk has no condition, so a retry could store it twice. Throws the errors of `writeEntry`. */
   async writeChunk(subject: string, payload: Uint8Array): Promise<NotWritten> {
-    return refusalOf(await this.#publish(subject, new Uint8Array(0), payload));
+    return toFailure(await this.#publish(subject, new Uint8Array(0), payload));
   }
 
   async #publish(subject: string, headers: Uint8Array, payload: Uint8Array): Promise<ApiErrorBody | undefined> {
@@ -97,7 +104,7 @@ export class BucketWriter {
     const answer = await connection
       .request(this.#route + subject, payload, { timeout, ...rawHeaders(headers) })
       .catch((error: unknown) => {
-        throw this.#explained(requestError(subject, error, connection.isClosed()));
+        throw this.#withBucketSubject(requestError(subject, error, connection.isClosed()));
       });
     const ack = ackIn(answer.data);
     if (ack.error) return ack.error;
@@ -108,10 +115,10 @@ export class BucketWriter {
     return undefined;
   }
 
-  /** The user needs the permission for all keys, not for the first one. */
-  #explained(error: RelightError): RelightError {
+  /** Makes a permission error name the subjects of the whole bucket, and not only the first denied key. */
+  #withBucketSubject(error: RelightError): RelightError {
     if (error.code !== "PERMISSION_DENIED" || error.context.operation !== "publish") return error;
-    const subject = `${this.#route}${this.#entries.replace(/^(\$O\.[^.]+\.)M\.$/, "$1")}>`;
+    const subject = `${this.#route}${this.#entryPrefix.replace(/^(\$O\.[^.]+\.)M\.$/, "$1")}>`;
     return permissionDenied({ operation: "publish", subject }, { cause: error });
   }
 
@@ -128,5 +135,5 @@ export class BucketWriter {
   }
 }
 
-const refusalOf = (error: ApiErrorBody | undefined): NotWritten =>
+const toFailure = (error: ApiErrorBody | undefined): NotWritten =>
   error && failedWrite(`rejected by the server: ${error.description ?? `error ${error.code}`}`);

@@ -42,15 +42,19 @@ export class DeletedByAccident {
     if (!entry || entry.fingerprint !== undefined) return undefined;
     const { sequence } = entry;
     const key = this.#keys.get(entry.name);
+    // If the accident took this key, every marker of the key since the start of the accident belongs to it.
     if (key && key.cause !== "unrelated") {
       const { after, earliest = after } = key.deletion;
       const start = key.marker.sequence > after ? after : earliest;
       if (sequence > start) return start;
     }
-    if (key?.marker.sequence === sequence) return undefined;
+    const isClassifiedAsUnrelated = key?.marker.sequence === sequence;
+    if (isClassifiedAsUnrelated) return undefined;
+    // Only the last marker of a key is classified. Any other counts if it lies in a detected range.
     return this.#deletions.find(({ after, upTo }) => sequence > after && sequence <= upTo)?.after;
   }
 
+  /** Whether the entry is a delete marker that the undo takes back. */
   has(entry: BucketEntry | undefined): boolean {
     return this.startOf(entry) !== undefined;
   }

@@ -15,46 +15,54 @@ export interface Revival {
 /** Some programs write a last value, such as a tombstone, and delete the key within this time. */
 const justBeforeNs = 5_000_000_000n;
 
-/** What the undo of a mass deletion does not know of the values that it writes. `word`: "key" or "object". Pure. */
+/** Warns where the undo of a mass deletion may restore the wrong value. `word`: "key" or "object". Pure. */
 export function deletionDoubts(
   revivals: readonly Revival[],
-  places: readonly BucketContents[],
+  allContents: readonly BucketContents[],
   word: string,
 ): readonly string[] {
-  const first = revivals.reduce((least, { after }) => Math.min(least, after), Number.POSITIVE_INFINITY) + 1;
-  const last = revivals.reduce((most, { marker }) => Math.max(most, marker.sequence), 0);
+  return [...staleValueWarnings(revivals, allContents, word), ...lastWriteWarnings(revivals, word)];
+}
+
+/** A value may be stale if a write between it and its delete marker is in no backup and not in the live history. */
+function staleValueWarnings(
+  revivals: readonly Revival[],
+  allContents: readonly BucketContents[],
+  word: string,
+): string[] {
+  const first = revivals.reduce((min, { after }) => Math.min(min, after), Number.POSITIVE_INFINITY) + 1;
+  const last = revivals.reduce((max, { marker }) => Math.max(max, marker.sequence), 0);
   const written = SequenceRanges.from(first <= last ? [[first, last]] : []);
-  const unseen = places.reduce((rest, { sequences }) => rest.difference(sequences), written);
+  const unseen = allContents.reduce((rest, { sequences }) => rest.difference(sequences), written);
   const stale = revivals.filter(
     ({ marker, value, after }) => unseen.above(Math.max(after, value.sequence)).upTo(marker.sequence).count > 0,
   );
-  const lastWords = revivals.filter(
-    ({ marker, value, after }) => value.sequence > after && marker.time - value.time < justBeforeNs,
-  );
-  const earliest = lastWords.reduce((least, { value }) => Math.min(least, msOf(value)), Number.POSITIVE_INFINITY);
-  // The moment must not be before a write of any other key that the backup has.
-  const known = places.flatMap(({ sequences, lastWrite }) => (sequences.last < first ? { time: lastWrite } : []));
-  const backedUp = [...known, ...stale.map(({ value }) => value)].reduce(
-    (newest, one) => Math.max(newest, msOf(one)),
-    0,
-  );
-  const advice = (ms: number): string =>
-    `pass ${Flag.at} ${new Date(ms).toISOString()} (add ${Flag.key} to leave other ${word}s unchanged)`;
-  const warnings: string[] = [];
-  if (stale.length > 0) {
-    warnings.push(
-      `${countText(stale.length, word)} may be restored to an outdated value, because ${countText(unseen.count, "write")} before the deletion ${unseen.count === 1 ? "was" : "were"} not backed up. ` +
-        `For a consistent point in time, ${advice(backedUp + 1)}`,
-      `${word}s created between the last backup and the deletion may stay deleted. If continuous backup was running, pass ${Flag.at} with a time just before the deletion`,
-    );
-  }
-  if (lastWords.length > 0) {
-    warnings.push(
-      `${countText(lastWords.length, word)} will be restored to a value written just before the deletion, possibly by the same faulty client. ` +
-        `To restore the earlier values, ${advice(earliest - 1)}`,
-    );
-  }
-  return warnings;
+  if (stale.length === 0) return [];
+
+  // The suggested time must not precede a backed-up write to any other key, or it would revert that write.
+  const earlierBackups = allContents.filter(({ sequences }) => sequences.last < first);
+  const writeTimes = [...earlierBackups.map(({ lastWrite }) => lastWrite), ...stale.map(({ value }) => value.time)];
+  const lastKnownMs = writeTimes.reduce((max, time) => Math.max(max, toMs(time)), 0);
+  return [
+    `${countText(stale.length, word)} may be restored to an outdated value, because ${countText(unseen.count, "write")} before the deletion ${unseen.count === 1 ? "was" : "were"} not backed up. ` +
+      `For a consistent point in time, ${advice(lastKnownMs + 1, word)}`,
+    `${word}s created between the last backup and the deletion may stay deleted. If continuous backup was running, pass ${Flag.at} with a time just before the deletion`,
+  ];
 }
 
-const msOf = ({ time }: Pick<BucketEntry, "time">): number => Number(time / 1_000_000n);
+function lastWriteWarnings(revivals: readonly Revival[], word: string): string[] {
+  const suspects = revivals.filter(
+    ({ marker, value, after }) => value.sequence > after && marker.time - value.time < justBeforeNs,
+  );
+  if (suspects.length === 0) return [];
+  const earliestMs = suspects.reduce((min, { value }) => Math.min(min, toMs(value.time)), Number.POSITIVE_INFINITY);
+  return [
+    `${countText(suspects.length, word)} will be restored to a value written just before the deletion, possibly by the same faulty client. ` +
+      `To restore the earlier values, ${advice(earliestMs - 1, word)}`,
+  ];
+}
+
+const advice = (ms: number, word: string): string =>
+  `pass ${Flag.at} ${new Date(ms).toISOString()} (add ${Flag.key} to leave other ${word}s unchanged)`;
+
+const toMs = (nanoseconds: bigint): number => Number(nanoseconds / 1_000_000n);

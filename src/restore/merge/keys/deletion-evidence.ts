@@ -20,8 +20,10 @@ export interface DeletionEvidence {
 const maxSnapshots = 100;
 
 /**
- * Finds two more backups for each mass deletion. The one that detected it keeps its markers after a compaction or a
- * partial undo has removed them. The one before its first deletions has the keys whose removal new keys concealed.
+ * Finds up to two more backups for each mass deletion:
+ * - The backup that detected it still has its markers, even if a compaction or a partial undo has removed them since.
+ * - The backup before its first markers has the keys that it deleted unnoticed, while new keys kept the count up.
+ *
  * Throws the store's errors.
  */
 export async function findDeletionEvidence(
@@ -98,7 +100,8 @@ async function backupBeforeDeletions(
     const followsLoss =
       record.keyLevel?.fall?.isReported || record.before.some(({ takenAt }) => takenAt >= previous.takenAt);
     if (followsLoss || deletionsAfter(record.segments, record.live, previous.through) === 0) break;
-    [oldest, record] = [entry, previous];
+    oldest = entry;
+    record = previous;
     if (Date.parse(start.takenAt) - Date.parse(entry.takenAt) > hourMs) break;
   }
   return oldest === start ? undefined : oldest;

@@ -57,35 +57,70 @@ export function classifyMarkers(
   const bulk = new Set([earlier, withValue(detected), withValue(later)].flatMap((group) => inBatches(group, batchMs)));
   const detectedBulk = detected.filter((marker) => bulk.has(marker));
   const run = detectedBulk.length > 0 ? largestRun(detectedBulk, Math.max(hourMs, batchMs)) : detected;
-  const [first, last] = [run[0], run.at(-1)] as [DeleteMarker, DeleteMarker];
+  const startMs = (run[0] as DeleteMarker).timeMs;
+  const endMs = (run.at(-1) as DeleteMarker).timeMs;
+  const accident = { startMs, endMs, paceMs, pauseMs, bulk };
+  return new Map([
+    ...classifyDetected(detected, accident),
+    ...classifyLater(later, accident),
+    ...classifyEarlier(earlier, accident),
+  ]);
+}
 
-  const causes = new Map<DeleteMarker, MarkerCause>();
-  const stragglers = detected.filter(({ timeMs }) => timeMs > last.timeMs + pauseMs);
-  for (const marker of detected) causes.set(marker, "accident");
-  // Many of them may be a slower accident that followed a routine cleanup.
-  const areStragglersMany = withValue(stragglers).length >= batchSize;
-  for (const marker of stragglers) causes.set(marker, areStragglersMany ? "uncertain" : "unrelated");
+/** The timing of the main run of deletions. */
+interface Accident {
+  readonly startMs: number;
+  readonly endMs: number;
+  /** How long a batch of deletions typically took. */
+  readonly paceMs: number;
+  /** The longest pause after which it may have continued. */
+  readonly pauseMs: number;
+  /** The markers that were written in quick batches, at any time. */
+  readonly bulk: ReadonlySet<DeleteMarker>;
+}
 
-  let endMs = last.timeMs;
-  for (const marker of later) {
+type Classified = Iterable<readonly [DeleteMarker, MarkerCause]>;
+
+function classifyDetected(markers: readonly DeleteMarker[], { endMs, pauseMs }: Accident): Classified {
+  const isStraggler = ({ timeMs }: DeleteMarker): boolean => timeMs > endMs + pauseMs;
+  // Many stragglers may be a slower accident that followed a routine cleanup.
+  const stragglerCause = withValue(markers.filter(isStraggler)).length >= batchSize ? "uncertain" : "unrelated";
+  return markers.map((marker) => [marker, isStraggler(marker) ? stragglerCause : "accident"]);
+}
+
+/** Extends the accident forward for as long as the deletions keep its pace. */
+function* classifyLater(markers: readonly DeleteMarker[], accident: Accident): Classified {
+  const { paceMs, pauseMs, bulk } = accident;
+  let { endMs } = accident;
+  for (const marker of markers) {
     const gapMs = marker.timeMs - endMs;
-    const continues = marker.hadValue && gapMs <= (bulk.has(marker) ? pauseMs : paceMs);
-    if (continues) endMs = marker.timeMs;
-    const isSuspect = gapMs <= pauseMs || bulk.has(marker);
-    causes.set(marker, continues ? "accident" : isSuspect ? "uncertain" : "unrelated");
+    const maxGapMs = bulk.has(marker) ? pauseMs : paceMs;
+    if (marker.hadValue && gapMs <= maxGapMs) {
+      endMs = marker.timeMs;
+      yield [marker, "accident"];
+    } else {
+      yield [marker, gapMs <= pauseMs || bulk.has(marker) ? "uncertain" : "unrelated"];
+    }
   }
+}
 
-  // The backup before the loss accepted the earlier deletions, so only an uninterrupted run is restored unasked.
-  let startMs = first.timeMs;
-  let bulkStartMs = first.timeMs;
-  for (const marker of earlier.toReversed()) {
-    const continues = startMs - marker.timeMs <= paceMs;
-    const isSuspect = bulkStartMs - marker.timeMs <= pauseMs;
-    if (continues) startMs = marker.timeMs;
-    if (continues || (isSuspect && bulk.has(marker))) bulkStartMs = marker.timeMs;
-    causes.set(marker, continues ? "accident" : isSuspect ? "uncertain" : "unrelated");
+/** The backup before the loss accepted these deletions, so only an uninterrupted run counts as the accident. */
+function* classifyEarlier(markers: readonly DeleteMarker[], accident: Accident): Classified {
+  const { paceMs, pauseMs, bulk } = accident;
+  let { startMs } = accident;
+  let bulkStartMs = startMs;
+  for (const marker of markers.toReversed()) {
+    if (startMs - marker.timeMs <= paceMs) {
+      startMs = marker.timeMs;
+      bulkStartMs = marker.timeMs;
+      yield [marker, "accident"];
+    } else if (bulkStartMs - marker.timeMs <= pauseMs) {
+      if (bulk.has(marker)) bulkStartMs = marker.timeMs;
+      yield [marker, "uncertain"];
+    } else {
+      yield [marker, "unrelated"];
+    }
   }
-  return causes;
 }
 
 /** Locks and other short-lived keys must not set the pace. */
@@ -117,7 +152,10 @@ function largestRun(markers: readonly DeleteMarker[], maxPauseMs: number): reado
   let largestEnd = 0;
   for (const [index, { timeMs }] of markers.entries()) {
     if (timeMs - (markers[index - 1]?.timeMs ?? timeMs) > maxPauseMs) start = index;
-    if (index + 1 - start >= largestEnd - largestStart) [largestStart, largestEnd] = [start, index + 1];
+    if (index + 1 - start >= largestEnd - largestStart) {
+      largestStart = start;
+      largestEnd = index + 1;
+    }
   }
   return markers.slice(largestStart, largestEnd);
 }

@@ -25,8 +25,9 @@ export interface ExecutedKeys extends KeysOutcome {
 }
 
 /**
- * Carries out a plan. A key that has changed since, or that the server refuses, is left alone and named in the outcome.
- * Throws RESTORE_REFUSED and PLAN_OUTDATED before any write. Later errors say how far it came: a new plan has the rest.
+ * Carries out a plan. A key that has changed since the plan, or that the server rejects, is skipped and listed in
+ * `left`. Throws RESTORE_REFUSED and PLAN_OUTDATED before any write. After a later error, a new plan covers the
+ * remaining keys.
  */
 export async function executeKeys(
   api: JetStreamApi,
@@ -41,7 +42,7 @@ export async function executeKeys(
     // A new bucket counts its revisions from 1, so a write could meet the expected one by chance.
     throw new RelightError("PLAN_OUTDATED", `stream "${stream}" was recreated after the plan was created`);
   }
-  // Clients have gone on writing while the plan was shown.
+  // Clients may have filled the bucket while the operator read the plan.
   const refusals = roomRefusals({ kind, info, writes: writes.map(({ old }) => old?.entry) });
   if (refusals.length > 0) throw keysRefusal({ ...prepared, refusals });
   const written = { "change-back": 0, "bring-back": 0, delete: 0, expired: 0, impossible: 0 };
@@ -74,19 +75,34 @@ export async function executeKeys(
     const counts = { changedBack: written["change-back"], broughtBack: written["bring-back"], deleted: written.delete };
     return { ...counts, left: left.sort(byKey), notes };
   } catch (thrown) {
-    const error = context.signal?.aborted
-      ? new RelightError("CANCELLED", "the restore was cancelled")
-      : asRelightError(thrown);
-    const count = Object.values(written).reduce((sum, one) => sum + one);
-    const isUnknown = ["TIMEOUT", "CONNECTION_LOST", "JETSTREAM_UNAVAILABLE"].includes(error.code);
-    const howFar = `${groupDigits(count)} of ${countText(writes.length, entryWord(kind))} of "${stream}"`;
-    const again = "Rerun the command to write the remaining entries.";
-    throw new RelightError(error.code, `${error.message}; ${isUnknown ? "at least " : ""}${howFar} were written`, {
+    const count = Object.values(written).reduce((sum, ofAction) => sum + ofAction);
+    throw interruptedError(context, thrown, prepared, count);
+  }
+}
+
+/** Adds to an error how many writes had succeeded. */
+function interruptedError(
+  context: Context,
+  thrown: unknown,
+  { plan, writes }: PreparedKeys,
+  count: number,
+): RelightError {
+  const { stream, kind } = plan;
+  const error = context.signal?.aborted
+    ? new RelightError("CANCELLED", "the restore was cancelled")
+    : asRelightError(thrown);
+  const isOutcomeUnknown = ["TIMEOUT", "CONNECTION_LOST", "JETSTREAM_UNAVAILABLE"].includes(error.code);
+  const progress = `${groupDigits(count)} of ${countText(writes.length, entryWord(kind))} of "${stream}"`;
+  const rerunHint = "Rerun the command to write the remaining entries.";
+  return new RelightError(
+    error.code,
+    `${error.message}; ${isOutcomeUnknown ? "at least " : ""}${progress} were written`,
+    {
       cause: thrown,
       context: { ...error.context, stream, written: count },
-      hint: isUnknown || error.code === "CANCELLED" ? again : error.hint,
-    });
-  }
+      hint: isOutcomeUnknown || error.code === "CANCELLED" ? rerunHint : error.hint,
+    },
+  );
 }
 
 export const impossibleKeys = ({ keys }: KeysPlan): LeftKey[] =>
@@ -103,22 +119,26 @@ export function keysRefusal({ plan: { stream }, refusals }: PreparedKeys): Relig
 }
 
 /**
- * The error for an outcome that is not what the plan wanted. Where only missing keys come back, a key that somebody has
- * written meanwhile is as it should be. Pure.
+ * The error for keys that were not restored, if any. A concurrent write counts as a failure only for a point in time,
+ * because otherwise newer writes are meant to win. Pure.
  */
 export function keysShortfall(plan: KeysPlan, left: readonly LeftKey[]): RelightError | undefined {
   const { stream, kind, to } = plan;
-  const short = left.filter(
+  const failures = left.filter(
     ({ outcome, reason }) => reason !== uncertainReason && (outcome === "failed" || to !== null),
   );
-  if (short.length === 0) return awaitsDecision(plan);
+  if (failures.length === 0) return awaitsDecision(plan);
 
-  return new RelightError("KEYS_LEFT", `failed to restore ${countText(short.length, entryWord(kind))} in "${stream}"`, {
-    context: { stream, left: short.length },
-    hint: short.every(({ outcome }) => outcome === "changed")
-      ? "Rerun the command to overwrite the newer values too."
-      : `Fix the error listed for each ${entryWord(kind)} and rerun the command, or write the values manually.`,
-  });
+  return new RelightError(
+    "KEYS_LEFT",
+    `failed to restore ${countText(failures.length, entryWord(kind))} in "${stream}"`,
+    {
+      context: { stream, left: failures.length },
+      hint: failures.every(({ outcome }) => outcome === "changed")
+        ? "Rerun the command to overwrite the newer values too."
+        : `Fix the error listed for each ${entryWord(kind)} and rerun the command, or write the values manually.`,
+    },
+  );
 }
 
 /** The error for a plan that has nothing left but keys that may have been deleted on purpose. */

@@ -1,12 +1,13 @@
 import { crc32 } from "node:zlib";
 import { headerFields, isKeyMarker } from "../../../formats/header-block.ts";
+import type { PassingMessage } from "../../../formats/message-batches.ts";
 import { freeColumns, grown } from "../../../formats/subjects/columns.ts";
 import { SubjectTable } from "../../../formats/subjects/subject-table.ts";
 import type { KeptKeys } from "./bucket-contents.ts";
 import { keyStart } from "./bucket-entry.ts";
 import type { DeleteMarker } from "./deletion-extent.ts";
 import { userHeaders } from "./entry-headers.ts";
-import type { KeysSituation } from "./plan-keys.ts";
+import type { KeysSituation } from "./keys-situation.ts";
 import { RewrittenKeys } from "./rewritten-keys.ts";
 
 /** The flags of a key. "Old" is its newest entry in the backups, and "live" its newest one in the bucket. */
@@ -15,11 +16,11 @@ const Has = {
   oldValue: 2,
   live: 4,
   liveValue: 8,
-  /** The live entry has the old value. For a moment: it is the old entry itself. */
+  /** The live entry has the old value. For a point in time, it must also be the same revision. */
   sameValue: 16,
   /** The old entry is later than the live one. */
   laterBackup: 32,
-  /** A deletion that may be undone, times that do not ascend, or a later write in a mirror. Only the whole history tells what counts. */
+  /** Only the full history can decide: a deletion may be undone, times are out of order, or a mirror is newer. */
   doubt: 64,
   /** The result: the plan must look at it. */
   difference: 128,
@@ -30,9 +31,15 @@ const Has = {
   hadValue: 1024,
 } as const;
 
-const ofLiveEntry = Has.liveValue | Has.sameValue | Has.laterBackup | Has.sameAsBeforeLoss;
+type Origin = "backup" | "later backup" | "evidence" | "mirror" | "live";
 
-/** What a first reading has shown. */
+/** What the comparison needs of one message. */
+interface Revision extends Pick<PassingMessage, "sequence" | "time"> {
+  readonly isMarker: boolean;
+  readonly checksum: number;
+}
+
+/** The result of the first pass. */
 export interface ComparedKeys {
   /** The selected keys that certainly need no write, as a plan counts them. */
   readonly settled: NonNullable<KeysSituation["settled"]>;
@@ -43,8 +50,11 @@ export interface ComparedKeys {
 }
 
 /**
- * Finds the keys of a KV bucket that may need a write, in about 50 bytes and the name of each key. It sees each backup,
- * then each mirror, then the live bucket. A second reading then keeps the entries of only those keys, for `planKeys`.
+ * Finds the keys of a KV bucket that may need a write, so that a plan for millions of keys fits in memory. The first
+ * pass sees each backup, then each mirror, then the live bucket. The second keeps the entries of only the keys that
+ * differ, for `planKeys`. A "reading" is one pass over one of those origins.
+ *
+ * Each key is a row number in typed arrays, which takes about 50 bytes plus its name.
  */
 export class KeyComparison implements Disposable {
   readonly #situation: Pick<KeysSituation, "to" | "deletions" | "isForeign" | "selection">;
@@ -64,85 +74,103 @@ export class KeyComparison implements Disposable {
     this.#situation = situation;
   }
 
-  /** For the first reading of a place. It keeps no entry. */
-  comparing(place: "backup" | "later backup" | "evidence" | "mirror" | "live"): KeptKeys {
-    const { to, deletions = [], isForeign } = this.#situation;
+  /** The filter for the first pass over one origin. It keeps no entry. */
+  comparing(origin: Origin): KeptKeys {
+    const { to, deletions = [] } = this.#situation;
     const deletionsStart = Math.min(...deletions.map(({ after, earliest = after }) => earliest));
-    return this.#reading((key, reading, { sequence, time, headers, payload }, isLater) => {
-      const hasHeaders = headers.length > 0;
-      const isMarker = hasHeaders && isKeyMarker(headerFields(headers));
-      const checksum = crc32(payload, hasHeaders ? crc32(userHeaders(headers)) : 0);
-      let flags = this.#flags[key] as number;
+    // The live history supplies old values only for a point in time.
+    const suppliesOldValues = origin !== "evidence" && (origin !== "live" || to !== undefined);
+    return this.#reading((key, reading, message, isLater) => {
+      const revision = toRevision(message);
+      const { sequence, time, isMarker } = revision;
       if (isMarker && sequence > (this.#lastMarkers.get(key)?.sequence ?? deletionsStart)) {
         this.#lastMarkers.set(key, { sequence, timeMs: Number(time / 1_000_000n) });
-        flags |= Has.doubt;
+        this.#setFlag(key, Has.doubt);
       }
-      if (!isMarker && place === "backup") flags |= Has.hadValue;
-      if (isLater && place === "mirror") flags |= Has.doubt;
-      if (!isLater && place !== "evidence" && (place !== "live" || to)) {
-        const oldTime = this.#oldTime[key] as bigint;
-        if (
-          !(flags & Has.old) ||
-          time > oldTime ||
-          (time === oldTime && sequence > (this.#oldSequence[key] as number))
-        ) {
-          flags = (flags & ~Has.oldValue) | Has.old | (isMarker ? 0 : Has.oldValue);
-          this.#oldSequence[key] = sequence;
-          this.#oldTime[key] = time;
-          this.#oldChecksum[key] = checksum;
-          this.#oldReading[key] = reading;
-          if (place === "backup") {
-            flags = (flags & ~Has.valueBeforeLoss) | (isMarker ? 0 : Has.valueBeforeLoss);
-            this.#checksumBeforeLoss[key] = checksum;
-          }
-        } else if (this.#oldReading[key] === reading) flags |= Has.doubt;
-      }
-      if (place === "live") {
-        const oldSequence = this.#oldSequence[key] as number;
-        const oldTime = this.#oldTime[key] as bigint;
-        // Without a moment both answers leave the key alone. So only a count depends on the checksum alone.
-        const isSame = checksum === this.#oldChecksum[key] && (!to || (sequence === oldSequence && time === oldTime));
-        const isOutdated = !isForeign && sequence < oldSequence && time < oldTime;
-        flags = (flags & ~ofLiveEntry) | Has.live;
-        flags |= (isMarker ? 0 : Has.liveValue) | (isSame ? Has.sameValue : 0) | (isOutdated ? Has.laterBackup : 0);
-        if (!isMarker && checksum === this.#checksumBeforeLoss[key]) flags |= Has.sameAsBeforeLoss;
-      }
-      this.#flags[key] = flags;
+      if (!isMarker && origin === "backup") this.#setFlag(key, Has.hadValue);
+      if (isLater && origin === "mirror") this.#setFlag(key, Has.doubt);
+      if (!isLater && suppliesOldValues) this.#recordOld(key, revision, reading, origin);
+      if (origin === "live") this.#recordLive(key, revision);
       return false;
     });
   }
 
-  /** To be called once, after the first reading of the live bucket. It shows the selection every name. */
+  #recordOld(key: number, { sequence, time, isMarker, checksum }: Revision, reading: number, origin: Origin): void {
+    const oldTime = this.#oldTime[key] as bigint;
+    const isNewer = time > oldTime || (time === oldTime && sequence > (this.#oldSequence[key] as number));
+    if (this.#hasFlag(key, Has.old) && !isNewer) {
+      // Within one origin, this means that the timestamps are out of order.
+      if (this.#oldReading[key] === reading) this.#setFlag(key, Has.doubt);
+      return;
+    }
+    this.#setFlag(key, Has.old);
+    this.#setFlag(key, Has.oldValue, !isMarker);
+    this.#oldSequence[key] = sequence;
+    this.#oldTime[key] = time;
+    this.#oldChecksum[key] = checksum;
+    this.#oldReading[key] = reading;
+    if (origin === "backup") {
+      this.#setFlag(key, Has.valueBeforeLoss, !isMarker);
+      this.#checksumBeforeLoss[key] = checksum;
+    }
+  }
+
+  #recordLive(key: number, { sequence, time, isMarker, checksum }: Revision): void {
+    const { to, isForeign } = this.#situation;
+    const oldSequence = this.#oldSequence[key] as number;
+    const oldTime = this.#oldTime[key] as bigint;
+    const isSameRevision = sequence === oldSequence && time === oldTime;
+    this.#setFlag(key, Has.live);
+    this.#setFlag(key, Has.liveValue, !isMarker);
+    // Without a point in time the key is left alone either way, so a checksum collision can only change a count.
+    this.#setFlag(key, Has.sameValue, checksum === this.#oldChecksum[key] && (!to || isSameRevision));
+    this.#setFlag(key, Has.laterBackup, !isForeign && sequence < oldSequence && time < oldTime);
+    this.#setFlag(key, Has.sameAsBeforeLoss, !isMarker && checksum === this.#checksumBeforeLoss[key]);
+  }
+
+  #hasFlag(key: number, anyOf: number): boolean {
+    return ((this.#flags[key] as number) & anyOf) > 0;
+  }
+
+  #setFlag(key: number, flag: number, isSet = true): void {
+    const flags = this.#flags[key] as number;
+    this.#flags[key] = isSet ? flags | flag : flags & ~flag;
+  }
+
+  /** Call it once, after the first pass. It tests every name against the selection, which tracks unmatched patterns. */
   conclude(): ComparedKeys {
     const { selection, to } = this.#situation;
     const settled = { unchanged: 0, newer: 0 };
     const differing = { all: 0, live: 0 };
     const rewritten = new RewrittenKeys();
     for (let key = 0; key < this.#keys.size; key++) {
-      const flags = this.#flags[key] as number;
-      if (!(flags & (Has.old | Has.live | Has.doubt)) || !(selection.isAll || selection.has(this.#keys.text(key))))
-        continue;
-      const outcome = outcomeOf(flags, to !== undefined);
+      if (!this.#hasFlag(key, Has.old | Has.live | Has.doubt)) continue;
+      if (!selection.isAll && !selection.has(this.#keys.text(key))) continue;
+      const outcome = classifyKey(this.#flags[key] as number, to !== undefined);
       if (outcome === "differs") {
-        this.#flags[key] = flags | Has.difference;
+        this.#setFlag(key, Has.difference);
         differing.all++;
-        if (flags & Has.live) differing.live++;
-      } else if (outcome) settled[outcome === "rewritten" ? "newer" : outcome]++;
-      if (outcome === "rewritten") rewritten.add(this.#keys.text(key));
+        if (this.#hasFlag(key, Has.live)) differing.live++;
+      } else if (outcome === "rewritten") {
+        rewritten.add(this.#keys.text(key));
+        settled.newer++;
+      } else if (outcome) {
+        settled[outcome]++;
+      }
     }
     const markers = Array.from(this.#lastMarkers, ([key, marker]) => {
-      const hadValue = ((this.#flags[key] as number) & Has.hadValue) > 0;
+      const hadValue = this.#hasFlag(key, Has.hadValue);
       return { ...marker, name: this.#keys.text(key), hadValue };
     });
     return { settled: { ...settled, ...rewritten.field }, differing, markers };
   }
 
-  /** For the second reading of a place. A key that has come since the first one is newer than the plan. */
+  /** The filter for the second pass. It ignores keys that were created since the first. */
   differing(): KeptKeys {
-    return this.#reading((key) => ((this.#flags[key] as number) & Has.difference) > 0);
+    return this.#reading((key) => this.#hasFlag(key, Has.difference));
   }
 
-  /** The contents that were read outlive the comparison, and refer to it. */
+  /** Frees the columns explicitly, because the contents that were read keep a reference to the comparison. */
   [Symbol.dispose](): void {
     this.#keys.free();
     this.#lastMarkers.clear();
@@ -181,13 +209,22 @@ export class KeyComparison implements Disposable {
   }
 }
 
+function toRevision({ sequence, time, headers, payload }: PassingMessage): Revision {
+  const hasHeaders = headers.length > 0;
+  const isMarker = hasHeaders && isKeyMarker(headerFields(headers));
+  return { sequence, time, isMarker, checksum: crc32(payload, hasHeaders ? crc32(userHeaders(headers)) : 0) };
+}
+
 /** Undefined: the key neither had a value nor has one. It must agree with `planKeys` unless it answers "differs". */
-function outcomeOf(flags: number, isMoment: boolean): "differs" | "unchanged" | "newer" | "rewritten" | undefined {
+function classifyKey(
+  flags: number,
+  isPointInTime: boolean,
+): "differs" | "unchanged" | "newer" | "rewritten" | undefined {
   const has = (flag: number): boolean => (flags & flag) > 0;
   if (has(Has.doubt) || has(Has.laterBackup)) return "differs";
-  if (!isMoment && has(Has.valueBeforeLoss) && has(Has.live) && !has(Has.sameAsBeforeLoss)) return "rewritten";
+  if (!isPointInTime && has(Has.valueBeforeLoss) && has(Has.live) && !has(Has.sameAsBeforeLoss)) return "rewritten";
   if (!has(Has.oldValue) && !has(Has.liveValue)) return undefined;
   if (has(Has.oldValue) && has(Has.liveValue) && has(Has.sameValue))
-    return isMoment || has(Has.valueBeforeLoss) ? "unchanged" : "newer";
-  return has(Has.live) && !isMoment ? "newer" : "differs";
+    return isPointInTime || has(Has.valueBeforeLoss) ? "unchanged" : "newer";
+  return has(Has.live) && !isPointInTime ? "newer" : "differs";
 }

@@ -13,7 +13,7 @@ export interface CheckedWrites {
   readonly kind: BucketKind;
   readonly info: StreamInfo;
   readonly backups: readonly BucketContents[];
-  /** It has seen every name. */
+  /** Every name must have been tested against it, so that it knows its unmatched patterns. */
   readonly selection: KeySelection;
   /** The old entry of each write; undefined for a deletion. */
   readonly writes: readonly (BucketEntry | undefined)[];
@@ -88,7 +88,7 @@ export function keysWarnings(checked: CheckedWrites): readonly string[] {
 /** What a store counts for a message besides its name and value, at most: its frame, its subject and our headers. */
 const overheadBytes = 160;
 
-/** It does not count on the room that replaced values free. */
+/** The limit that the writes could exceed. It is conservative: space that replaced values free is not counted. */
 function exceededLimit({
   info: { config, state },
   writes,

@@ -3,7 +3,7 @@ import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Context } from "../../../system/context.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import type { BucketWriter, NotWritten } from "./bucket-writer.ts";
-import type { KeyWrite } from "./plan-keys.ts";
+import type { KeyWrite } from "./keys-situation.ts";
 import type { PreparedKeys } from "./prepare-keys.ts";
 import { backupFeed, liveFeed, type MessageFeed } from "./read-contents.ts";
 
@@ -18,19 +18,25 @@ export interface KeysRun extends Context {
   readonly settle: (write: KeyWrite, notWritten: NotWritten) => void;
 }
 
-/** The writes that need an old value, with the messages of the backup, the mirror or the live history that has it. */
+/**
+ * Groups writes by where their values are: a backup, a mirror or the live history. Each group comes with a feed of the
+ * range of messages that contains its values.
+ */
 export function* byOrigin(
   { api, prepared, info, signal }: KeysRun,
   writes: readonly KeyWrite[],
 ): Generator<readonly [MessageFeed, readonly KeyWrite[]]> {
-  for (const [from, some] of Map.groupBy(writes, ({ old }) => old?.from as BucketContents)) {
+  for (const [from, group] of Map.groupBy(writes, ({ old }) => old?.from as BucketContents)) {
     const source = prepared.sources.get(from);
-    const entries = some.flatMap(({ old }) => old?.entry ?? []);
-    const firstSequence = entries.reduce((first, one) => Math.min(first, from.startOf(one)), Number.POSITIVE_INFINITY);
+    const entries = group.flatMap(({ old }) => old?.entry ?? []);
+    const firstSequence = entries.reduce(
+      (first, entry) => Math.min(first, from.startOf(entry)),
+      Number.POSITIVE_INFINITY,
+    );
     const lastSequence = entries.reduce((last, { sequence }) => Math.max(last, sequence), 0);
     const stream = prepared.mirrors.get(from) ?? info;
     const history = { ...stream, state: { ...stream.state, first_seq: firstSequence, last_seq: lastSequence } };
     const select = { firstSequence, lastSequence };
-    yield [source ? backupFeed(source, { signal, select }) : liveFeed(api, history, { signal }), some];
+    yield [source ? backupFeed(source, { signal, select }) : liveFeed(api, history, { signal }), group];
   }
 }

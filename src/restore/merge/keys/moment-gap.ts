@@ -3,16 +3,20 @@ import { isAmong } from "../../../jetstream/server-times.ts";
 import { countText, timeText } from "../../../text/text.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 
-/** Writes that may be older than the moment, and that neither a backup nor the live history has. */
+/** Writes that may precede the requested point in time, and that neither a backup nor the live history has. */
 export interface MomentGap {
   readonly warning: string;
   /** The time of the backup before them; RFC 3339. */
   readonly since: string | undefined;
-  /** No backup is older than the moment. */
+  /** No backup precedes the point in time. */
   readonly isBeforeBackups: boolean;
 }
 
-/** Undefined if every write before the moment is known. `backups`: oldest first. Pure. */
+/**
+ * Checks whether the bucket's state at a point in time is fully known. The last backup before that time is the base.
+ * Every sequence from the base up to the first write after that time must be in a backup or in the live history.
+ * Returns undefined if that holds. `backups`: oldest first. Pure.
+ */
 export function momentGap(
   backups: readonly BucketContents[],
   live: BucketContents,
@@ -20,33 +24,31 @@ export function momentGap(
   isRestoredSince = false,
 ): MomentGap | undefined {
   if (backups.some(({ origin }) => origin.isOfMoment)) return undefined;
-  const isOlder = (time: string | undefined): boolean => time !== undefined && Date.parse(time) <= to.getTime();
-  // A backup with a later message lacks what that has replaced.
-  const before = backups.findLast((one) => isOlder(one.origin.takenAt) && !Number.isFinite(one.firstLater));
-  // Sequences compare only within one stream, and the bucket may have been created again.
-  const { created } = (before ?? backups[0] ?? live).origin;
-  const isRestoredBefore = before?.origin.restoredThrough !== undefined;
-  const isSame = (one: BucketContents): boolean =>
-    !(one === live && isRestoredSince) &&
-    (!created || isRestoredBefore || isAmong(one.origin.created ?? created, [created]));
-  const same = [...backups, live].filter(isSame);
-  const since = before?.origin.takenAt && `after the backup of ${timeText(before.origin.takenAt)}`;
-  const firstLater = Math.min(...same.map((one) => one.firstLater));
-  const isSeenLater = Number.isFinite(firstLater) || same.some(({ origin }) => origin.isAfterMoment);
-  if (since && !isSame(live) && !isSeenLater) {
+  const base = backups.findLast((backup) => canBeBase(backup, to));
+  const since = base?.origin.takenAt && `after the backup of ${timeText(base.origin.takenAt)}`;
+
+  // Sequences are comparable only within one incarnation of the bucket. A restore changes the creation time too.
+  const { created } = (base ?? backups[0] ?? live).origin;
+  const isBaseRestored = base?.origin.restoredThrough !== undefined;
+  const isSameIncarnation = ({ origin }: BucketContents): boolean =>
+    !created || isBaseRestored || isAmong(origin.created ?? created, [created]);
+  const isLiveComparable = !isRestoredSince && isSameIncarnation(live);
+  const comparable = backups.filter(isSameIncarnation);
+  if (isLiveComparable) comparable.push(live);
+
+  const coversTime =
+    isLiveComparable || comparable.some((backup) => hasLaterWrite(backup) || backup.origin.isAfterMoment);
+  if (since && !coversTime) {
     return {
-      since: before?.origin.takenAt,
+      since: base?.origin.takenAt,
       isBeforeBackups: false,
       warning: `writes made ${since} may be missing, because the bucket was later ${isRestoredSince ? "restored" : "recreated"}`,
     };
   }
-  const first = (before ? wholeThrough(before) : 0) + 1;
-  const last = Math.min(firstLater - 1, Math.max(...same.map(({ origin }) => origin.lastSequence)));
-  const written = SequenceRanges.from(first <= last ? [[first, last]] : []);
-  const { count } = same.reduce((unseen, { sequences }) => unseen.difference(sequences), written);
+  const count = countUnknownWrites(comparable, base ? completeThrough(base) : 0);
   if (count === 0) return undefined;
   return {
-    since: before?.origin.takenAt,
+    since: base?.origin.takenAt,
     isBeforeBackups: !since,
     warning:
       `${countText(count, "write")} ${since || "before the oldest backup"} ${count === 1 ? "is" : "are"} missing from both the backups and the bucket history. ` +
@@ -54,7 +56,22 @@ export function momentGap(
   };
 }
 
-/** The sequence up to which a backup has the last write of each key. */
-function wholeThrough({ origin, subjects }: BucketContents): number {
-  return subjects < (origin.subjects ?? 0) ? 0 : (origin.restoredThrough ?? origin.lastSequence);
+const hasLaterWrite = ({ firstLater }: BucketContents): boolean => Number.isFinite(firstLater);
+
+/** A backup that has a write from after the point in time lacks the value which that write replaced. */
+const canBeBase = (backup: BucketContents, to: Date): boolean =>
+  Date.parse(backup.origin.takenAt ?? "") <= to.getTime() && !hasLaterWrite(backup);
+
+/** The sequence up to which a backup has the last write of each key. Zero if it may have missed keys. */
+function completeThrough({ origin, subjects }: BucketContents): number {
+  const hasMissedKeys = subjects < (origin.subjects ?? 0);
+  return hasMissedKeys ? 0 : (origin.restoredThrough ?? origin.lastSequence);
+}
+
+function countUnknownWrites(allContents: readonly BucketContents[], after: number): number {
+  const firstLater = Math.min(...allContents.map((contents) => contents.firstLater));
+  const lastWritten = Math.max(...allContents.map(({ origin }) => origin.lastSequence));
+  const last = Math.min(firstLater - 1, lastWritten);
+  const written = SequenceRanges.from(after < last ? [[after + 1, last]] : []);
+  return allContents.reduce((unknown, { sequences }) => unknown.difference(sequences), written).count;
 }

@@ -5,7 +5,7 @@ import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { countText } from "../../../text/text.ts";
 import { originNames } from "../../plan/schedule.ts";
 import type { BucketContents } from "./bucket-contents.ts";
-import type { KeyWrite } from "./plan-keys.ts";
+import type { KeyWrite } from "./keys-situation.ts";
 
 /** The time of the last write that the backups have, in nanoseconds since 1970. Pure. */
 export function lastWriteOf(backups: readonly BucketContents[]): bigint {

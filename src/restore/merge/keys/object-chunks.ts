@@ -7,10 +7,13 @@ import { countText } from "../../../text/text.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import { chunkPrefix } from "./bucket-entry.ts";
 
-/** It tells our chunks from those of another client's upload, which has no description yet either. */
+/**
+ * The chunks of an object share an id, the nuid. This prefix tells Relight's orphaned chunks from a client's upload in
+ * progress, which has no metadata yet either.
+ */
 const ourPrefix = "relight";
 
-/** As long as the nuids of clients. */
+/** A new id with the length that clients use. */
 export const newNuid = (): string => `${ourPrefix}${randomBytes(8).toString("hex")}`.slice(0, 22);
 
 /** The nuids of chunks that a killed or failed run has left without an object. Pure. */
@@ -26,7 +29,7 @@ export class ObjectChunks {
   readonly #api: JetStreamApi;
   readonly #stream: string;
   /** Why chunks could not be purged, by nuid. */
-  readonly #kept = new Map<string, string>();
+  readonly #failures = new Map<string, string>();
 
   constructor(api: JetStreamApi, stream: string) {
     this.#api = api;
@@ -44,22 +47,22 @@ export class ObjectChunks {
     return (state.subjects as Readonly<Record<string, number>> | undefined)?.[subject] ?? 0;
   }
 
-  /** Chunks that stay only take room, so a failure is a note. */
+  /** Leftover chunks only waste space, so a failure becomes a note and not an error. */
   async purge(nuid: string): Promise<void> {
     if (!isPlainNuid(nuid)) return;
     try {
       await this.#api.request(`STREAM.PURGE.${this.#stream}`, { filter: this.subjectOf(nuid) });
     } catch (error) {
       if (!isRelightError(error)) throw error;
-      this.#kept.set(nuid, error.message);
+      this.#failures.set(nuid, error.message);
     }
   }
 
   get notes(): readonly string[] {
-    const [reason] = this.#kept.values();
+    const [reason] = this.#failures.values();
     if (reason === undefined) return [];
     return [
-      `unused chunks of ${countText(this.#kept.size, "object")} could not be deleted and will use storage until the next run: ${reason}`,
+      `unused chunks of ${countText(this.#failures.size, "object")} could not be deleted and will use storage until the next run: ${reason}`,
     ];
   }
 }

@@ -6,7 +6,7 @@ import { countText } from "../../../text/text.ts";
 import type { KeptKeys } from "./bucket-contents.ts";
 
 const mebibyte = 2 ** 20;
-/** Plans leave so much of the heap to the safety backup, the writes and the garbage collector. */
+/** The part of the heap that is reserved for the safety backup, the writes and the garbage collector. */
 const reserveOf = (oldSpace: number): number => Math.max(0.4 * oldSpace, 48 * mebibyte);
 /** The heap is looked at after about so many bytes of entries. */
 const checkedEveryBytes = 2 * mebibyte;
@@ -32,7 +32,7 @@ export class PlanMemory {
     this.#stream = stream;
   }
 
-  /** Keeps what `kept` keeps, or everything, and throws RESTORE_REFUSED when the heap gets full. */
+  /** Wraps a filter so that reading throws RESTORE_REFUSED when the heap fills up. Without one, all keys are kept. */
   watching(kept: KeptKeys | undefined): KeptKeys {
     return {
       keeps: (message, isLater) => {
@@ -69,20 +69,20 @@ export class PlanMemory {
         hint: `Make ${mebibytes} MiB of memory available and retry with NODE_OPTIONS=--max-old-space-size=${mebibytes}`,
       },
     );
-    // Until it is text, a stack refers to the entries that were read, and the run keeps its errors.
+    // A lazy stack trace keeps the entries alive, and the run keeps its errors. Turning it into a string frees them.
     error.stack = String(error.stack);
     throw error;
   }
 }
 
-/** The part of the heap that lasting objects can have. V8 tells only a limit that includes the space for new ones. */
+/** The size of V8's old space. V8 reports only a limit that includes the young generation, so flags take precedence. */
 function oldSpaceBytes(): number {
   const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(" ");
-  const given = (flag: RegExp): number => Number([...flags.replaceAll("_", "-").matchAll(flag)].at(-1)?.[1] ?? 0);
+  const flagValue = (flag: RegExp): number => Number([...flags.replaceAll("_", "-").matchAll(flag)].at(-1)?.[1] ?? 0);
   const memory = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
   return (
-    (given(/--max-old-space-size-percentage[= ]([\d.]+)/g) / 100) * memory ||
-    given(/--max-old-space-size=(\d+)/g) * mebibyte ||
+    (flagValue(/--max-old-space-size-percentage[= ]([\d.]+)/g) / 100) * memory ||
+    flagValue(/--max-old-space-size=(\d+)/g) * mebibyte ||
     0.9 * getHeapStatistics().heap_size_limit
   );
 }

@@ -25,7 +25,7 @@ import { BucketContents, type BucketOrigin, type KeptKeys } from "./bucket-conte
 import { nuidOf } from "./bucket-entry.ts";
 import { isPlainNuid, ObjectChunks } from "./object-chunks.ts";
 
-/** Passes copies of messages to `use`, in ascending order, and reads on when `use` is done with them. */
+/** Passes copies of messages to `use` in ascending order, and waits for each call before it reads more. */
 export type MessageFeed = (use: (messages: readonly Message[]) => Promise<void> | void) => Promise<void>;
 
 export const backupFeed =
@@ -38,7 +38,7 @@ export const backupFeed =
         // As objects, all small messages of a segment would take tens of megabytes.
         const messages = messagesOf(batch);
         const next = (): Message[] => Array.from({ length: 500 }, () => messages.next().value).filter(Boolean);
-        for (let some = next(); some.length > 0; some = next()) await use(some);
+        for (let group = next(); group.length > 0; group = next()) await use(group);
         garbage.used(batch.kernels.bytes.length);
       }
     };
@@ -46,7 +46,7 @@ export const backupFeed =
     await useWaiting();
   };
 
-/** A key that is overwritten during the reading moves to the end of the stream, so the reading goes on there. */
+/** How far to read past the initial end. A key that is overwritten during the read moves to the end of the stream. */
 const maxFurther = 100_000;
 const concurrency = 64;
 
@@ -59,8 +59,12 @@ const capturedFeed =
   (capture: (sink: CaptureSink) => Promise<unknown>): MessageFeed =>
   async (use) => {
     const waiting: Message[] = [];
-    let used = Promise.resolve();
-    const room = (): Promise<void> => (used = used.then(() => use(waiting.splice(0))));
+    let lastUse = Promise.resolve();
+    // The capture awaits `room` for backpressure. Chaining keeps the calls of `use` in order.
+    const room = (): Promise<void> => {
+      lastUse = lastUse.then(() => use(waiting.splice(0)));
+      return lastUse;
+    };
     const take: CaptureSink["take"] = (sequence, time, subject, headers, payload) => {
       const copies = { headers: new Uint8Array(headers), payload: new Uint8Array(payload) };
       waiting.push({ sequence, time, subject: subjectText(subject), ...copies });
@@ -70,10 +74,10 @@ const capturedFeed =
   };
 
 /**
- * Passes on the messages of an object store in ascending order, without the payloads of its chunks. Returns the nuids
- * of the objects that were put meanwhile and came last, whose chunks it may not have seen.
+ * Reads an object store without downloading its chunks: it scans the headers, and fetches the payload of only the
+ * metadata messages. Returns the nuids of objects that were replaced during the scan, whose chunks it may have missed.
  */
-async function readDescriptions(
+async function readObjectMetadata(
   api: JetStreamApi,
   info: StreamInfo,
   { signal, further = 0 }: LiveReading,
@@ -88,16 +92,20 @@ async function readDescriptions(
     if (!stored) overwritten.add(message.subject);
     return stored ? [{ ...message, payload: Buffer.from(stored.data ?? "", "base64") }] : [];
   };
-  let last = 0;
-  await capturedFeed((sink) => captureHeaders(api, info, { ...options, sink }))(async (some) => {
-    for (const one of (await Array.fromAsync(readAhead(some, concurrency, withPayload))).flat())
-      add({ ...one, subject: subjectBytes(one.subject) });
-    last = some.at(-1)?.sequence ?? last;
+  let lastScanned = 0;
+  const scanHeaders = capturedFeed((sink) => captureHeaders(api, info, { ...options, sink }));
+  await scanHeaders(async (messages) => {
+    const completed = await Array.fromAsync(readAhead(messages, concurrency, withPayload));
+    for (const message of completed.flat()) add({ ...message, subject: subjectBytes(message.subject) });
+    lastScanned = messages.at(-1)?.sequence ?? lastScanned;
   });
-  // Without its next description, such an object would look absent.
+
+  // An object whose metadata was replaced between the scan and the fetch would look absent, so fetch the new metadata.
   const lastOf = (subject: string) => getMessage(api, name, { last_by_subj: subject });
   const newest = await Array.fromAsync(readAhead([...overwritten], concurrency, lastOf));
-  const later = newest.flatMap((one) => (one && one.seq > last ? one : [])).sort((a, b) => a.seq - b.seq);
+  const later = newest
+    .flatMap((message) => (message && message.seq > lastScanned ? message : []))
+    .sort((a, b) => a.seq - b.seq);
   const nuids: string[] = [];
   const sink: Pick<CaptureSink, "take"> = {
     take: (sequence, time, subject, headers, payload) => {
@@ -143,7 +151,7 @@ export async function readLiveContents(
   const methods = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
   if (kind === "objects" && methods.includes("consumer")) {
     const chunks = new ObjectChunks(api, config.name);
-    for (const nuid of await readDescriptions(api, info, reading, add)) {
+    for (const nuid of await readObjectMetadata(api, info, reading, add)) {
       const count = await chunks.count(nuid);
       if (count > 0) contents.chunks.set(nuid, count);
     }
@@ -168,16 +176,16 @@ export interface BucketBackup {
 
 /** Reads the whole backup, so that damage shows before anything is written. Throws what the source throws. */
 export async function readBackupContents(
-  { source, ...known }: BucketBackup,
+  { source, ...backupFacts }: BucketBackup,
   { kind, moment, kept, ...reading }: ContentsOptions,
 ): Promise<BucketContents> {
   const { signal } = reading;
   const described = await source.describe(signal);
   const { facts } = (await described.archive?.verify({ signal })) ?? described;
   const origin = { config: described.config, created: described.created, lastSequence: facts.streamLastSequence };
-  // The time of a backup means all of it, although the server's clock may be ahead of the store's.
-  const until = known.takenAt !== undefined && parseRfc3339(known.takenAt) === moment ? undefined : moment;
-  const contents = new BucketContents(kind, { ...origin, takenAt: undefined, ...known }, until, kept);
+  // A point in time that names this backup includes all of it, even if the server's clock is ahead of the store's.
+  const until = backupFacts.takenAt !== undefined && parseRfc3339(backupFacts.takenAt) === moment ? undefined : moment;
+  const contents = new BucketContents(kind, { ...origin, takenAt: undefined, ...backupFacts }, until, kept);
   using borrowed = borrowKernels();
   await drain(
     source.read((batch) => takeRows(batch, (message) => contents.add(message)), {

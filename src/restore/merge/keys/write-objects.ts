@@ -4,15 +4,15 @@ import { nuidOf } from "./bucket-entry.ts";
 import { failedWrite, type NotWritten } from "./bucket-writer.ts";
 import { conditionalHeaders, replacesHeader } from "./entry-headers.ts";
 import { byOrigin, type KeysRun } from "./keys-run.ts";
+import type { KeyWrite, OldEntry } from "./keys-situation.ts";
 import { isPlainNuid, newNuid, ObjectChunks, orphanNuids } from "./object-chunks.ts";
-import type { KeyWrite, OldEntry } from "./plan-keys.ts";
 import { type MessageFeed, readLiveContents } from "./read-contents.ts";
 import { WriteWindow } from "./write-window.ts";
 
 /** Each object also needs requests to the API, whose queue all accounts share. */
 const concurrency = 64;
 
-/** An object whose chunks are on their way. */
+/** An object whose chunks are being published. */
 interface Upload {
   readonly write: KeyWrite;
   readonly object: ObjectMeta;
@@ -25,8 +25,10 @@ interface Upload {
 }
 
 /**
- * Writes objects as clients do: the chunks under a new nuid, then the description, and then it purges the chunks that
- * were replaced. A reader sees the one object or the other. Returns notes.
+ * Writes objects as clients do: publish the chunks under a new id (the nuid), publish the metadata that points to them,
+ * and then purge the replaced chunks. The metadata is the commit point, so a reader sees either version in full.
+ *
+ * Invariant: chunks are purged only if it is certain that no metadata refers to them. Returns notes for the result.
  */
 export async function writeObjects(run: KeysRun): Promise<readonly string[]> {
   const objects = new ObjectWrites(run);
@@ -38,53 +40,55 @@ class ObjectWrites {
   readonly chunks: ObjectChunks;
   readonly #run: KeysRun;
   readonly #window: WriteWindow;
-  readonly #used: ReadonlyMap<string, number>;
-  /** The nuids of uploads that certainly have no description. */
-  readonly #unfinished = new Set<string>();
+  /** How many live objects refer to each nuid. */
+  readonly #referenceCounts: ReadonlyMap<string, number>;
+  /** The nuids of uploads whose metadata has certainly not been sent. They are rolled back after a failure. */
+  readonly #uncommitted = new Set<string>();
 
   constructor(run: KeysRun) {
     this.chunks = new ObjectChunks(run.api, run.info.config.name);
     this.#run = run;
     this.#window = new WriteWindow(run, concurrency);
-    this.#used = run.prepared.live.usedNuids();
+    this.#referenceCounts = run.prepared.live.usedNuids();
   }
 
   async writeAll(): Promise<void> {
     const { writes } = this.#run.prepared;
     const hasChunks = ({ old }: KeyWrite): boolean => Boolean(old?.entry.object?.chunks);
-    // What frees room comes first, and links come after the objects that they point to.
+    // Steps that free space come first. Links come last, after the objects that they point to.
     await this.#purgeOrphans();
-    await this.#describeAll(writes.filter(({ old }) => !old));
+    await this.#writeWithoutChunks(writes.filter(({ old }) => !old));
     try {
       await this.#window.run(async () => {
-        for (const [feed, some] of byOrigin(this.#run, writes.filter(hasChunks))) await this.#upload(feed, some);
+        for (const [feed, group] of byOrigin(this.#run, writes.filter(hasChunks))) await this.#upload(feed, group);
       });
     } finally {
-      await Promise.all([...this.#unfinished].map((nuid) => this.chunks.purge(nuid)));
+      await Promise.all([...this.#uncommitted].map((nuid) => this.chunks.purge(nuid)));
     }
-    await this.#describeAll(writes.filter((write) => write.old && !hasChunks(write)));
+    await this.#writeWithoutChunks(writes.filter((write) => write.old && !hasChunks(write)));
   }
 
+  /** Removes the chunks that interrupted runs have left without an object. */
   async #purgeOrphans(): Promise<void> {
     const { api, info, prepared, signal } = this.#run;
     const planned = new Set(orphanNuids(prepared.live));
     if (planned.size === 0) return;
-    // They may belong to another run, which has written their description since.
+    // Read the store again: a concurrent run may have committed these chunks since the plan.
     const before = await api.streamInfo(info.config.name);
     const orphans = orphanNuids(await readLiveContents(api, before, { kind: "objects", signal }));
-    // Only a reading of a store that stood still proves that no description has them.
+    // The read is consistent only if nothing was written meanwhile.
     if ((await api.streamInfo(info.config.name)).state.last_seq !== before.state.last_seq) return;
     for (const nuid of orphans) if (planned.has(nuid)) await this.chunks.purge(nuid);
   }
 
   /** Writes what has no chunks: deletions, links and empty objects. */
-  #describeAll(writes: readonly KeyWrite[]): Promise<void> {
+  #writeWithoutChunks(writes: readonly KeyWrite[]): Promise<void> {
     return this.#window.run(async () => {
       for (const write of writes) {
         const object = write.old
           ? { ...write.old.entry.object, nuid: newNuid() }
           : { ...write.live?.object, deleted: true, size: 0, chunks: 0, digest: "" };
-        await this.#window.start(0, async () => this.#run.settle(write, await this.#describe(write, object)));
+        await this.#window.start(0, async () => this.#run.settle(write, await this.#writeMetadata(write, object)));
       }
     });
   }
@@ -92,16 +96,17 @@ class ObjectWrites {
   /** Reads the backup once for all of its objects. Their chunks may be interleaved. */
   async #upload(feed: MessageFeed, writes: readonly KeyWrite[]): Promise<void> {
     const waiting = Map.groupBy(writes, ({ old }) => old?.entry.object?.nuid);
-    const begun = new Map<KeyWrite, Upload>();
+    const uploads = new Map<KeyWrite, Upload>();
     await feed(async (messages) => {
       for (const { subject, payload } of messages) {
         const nuid = nuidOf(subject);
-        for (const write of (nuid !== undefined && waiting.get(nuid)) || []) {
-          const upload = begun.get(write) ?? this.#begin(write);
-          begun.set(write, upload);
+        if (nuid === undefined) continue;
+        for (const write of waiting.get(nuid) ?? []) {
+          const upload = uploads.get(write) ?? this.#begin(write);
+          uploads.set(write, upload);
           await this.#sendChunk(upload, payload);
           if (upload.sent < (upload.object.chunks ?? 0)) continue;
-          begun.delete(write);
+          uploads.delete(write);
           waiting.delete(nuid);
         }
       }
@@ -112,7 +117,7 @@ class ObjectWrites {
   #begin(write: KeyWrite): Upload {
     const object = write.old?.entry.object ?? {};
     const nuid = newNuid();
-    this.#unfinished.add(nuid);
+    this.#uncommitted.add(nuid);
     return { write, object, nuid, hash: createHash("sha256"), sent: 0, answered: 0, bytes: 0, failure: undefined };
   }
 
@@ -124,31 +129,31 @@ class ObjectWrites {
       const refused =
         upload.failure ?? (await this.#run.writer.writeChunk(this.chunks.subjectOf(upload.nuid), payload));
       upload.failure ??= refused;
-      if (++upload.answered === upload.object.chunks) await this.#finish(upload);
+      if (++upload.answered === upload.object.chunks) await this.#commit(upload);
     });
   }
 
-  async #finish(upload: Upload): Promise<void> {
+  async #commit(upload: Upload): Promise<void> {
     const { write, object, nuid } = upload;
     let notWritten = upload.failure ?? (await this.#verify(upload));
-    // If the description gets no answer, it may be stored. Its chunks must stay then.
-    this.#unfinished.delete(nuid);
-    notWritten ??= await this.#describe(write, { ...object, nuid });
+    // If the metadata write times out, it may still be stored. Its chunks must not be rolled back then.
+    this.#uncommitted.delete(nuid);
+    notWritten ??= await this.#writeMetadata(write, { ...object, nuid });
     if (notWritten) await this.chunks.purge(nuid);
     this.#run.settle(write, notWritten);
   }
 
   async #verify({ object, nuid, hash, bytes }: Upload): Promise<NotWritten> {
-    const isSame = bytes === object.size && (!object.digest || matchesDigest(object.digest, hash.digest("base64url")));
-    if (!isSame) return failedWrite("checksum mismatch in the backed-up object");
+    const isIntact =
+      bytes === object.size && (!object.digest || matchesDigest(object.digest, hash.digest("base64url")));
+    if (!isIntact) return failedWrite("checksum mismatch in the backed-up object");
     const isStored = (await this.chunks.count(nuid)) === object.chunks;
     return isStored ? undefined : failedWrite("object chunks were removed during the restore");
   }
 
-  async #describe({ planned, live, old }: KeyWrite, object: ObjectMeta): Promise<NotWritten> {
+  async #writeMetadata({ planned, live, old }: KeyWrite, object: ObjectMeta): Promise<NotWritten> {
     const { info, writer } = this.#run;
-    const before = live?.fingerprint === undefined ? undefined : live.object?.nuid;
-    const replaced = before && this.#used.get(before) === 1 && isPlainNuid(before) ? before : undefined;
+    const replaced = this.#exclusiveNuid(live);
     const headers = conditionalHeaders(planned.revision, [
       ...(info.config.allow_rollup_hdrs ? [{ name: "Nats-Rollup", value: "sub" }] : []),
       ...(replaced ? [{ name: replacesHeader, value: replaced }] : []),
@@ -158,5 +163,14 @@ class ObjectWrites {
     const notWritten = await writer.writeEntry(tail, headers, payload);
     if (replaced && !notWritten) await this.chunks.purge(replaced);
     return notWritten;
+  }
+
+  /** The nuid of a live object, if its chunks can be purged without affecting another object. */
+  #exclusiveNuid(entry: KeyWrite["live"]): string | undefined {
+    const nuid = entry?.object?.nuid;
+    // After a rename, the old name's delete marker still has the nuid that the new name uses.
+    const isDeleted = entry?.fingerprint === undefined;
+    if (!nuid || isDeleted) return undefined;
+    return this.#referenceCounts.get(nuid) === 1 && isPlainNuid(nuid) ? nuid : undefined;
   }
 }

@@ -1,9 +1,10 @@
 import type { Message } from "../../../formats/message-batches.ts";
 import { entryOf } from "./bucket-entry.ts";
 import { changedMeanwhile, failedWrite } from "./bucket-writer.ts";
+import { ttlField } from "./decide-key.ts";
 import { conditionalHeaders, userHeaders } from "./entry-headers.ts";
 import { byOrigin, type KeysRun } from "./keys-run.ts";
-import { type KeyWrite, ttlField } from "./plan-keys.ts";
+import type { KeyWrite } from "./keys-situation.ts";
 import { serverNow } from "./prepare-keys.ts";
 import { WriteWindow } from "./write-window.ts";
 

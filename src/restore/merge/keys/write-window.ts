@@ -2,23 +2,24 @@ import type { Context } from "../../../system/context.ts";
 
 const maxBytes = 8 * 1024 * 1024;
 
-/** Runs many writes at a time, in bounded memory. The first one that throws stops the start of further ones. */
+/** Runs writes concurrently, with backpressure by count and size. After a failure, no further write starts. */
 export class WriteWindow {
-  readonly #most: number;
+  readonly #maxWrites: number;
   readonly #context: Context;
   #count = 0;
   #bytes = 0;
   #failure: { readonly error: unknown } | undefined;
   #wake: (() => void) | undefined;
 
-  constructor(context: Context, most: number) {
-    this.#most = most;
+  constructor(context: Context, maxWrites: number) {
+    this.#maxWrites = maxWrites;
     this.#context = context;
   }
 
   /** Resolves when the write has begun. Only one call may wait at a time. Throws the error of an earlier write. */
   async start(bytes: number, write: () => Promise<void>): Promise<void> {
-    while (this.#count >= this.#most || (this.#count > 0 && this.#bytes + bytes > maxBytes)) await this.#oneEnded();
+    while (this.#count >= this.#maxWrites || (this.#count > 0 && this.#bytes + bytes > maxBytes))
+      await this.#nextCompletion();
     if (this.#failure) throw this.#failure.error;
     this.#context.signal?.throwIfAborted();
     this.#count++;
@@ -39,12 +40,12 @@ export class WriteWindow {
     try {
       await starting();
     } finally {
-      while (this.#count > 0) await this.#oneEnded();
+      while (this.#count > 0) await this.#nextCompletion();
     }
     if (this.#failure) throw this.#failure.error;
   }
 
-  #oneEnded(): Promise<void> {
+  #nextCompletion(): Promise<void> {
     return new Promise((resolve) => {
       this.#wake = resolve;
     });
