@@ -26,7 +26,10 @@ export interface AppendShared extends SwapJob {
   readonly record: (info: StreamInfo) => Promise<readonly string[]>;
 }
 
-/** Does a merge by appending the lost messages to the live stream. Throws what `appendMessages` and `verifyCapacity` throw. */
+/**
+ * Carries out a merge by publishing the lost messages at the end of the live stream. The stream stays online, and the
+ * messages get new sequences. Throws the errors of `appendMessages` and `verifyCapacity`.
+ */
 export async function appendToStream(
   job: RestoreJob,
   shared: AppendShared,
@@ -36,24 +39,33 @@ export async function appendToStream(
   const { session, context } = job;
   const { plan } = planned.prepared;
   const { stream } = plan;
-  const { info: seen, reported } = planned.live as LiveHistory;
+  const { info: before, reported: consumers } = planned.live as LiveHistory;
   const clock = clockOf(context);
   const started = clock.now();
-  await verifyCapacity(context, shared, seen, { grows: append.bytes, stages: 0 });
-  const isHolding = planned.unfinished || reported.some(({ config }) => isMarked(config));
-  const released = isHolding ? await withdrawSwap(context, session.api, shared.journal, seen.config) : {};
-  const saved = await saveBeforeAppend(job, seen);
-  if (plan.config.max_age !== seen.config.max_age) {
-    await session.api.updateStream({ ...(await session.api.streamInfo(stream)).config, max_age: 0 });
+  await verifyCapacity(context, shared, before, { grows: append.bytes, stages: 0 });
+
+  // An interrupted swap may have left a journal entry, or consumers on hold. The append replaces that swap.
+  const hasAbandonedSwap = planned.unfinished || consumers.some(({ config }) => isMarked(config));
+  const rollback = hasAbandonedSwap ? await withdrawSwap(context, session.api, shared.journal, before.config) : {};
+  const saved = await saveBeforeAppend(job, before);
+  const liftsMaxAge = plan.config.max_age !== before.config.max_age;
+  if (liftsMaxAge) {
+    const { config } = await session.api.streamInfo(stream);
+    await session.api.updateStream({ ...config, max_age: 0 });
   }
+
   const historyOf = (info: StreamInfo): Promise<LiveHistory> => liveHistory(session, info, context.signal);
-  const appending = { session, account: shared.account, earlier: shared.earlier, historyOf };
-  const { info, notes, faults } = await appendMessages(context, appending, append, seen).catch((error: unknown) => {
+  const appendJob = { session, account: shared.account, earlier: shared.earlier, historyOf };
+  const appended = await appendMessages(context, appendJob, append, before).catch((error: unknown) => {
+    // The stream filled up after some messages were published, so the predicted downstream faults still apply.
     throw isRelightError(error, "NO_ROOM_LEFT") ? withFaults(error, append.faults) : error;
   });
-  const own = { notes: [...notes, ...(await shared.record(info))], faults: [...append.faults, ...faults] };
-  if (saved.snapshot) own.notes.push(...(await backUpAfterAppend(job, info)));
-  const outcome = { mismatches: [], consumers: [], arrived: 0, ...joinFindings([released, saved, own]) };
+
+  const { info } = appended;
+  const notes = [...appended.notes, ...(await shared.record(info))];
+  if (saved.snapshot) notes.push(...(await backUpAfterAppend(job, info)));
+  const findings = joinFindings([rollback, saved, { notes, faults: [...append.faults, ...appended.faults] }]);
+  const outcome = { mismatches: [], consumers: [], arrived: 0, ...findings };
   const seconds = (clock.now() - started) / 1000;
   return {
     stream,
@@ -72,7 +84,10 @@ export async function appendToStream(
   };
 }
 
-/** Only a stream's limits can cost it live messages, once the old ones have taken its room. */
+/**
+ * Takes a safety backup of a stream with size limits. An append deletes nothing itself, but it fills the stream, and
+ * the limits may then evict live messages. A read-only repository does not prevent the append.
+ */
 async function saveBeforeAppend(
   { session, context, options: { repository, tool } }: RestoreJob,
   { config }: StreamInfo,
@@ -88,15 +103,20 @@ async function saveBeforeAppend(
   }
 }
 
-/** A later merge takes all messages of a safety snapshot that is the last backup, also the jobs that were done since. */
+/**
+ * Backs up a queue again. If the safety backup stayed its latest backup, a later merge would restore all of it,
+ * including the jobs that were finished since. Returns a note if the backup fails.
+ */
 async function backUpAfterAppend({ session, context, log, options }: RestoreJob, info: StreamInfo): Promise<string[]> {
   const { repository, tool } = options;
   if (!repository || !removesAcknowledged(info.config)) return [];
   await log.settled();
-  return await backUpRestored(repository, session, [info], { tool, signal: context.signal }).then(
-    () => [],
-    (error: unknown) => [
+  try {
+    await backUpRestored(repository, session, [info], { tool, signal: context.signal });
+    return [];
+  } catch (error) {
+    return [
       `the automatic backup failed. Run a backup before the next undo to avoid duplicate messages. Cause: ${asRelightError(error).message}`,
-    ],
-  );
+    ];
+  }
 }

@@ -44,8 +44,10 @@ export async function cancelUndo(
   const unfinished = await journal.unfinished(stream);
   const info = await api.findStream(stream);
   const { stage } = holderOf(info);
-  // Without a note, nothing shows that a blocked stream is the one from before the swap.
-  if (unfinished?.saved.length || stage === "restored" || (stage && !unfinished) || (unfinished && !info)) {
+  const mayHaveDeleted = unfinished !== undefined && (unfinished.saved.length > 0 || !info);
+  // Without a journal entry, nothing shows that a blocked stream is the one from before the swap.
+  const mayBeReplacement = stage === "restored" || (stage !== undefined && !unfinished);
+  if (mayHaveDeleted || mayBeReplacement) {
     throw new RelightError("RESTORE_REFUSED", `the rebuild of "${stream}" can no longer be cancelled`, {
       hint: hintWith`To finish the rebuild, rerun the interrupted command or run: ${suggested`relight undo ${stream}`}`,
     });

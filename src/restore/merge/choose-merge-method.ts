@@ -15,9 +15,13 @@ import { spanOf } from "./merge-summary.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import type { Relatives } from "./relatives.ts";
 
+// A merge has two methods. A swap rebuilds the stream with the lost messages at their original sequences, and may have
+// to renumber the live ones. An append publishes the lost messages at the end of the live stream. Every merge is
+// planned as a swap first, and this file turns that plan into an append where one is wanted and possible.
+
 const appendOffer = `Alternatively, pass ${Flag.append} to publish the lost messages to the end of the stream without deleting anything.`;
 
-/** An acknowledgement names a sequence, so a late one meets the old message that has that sequence now. Pure. */
+/** An ack refers to a sequence. After renumbering, a late one hits the restored message with that sequence. Pure. */
 function lateAckWarnings({ info: { config }, reported }: LiveHistory): string[] {
   const stop = "stop consumer applications first. Messages will be renumbered, so a late acknowledgement";
   const deletesOnAck = config.retention === "workqueue" || config.retention === "interest";
@@ -26,18 +30,18 @@ function lateAckWarnings({ info: { config }, reported }: LiveHistory): string[] 
   return isInFlight ? [`${stop} would acknowledge the wrong message`] : [];
 }
 
-interface Choice {
+interface MethodInput {
   readonly choices: Choices;
   readonly target: RestoreTarget;
   readonly relatives: Relatives;
-  /** An append to the stream was killed. */
+  /** An earlier append to the stream was interrupted. */
   readonly isBegun: boolean;
 }
 
-const renumbers = ({ live, merge }: PlannedMerge): boolean =>
+const renumbersLiveMessages = ({ live, merge }: PlannedMerge): boolean =>
   merge.alignment.newer.last > 0 && (live?.lastSequence ?? 0) > 0;
 
-function obstacleTo({ live, unfinished, moved }: PlannedMerge): Refusal | undefined {
+function findAppendObstacle({ live, unfinished, moved }: PlannedMerge): Refusal | undefined {
   if (!moved) return live && streamRefusal(live.info, Boolean(unfinished?.saved.length));
   return {
     code: "append",
@@ -46,26 +50,29 @@ function obstacleTo({ live, unfinished, moved }: PlannedMerge): Refusal | undefi
   };
 }
 
-/**
- * What the plan of an append needs, if the user wants one, or if the swap would give a work queue's sequences to other
- * jobs. Pure.
- */
-export function appendCaseOf(
-  swap: PlannedMerge,
-  { choices, target, relatives, isBegun }: Choice,
-): AppendCase | undefined {
-  const { live, merge, unfinished } = swap;
-  if (!live || swap.work !== "swap" || obstacleTo(swap)) return undefined;
-  const renumbersJobs = renumbers(swap) && live.info.config.retention === "workqueue";
-  // Only a swap changes settings, and gives the copies the sequences of their backups.
-  const needsSwap = changesSettings(choices) || relatives.copies.length + relatives.backedUp.length > 0;
-  if (!(choices.append ?? (isBegun || (renumbersJobs && !needsSwap && !unfinished)))) return undefined;
+/** Without a flag, the method is an append only to resume one, or to avoid renumbering the jobs of a work queue. */
+function wantsAppend(swap: PlannedMerge, { choices, relatives, isBegun }: MethodInput): boolean {
+  if (choices.append !== undefined) return choices.append;
+  if (isBegun) return true;
+  const renumbersJobs = renumbersLiveMessages(swap) && swap.live?.info.config.retention === "workqueue";
+  // Only a swap changes settings, and keeps the sequences that mirrors and sources refer to.
+  const hasCopies = relatives.copies.length + relatives.backedUp.length > 0;
+  const needsSwap = changesSettings(choices) || hasCopies || swap.unfinished !== undefined;
+  return renumbersJobs && !needsSwap;
+}
+
+/** The input for `planAppend`. Undefined if an append is not wanted or not possible. Pure. */
+export function appendCaseOf(swap: PlannedMerge, input: MethodInput): AppendCase | undefined {
+  const { live, merge } = swap;
+  const { target, relatives } = input;
+  if (!live || swap.work !== "swap") return undefined;
+  if (findAppendObstacle(swap) || !wantsAppend(swap, input)) return undefined;
   const summary = swap.prepared.plan.merge;
   const wasCreatedAnew = summary?.found === "created-anew";
   const copies = [...new Set(relatives.copies.map(copyName))];
   const sourcesBeginAgain = versionRules(target.version).remembersOrigins;
   const faults = copiesAhead(relatives.copies, live.info, { wasCreatedAnew, sourcesBeginAgain });
-  // The plan's entries come last. They also count the repeats of a consumer whose exact state is unknown.
+  // The last entry of a consumer wins. The plan's entries also count repeats where the exact state is unknown.
   const outcomes = [...swap.merged.outcomes, ...(summary?.consumers ?? [])];
   return { merge, live, target, wasCreatedAnew, copies, faults, outcomes };
 }
@@ -74,59 +81,68 @@ export function appendCaseOf(
 export function chooseMergeMethod(
   swap: PlannedMerge,
   append: PlannedAppend | undefined,
-  { choices }: Choice,
+  { choices }: MethodInput,
 ): PlannedMerge {
-  const { live, unfinished } = swap;
+  const { live } = swap;
   const { plan } = swap.prepared;
   if (!live || swap.work !== "swap") return swap;
-  const impossible = obstacleTo(swap);
-  const refusals = append?.refusals ?? (impossible ? [impossible] : []);
-  if (append && refusals.length === 0) return withPlan(swap, appendPlan(plan, append, swap, choices), append);
+  const obstacle = findAppendObstacle(swap);
+  const refusals = append?.refusals ?? (obstacle ? [obstacle] : []);
+  if (append && refusals.length === 0) {
+    const planned = withPlan(swap, appendPlan(plan, append, live, choices));
+    const hasWork = planned.prepared.plan.action === "merge";
+    return { ...planned, work: "none", renumbering: undefined, append: hasWork ? append : undefined };
+  }
+  // An explicit request for an append never falls back to a swap.
   if (choices.append) return withPlan(swap, { ...plan, action: "refuse", warnings: [], refusals });
-  // Only a swap sets limits back.
+
+  // The merge stays a swap. An append is offered as the alternative, unless lowered limits have to be reverted.
   const mayAppend = refusals.length === 0 && Object.keys(choices.limits ?? {}).length === 0;
-  const cancel = shellCommand`relight undo ${plan.stream} --cancel`;
-  // The restore of a site repeats the warnings when it has ended.
-  const mayCancel =
-    unfinished?.saved.length === 0 && !choices.withOrigins
-      ? [`consumers are still blocked by an unfinished undo. To cancel the undo instead: ${cancel}`]
-      : [];
-  const offering = (one: Refusal): Refusal => (mayAppend ? { ...one, hint: `${one.hint} ${appendOffer}` } : one);
+  const withOffer = (refusal: Refusal): Refusal => ({ ...refusal, hint: `${refusal.hint} ${appendOffer}` });
+  const ackWarnings = renumbersLiveMessages(swap) ? lateAckWarnings(live) : [];
   return withPlan(swap, {
     ...plan,
-    refusals: plan.refusals.map(offering),
-    warnings: [...(renumbers(swap) ? lateAckWarnings(live) : []), ...plan.warnings, ...mayCancel],
+    refusals: mayAppend ? plan.refusals.map(withOffer) : plan.refusals,
+    warnings: [...ackWarnings, ...plan.warnings, ...cancelWarnings(swap, choices)],
     merge: plan.merge && { ...plan.merge, mayAppend },
   });
 }
 
-/** The error of a swap that has changed nothing, with the other way in its hint. Pure. */
+/** An interrupted swap can be cancelled as long as it has not saved the stream. */
+function cancelWarnings({ unfinished, prepared }: PlannedMerge, { withOrigins }: Choices): string[] {
+  if (!unfinished || unfinished.saved.length > 0) return [];
+  // The restore of a whole site repeats its warnings at the end, when this one would be stale.
+  if (withOrigins) return [];
+  const cancel = shellCommand`relight undo ${prepared.plan.stream} --cancel`;
+  return [`consumers are still blocked by an unfinished undo. To cancel the undo instead: ${cancel}`];
+}
+
+/** Suggests an append in the hint of a swap that was refused before it changed anything. Pure. */
 export function withAppendOffer(error: unknown, { merge }: RestorePlan): unknown {
   if (!merge?.mayAppend || !isRelightError(error, "RESTORE_REFUSED", "PERMISSION_DENIED")) return error;
   const hint = hintWith`${hintOf(error)} ${appendOffer}`;
   return new RelightError(error.code, error.message, { cause: error, context: error.context, hint });
 }
 
-const withPlan = (swap: PlannedMerge, plan: RestorePlan, append?: PlannedAppend): PlannedMerge => ({
+const withPlan = (swap: PlannedMerge, plan: RestorePlan): PlannedMerge => ({
   ...swap,
   prepared: { ...swap.prepared, plan },
-  ...(append && { work: "none", renumbering: undefined, append: plan.action === "merge" ? append : undefined }),
 });
 
-function appendPlan(plan: RestorePlan, append: PlannedAppend, { live }: PlannedMerge, choices: Choices): RestorePlan {
+function appendPlan(plan: RestorePlan, append: PlannedAppend, live: LiveHistory, choices: Choices): RestorePlan {
   const { sequences, consumers, removed, comingBack, bytes } = append;
-  const { config, state } = (live as NonNullable<typeof live>).info;
-  const lifts = Boolean(choices.liftMaxAge && config.max_age);
+  const { config, state } = live.info;
+  const liftsMaxAge = Boolean(choices.liftMaxAge && config.max_age);
   const summary = plan.merge as MergePlan;
   const hasWork = sequences.count + comingBack.length > 0;
   const last = state.last_seq + sequences.count;
   return {
     ...plan,
     action: hasWork ? "merge" : "skip",
-    config: lifts ? { ...config, max_age: 0 } : config,
+    config: liftsMaxAge ? { ...config, max_age: 0 } : config,
     route: "by-message",
     settleConfig: false,
-    changes: lifts ? ["max_age: removed"] : [],
+    changes: liftsMaxAge ? ["max_age: removed"] : [],
     refusals: [],
     warnings: [
       ...warningsOfMessages(append.older),

@@ -1,15 +1,17 @@
 import type { Holder } from "../../jetstream/name-holder.ts";
 
-/** All that decides what a merge does to one stream. */
+/** The input of `decideMerge`: what a run has observed of one stream, its backups and its journal entry. */
 export interface MergeSituation {
+  /** What has the stream's name. `stage` is set while a swap keeps publishers away from it. */
   readonly holder: Holder;
-  /** There is a stream whose messages count. One that a restore has not filled does not. */
+  /** A stream exists and its messages must be kept. A half-restored stream does not count. */
   readonly isLive: boolean;
-  /** What the journal says of a merge that has not ended. */
+  /** The journal entry of an interrupted merge. */
   readonly note:
     | {
+        /** That merge has saved the original stream, and may have deleted it. */
         readonly hasSaved: boolean;
-        /** That merge has proven the live stream. */
+        /** That merge has restored the live stream and verified it. */
         readonly hasProven: boolean;
       }
     | undefined;
@@ -18,7 +20,7 @@ export interface MergeSituation {
   /** A backup has messages that the next one lacks. */
   readonly backupsShowLoss: boolean;
   /** A loss is recorded or proven, the operator has named a time, or an append has begun. */
-  readonly isLossTold: boolean;
+  readonly isLossConfirmed: boolean;
   /** How many messages and consumers the backups have, and the stream lacks. */
   readonly lacking: { readonly messages: number; readonly consumers: number };
   /** The last sequence of the live stream is not below that of the backups. */
@@ -27,46 +29,50 @@ export interface MergeSituation {
   readonly seemsConsumed: boolean;
   /** Its messages have to follow the new sequences of an origin. */
   readonly followsOrigin: boolean;
-  /** It is set aside, and would take no message if it were opened. */
+  /** The cluster does not listen on the stream's subjects, so opening the stream would not be enough. */
   readonly isDeaf: boolean;
   /** Consumers have to be put back to positions of their own, and only a swap can do that. */
   readonly movesConsumers?: boolean | undefined;
-  /** It is a bucket with writes of its own, which clients may watch. */
+  /** The stream is a KV bucket or an object store, and not a mirror of one. Clients may be watching it. */
   readonly isBucket: boolean;
 }
 
 export interface MergeDecision {
   /**
-   * `lost`: what the stream lacks comes back. `lost-with-gap`: the same, and its sequences then skip some. Nothing comes
-   * back if a killed merge has made the stream `complete`, or if what it lacks was `consumed`.
+   * - `lost`: the missing messages are restored.
+   * - `lost-with-gap`: the same, and the stream then skips some sequences so that watchers miss no new write.
+   * - `complete`: an interrupted merge has restored everything already.
+   * - `consumed`: workers may have finished the missing jobs, so they are not restored.
    */
   readonly outcome: "lost" | "lost-with-gap" | "complete" | "consumed";
-  /** `open`: a killed merge has left a complete stream that takes no messages. */
+  /** `swap` rebuilds the stream. `open` only lets publishers back in, after an interrupted merge has shut them out. */
   readonly work: "none" | "open" | "swap";
 }
 
-/** Whether the consumers of a queue may explain what it lacks. Pure. */
+/** Whether acknowledgements, and not a loss, could explain the messages that a queue lacks. Pure. */
 export function mayBeConsumed(situation: Omit<MergeSituation, "seemsConsumed">): boolean {
-  const { holder, isLive, note, isRestored, backupsShowLoss, isLossTold, lacking } = situation;
-  // A restore that was cut off has left the stream without its consumers.
+  const { holder, isLive, note, isRestored, backupsShowLoss, isLossConfirmed, lacking } = situation;
+  if (!isLive || isLossConfirmed || note?.hasSaved) return false;
+  // An interrupted restore has left the stream without its consumers.
   if (holder.stage === "restored" && lacking.consumers > 0) return false;
-  // A blocked stream shows that a killed merge found a loss. Later deliveries must not hide it.
-  // And no consumer of the live stream can have had what was gone before a later backup.
-  const wasLossFound = note ? holder.stage === "blocked" : backupsShowLoss && !isRestored;
-  return isLive && !note?.hasSaved && !isLossTold && !wasLossFound;
+  // A blocked stream shows that an interrupted merge found a loss. Later deliveries must not hide that.
+  if (note) return holder.stage !== "blocked";
+  // Messages that were gone before a later backup can have reached a consumer only through a restore.
+  return !backupsShowLoss || isRestored;
 }
 
-/** Pure. */
+/** Decides whether the stream has lost anything, and whether it has to be rebuilt. Pure. */
 export function decideMerge(situation: MergeSituation): MergeDecision {
   const { holder, isLive, lacking, followsOrigin, isDeaf } = situation;
-  const outcome = outcomeOf(situation);
-  const isReturning = outcome !== "complete" && outcome !== "consumed" && lacking.messages + lacking.consumers > 0;
-  const isMoving = outcome !== "complete" && situation.movesConsumers === true;
-  if (!isLive || isReturning || isMoving || followsOrigin || isDeaf) return { outcome, work: "swap" };
+  const outcome = decideOutcome(situation);
+  const isLost = outcome !== "complete" && outcome !== "consumed";
+  const restoresData = isLost && lacking.messages + lacking.consumers > 0;
+  const movesConsumers = outcome !== "complete" && situation.movesConsumers === true;
+  if (!isLive || restoresData || movesConsumers || followsOrigin || isDeaf) return { outcome, work: "swap" };
   return { outcome, work: holder.stage ? "open" : "none" };
 }
 
-function outcomeOf(situation: MergeSituation): MergeDecision["outcome"] {
+function decideOutcome(situation: MergeSituation): MergeDecision["outcome"] {
   const { holder, isLive, note, lacking, reachesBackups, seemsConsumed, isBucket } = situation;
   if (!isLive) return isBucket && !note?.hasSaved ? "lost-with-gap" : "lost";
   if (seemsConsumed && mayBeConsumed(situation)) return "consumed";

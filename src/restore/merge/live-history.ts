@@ -107,13 +107,16 @@ async function* readLive(
   const last = Math.min(state.last_seq, select.lastSequence ?? state.last_seq);
   const bytesEach = state.bytes / Math.max(1, state.last_seq - state.first_seq + 1);
   const sink = { messages, room: async () => {} };
-  for (let [from, size] = [Math.max(state.first_seq, select.firstSequence ?? 1), 1]; from <= last; ) {
+  let from = Math.max(state.first_seq, select.firstSequence ?? 1);
+  let size = 1;
+  while (from <= last) {
     const to = Math.min(last, from + size - 1);
     await readFromSequence(session, endingAt(info, to), from, { sink, signal });
     copies?.flush();
     onRead?.(Math.round((to - state.first_seq + 1) * bytesEach));
     yield;
-    [from, size] = [to + 1, Math.max(1, Math.min(size * 64, Math.floor(partBytes / bytesEach)))];
+    from = to + 1;
+    size = Math.max(1, Math.min(size * 64, Math.floor(partBytes / bytesEach)));
   }
   return { lastSequence: state.last_seq, lastTime: parseRfc3339(state.last_ts) ?? 0n };
 }

@@ -6,7 +6,7 @@ import { refusal } from "../plan/prepare-restore.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { type ExecutedRestore, replicaNotes, restartNotes } from "../send/execute-restore.ts";
-import { Swap } from "../swap/swap.ts";
+import { Swap, type Swapped } from "../swap/swap.ts";
 import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { Change, SwapOrder } from "../swap/swap-order.ts";
@@ -17,7 +17,7 @@ import { awaySince, type PlannedMerge } from "./planned-merge.ts";
 import { swapSummary } from "./swap-summary.ts";
 
 /** What became of one planned merge. */
-export interface MergedOne {
+export interface MergeResult {
   /** The plan that was carried out last. */
   readonly planned: PlannedMerge;
   /** Undefined if another process has completed the stream meanwhile. */
@@ -26,105 +26,148 @@ export interface MergedOne {
 
 export interface MergeRequest {
   readonly planned: PlannedMerge;
-  /** When the stream was blocked, if it is already; ms since 1970. */
+  /** When publishers were blocked, if that happened before this swap; ms since 1970. */
   readonly blockedAt?: number | undefined;
-  /** Whether other streams name its sequences, so that it matters how many of them move. */
+  /** Whether mirrors or sources refer to the stream's sequences. If so, it matters how many are renumbered. */
   readonly hasCopies: boolean;
-  /** Plans from the server as it is then. Unless it has only grown, the journal is read again too. */
+  /** Plans again from the current state. The journal is read again too, unless the stream has only grown. */
   readonly planAgain: (change: Change) => Promise<PlannedMerge>;
 }
 
-/** Swaps a live stream for the merged one. Throws what {@link Swap} throws. */
+/**
+ * Carries out a planned merge as a swap: block the live stream, save it, delete it, and restore the merged stream in its
+ * place. {@link Swap} runs those steps. This function supplies the content, and a new plan whenever the swap finds that
+ * the stream has changed. Throws the errors of the swap.
+ */
 export async function mergeStream(
   context: EventContext<StreamRestoreEvent>,
   job: SwapJob,
-  { planned: first, blockedAt, hasCopies, planAgain }: MergeRequest,
-): Promise<MergedOne> {
+  request: MergeRequest,
+): Promise<MergeResult> {
   const { session } = job;
   const clock = clockOf(context);
-  const started = clock.now();
-  let planned = first;
-  let content = new MergedContent(session, first);
-  const orderOf = (isBlocked = false): SwapOrder => ({
+  const startedAt = clock.now();
+  let planned = request.planned;
+  let content = new MergedContent(session, planned);
+  const currentOrder = ({ isBlocked }: { readonly isBlocked: boolean }): SwapOrder => ({
     work: planned.work,
     keeps: true,
     isContinued: planned.unfinished !== undefined,
-    holdsUpTo: isBlocked ? undefined : roomOf(planned, hasCopies),
+    // A blocked stream gets no more messages, so it cannot outgrow its plan.
+    holdsUpTo: isBlocked ? undefined : lastSequenceWithinPlan(planned, request.hasCopies),
     entry: planned,
     live: planned.live?.info,
     content,
-    planAgain: async (_found, change) => {
-      if (planned.live && change === "foreign") throw outdatedSwapError(planned.config.name);
-      const again = await planAgain(change);
-      if (again.prepared.plan.action === "refuse") throw refusal(again.prepared);
-      // Growth adds nothing to what the backups give.
-      if (again.work === "swap" && again.live && change !== "growth") await verifyMerge(again.merge, {});
-      [planned, content] = [again, new MergedContent(session, again)];
-      return orderOf(change === "growth");
+    planAgain: async (_info, change) => {
+      planned = await replan(request, planned, change);
+      content = new MergedContent(session, planned);
+      return currentOrder({ isBlocked: change === "growth" });
     },
   });
-  const swapped = await new Swap(context, job, orderOf()).run();
+  const swapped = await new Swap(context, job, currentOrder({ isBlocked: false })).run();
+
   const { info, sent, workers } = swapped;
   if (!info || planned.work === "none") {
     workers?.stop();
     await workers?.findings;
     return { planned, done: undefined };
   }
-  const since = blockedAt ?? swapped.blockedAt;
-  // Nobody knows when a killed run has blocked the stream.
-  const refusedSeconds = since === undefined || awaySince(first) ? undefined : (swapped.endedAt - since) / 1000;
-  const replicas = await replicaNotes(session, info, { ...context, wait: replicaWait() });
-  replicas.push(...restartNotes(info));
-  const seconds = (): number => (clock.now() - started) / 1000;
-  if (!sent) {
-    const outcome = {
-      mismatches: [],
-      notes: [...swapped.notes, ...replicas],
-      consumers: [],
-      arrived: 0,
-      faults: swapped.faults,
-    };
-    return { planned, done: { plan: planned.prepared.plan, info, doubts: [], seconds: seconds(), outcome, workers } };
-  }
+  const serverNotes = [
+    ...(await replicaNotes(session, info, { ...context, wait: replicaWait() })),
+    ...restartNotes(info),
+  ];
+  const finished = { planned, content, swapped, serverNotes };
+  const result = sent
+    ? { ...(await describeRebuilt(context, finished, sent)), ...measureDowntime(request, swapped) }
+    : describeOpened(finished);
+  return { planned, done: { ...result, info, workers, seconds: (clock.now() - startedAt) / 1000 } };
+}
+
+/** A new plan gets the same checks as the first, because the swap deletes the live stream on the strength of it. */
+async function replan({ planAgain }: MergeRequest, previous: PlannedMerge, change: Change): Promise<PlannedMerge> {
+  if (previous.live && change === "foreign") throw outdatedSwapError(previous.config.name);
+  const planned = await planAgain(change);
+  if (planned.prepared.plan.action === "refuse") throw refusal(planned.prepared);
+  // A stream that has only grown needs nothing more from the backups, which are verified already.
+  const needsVerification = planned.work === "swap" && planned.live && change !== "growth";
+  if (needsVerification) await verifyMerge(planned.merge, {});
+  return planned;
+}
+
+interface FinishedSwap {
+  readonly planned: PlannedMerge;
+  readonly content: MergedContent;
+  readonly swapped: Swapped;
+  /** Notes about replicas and server restarts. */
+  readonly serverNotes: readonly string[];
+}
+
+type SwapResult = Omit<ExecutedRestore, "info" | "seconds">;
+
+/** The result for a stream that an interrupted merge had restored, and that only had to be opened. */
+function describeOpened({ planned, swapped, serverNotes }: FinishedSwap): SwapResult {
+  const notes = [...swapped.notes, ...serverNotes];
+  const outcome = { mismatches: [], notes, consumers: [], arrived: 0, faults: swapped.faults };
+  return { plan: planned.prepared.plan, doubts: [], outcome };
+}
+
+/** Wakes the mirrors and sources of a rebuilt stream, and returns the stream's result. */
+async function describeRebuilt(
+  context: EventContext<StreamRestoreEvent>,
+  { planned, content, swapped, serverNotes }: FinishedSwap,
+  sent: ExecutedRestore,
+): Promise<SwapResult> {
   const { merge, notes } = swapSummary(planned, content, swapped);
-  const place = swapped.deleted[0]?.taken.saved.place;
-  const floors = new Map(planned.merged.consumers.map(({ name, state }) => [name, state?.ackFloor.stream]));
-  const done: ExecutedRestore = {
+  const ackFloors = new Map(planned.merged.consumers.map(({ name, state }) => [name, state?.ackFloor.stream]));
+  const { overtaken = [] } = sent.outcome;
+  const positionFaults = overtaken.map((name) => lostPosition(name, sent.plan.stream, ackFloors.get(name)));
+  const copyNotes = await content.copies.wake(context);
+  const safetyBackup = swapped.deleted[0]?.taken.saved.place;
+  return {
     ...sent,
     outcome: {
       ...sent.outcome,
-      faults: [
-        ...(sent.outcome.overtaken ?? []).map((name) => lostPosition(name, sent.plan.stream, floors.get(name))),
-        ...swapped.faults,
-      ],
-      notes: [...notes, ...replicas, ...(await content.copies.wake(context)), ...sent.outcome.notes],
+      faults: [...positionFaults, ...swapped.faults],
+      notes: [...notes, ...serverNotes, ...copyNotes, ...sent.outcome.notes],
     },
-    info,
-    workers,
-    seconds: seconds(),
-    refusedSeconds,
-    blocked: since === undefined ? undefined : { from: since, until: swapped.endedAt },
     plan: { ...content.copies.plan, expected: sent.plan.expected, merge },
-    ...(place && placeFields(place)),
+    ...(safetyBackup && placeFields(safetyBackup)),
   };
-  return { planned, done };
 }
 
-/** The last sequence that the plan has room for. Only a blocked stream gets no more messages. Pure. */
-function roomOf(planned: PlannedMerge, hasCopies: boolean): number | undefined {
+function measureDowntime(request: MergeRequest, swapped: Swapped): Pick<ExecutedRestore, "refusedSeconds" | "blocked"> {
+  const from = request.blockedAt ?? swapped.blockedAt;
+  if (from === undefined) return { refusedSeconds: undefined, blocked: undefined };
+  // The total is unknown if an interrupted run had blocked the stream before.
+  const refusedSeconds = awaySince(request.planned) ? undefined : (swapped.endedAt - from) / 1000;
+  return { refusedSeconds, blocked: { from, until: swapped.endedAt } };
+}
+
+/**
+ * Publishers continue until the swap blocks them. If the stream has passed this sequence by then, it is planned again.
+ * Zero forces a new plan, and undefined allows any growth. Pure.
+ */
+function lastSequenceWithinPlan(planned: PlannedMerge, hasCopies: boolean): number | undefined {
   const { live, isSettled, renumbering } = planned;
   if (!isSettled) return live?.lastSequence;
-  // Until it is blocked, its lower limits go on removing messages that the plan takes to stay.
-  if (live && limitNames.some((name) => limitOf(live.info.config[name]) < limitOf(planned.config[name]))) return 0;
-  const withinLimits = live ? live.lastSequence + messagesThatFit(planned) : Number.POSITIVE_INFINITY;
-  const last = Math.min(withinLimits, (hasCopies ? renumbering?.last : undefined) ?? withinLimits);
+  // Until the stream is blocked, its lower limits keep removing messages that the plan expects to stay.
+  const raisesLimits =
+    live && limitNames.some((name) => limitOf(live.info.config[name]) < limitOf(planned.config[name]));
+  if (raisesLimits) return 0;
+  const lastWithinLimits = live ? live.lastSequence + messagesThatFit(planned) : Number.POSITIVE_INFINITY;
+  const lastRenumbered = hasCopies && renumbering ? renumbering.last : Number.POSITIVE_INFINITY;
+  const last = Math.min(lastWithinLimits, lastRenumbered);
   return Number.isFinite(last) ? last : undefined;
 }
 
-/** How many new messages the limits allow before they change what comes back. No live message may depend on a guess. */
+/** Estimates how many new messages fit before the limits change which lost ones can be restored. */
 function messagesThatFit({ config, merge, merged }: PlannedMerge): number {
+  // Limits evict the oldest messages. If those are live ones, an estimate is not safe enough.
   if (hasCapacityLimits(config) && followsLiveMessages(merge, merged)) return 0;
-  const { messages, bytes } = merged.description.facts;
-  const usual = Math.max(1, (bytes ?? 0) / Math.max(1, messages));
-  return Math.max(0, Math.min(limitOf(config.max_msgs) - messages, (limitOf(config.max_bytes) - (bytes ?? 0)) / usual));
+  const { facts } = merged.description;
+  const bytes = facts.bytes ?? 0;
+  const averageBytes = Math.max(1, bytes / Math.max(1, facts.messages));
+  const fitByCount = limitOf(config.max_msgs) - facts.messages;
+  const fitBySize = (limitOf(config.max_bytes) - bytes) / averageBytes;
+  return Math.max(0, Math.min(fitByCount, fitBySize));
 }

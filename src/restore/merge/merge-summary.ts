@@ -43,10 +43,12 @@ export function summaryOf(
   const moved = live && shifts.last > 0 ? live.sequences.above(shifts.firstMoved - 1) : new SequenceRanges();
   // A stream that continues a backup from after the loss has moved all the same.
   const isMoved = relation === "continued" && shifts.last > 0;
+  const causeOfMove = shifts.firstMoved === 0 ? "created-anew" : "went-back";
+  const liveRelation = isMoved ? causeOfMove : relation;
   const reported = new Map(live?.reported.map((one) => [one.name, one]));
   const { grows = 0, stages = 0 } = live ? roomForSwap(version, live.info, merged.description.facts) : {};
   return {
-    found: !live ? "missing" : !isMoved ? relation : shifts.firstMoved === 0 ? "created-anew" : "went-back",
+    found: live ? liveRelation : "missing",
     way: "swap",
     mayAppend: false,
     returning: spanOf(returning),

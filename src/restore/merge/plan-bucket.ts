@@ -3,7 +3,7 @@ import { isAmong } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
-import { RepositorySource, streamSource } from "../../source/repository-source.ts";
+import { RepositorySource, repositoryStates, streamSource } from "../../source/repository-source.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import { countText, shortNameList, timeText } from "../../text/text.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
@@ -45,24 +45,24 @@ export async function planBucket(
   const { liftMaxAge, limits, bucket: { to, keys: patterns } = {} } = choices;
   const { streams } = bucket;
   const live = streams.find(({ config }) => config.name === stream);
-  const given = (
+  const candidates = (
     await Array.fromAsync(sources, (source) =>
       to ? aroundMoment(source, to) : [{ source, isAfterLoss: isAfterLoss(source, sources) }],
     )
   ).flat();
-  const described = await Array.fromAsync(given, ({ source }) => source.describe(signal));
+  const described = await Array.fromAsync(candidates, ({ source }) => source.describe(signal));
   // A directory names no site, so only its time of creation shows that it is of this very bucket.
-  const isOwn = ({ source }: BucketBackup, at: number): boolean =>
+  const isOfThisBucket = ({ source }: BucketBackup, at: number): boolean =>
     source instanceof RepositorySource || isAmong(described[at]?.created ?? "", [live?.created ?? ""]);
-  const isForeign = options.fromSite !== undefined || !given.every(isOwn);
-  const states = sources.flatMap((one) => (one instanceof RepositorySource ? one.state : []));
+  const isForeign = options.fromSite !== undefined || !candidates.every(isOfThisBucket);
+  const states = repositoryStates(sources);
   const isRestored = states.some(
     ({ restored }) => Date.parse(restored?.created ?? "") >= Date.parse(live?.created ?? ""),
   );
   const ages = described.map((backup) =>
     to && live && !isForeign && !isRestored ? ageOf(backup, live, to) : "current",
   );
-  const backups = given.filter((_, at) => ages[at] !== "replaced");
+  const backups = candidates.filter((_, at) => ages[at] !== "replaced");
   const totalBytes = described.reduce((most, { storedBytes }) => Math.max(most, storedBytes), 0);
   const onRead = (bytes: number): void => onEvent?.({ kind: "checking", stream, bytes, totalBytes });
   const deletions = deletionsIn(states);
@@ -78,7 +78,7 @@ export async function planBucket(
     dedicate: session.dedicate,
   });
   const { config, state } = keys.info;
-  const action = keys.refusals.length > 0 ? "refuse" : keys.writes.length > 0 ? "merge" : "skip";
+  const action = chooseAction(keys);
   const changes =
     action === "merge"
       ? [...limitChanges(config, limits), ...(liftMaxAge && config.max_age ? ["max_age: removed"] : [])]
@@ -117,6 +117,11 @@ export async function planBucket(
     },
   };
   return { plan, keys, backups, sources };
+}
+
+function chooseAction({ refusals, writes }: PreparedKeys): RestorePlan["action"] {
+  if (refusals.length > 0) return "refuse";
+  return writes.length > 0 ? "merge" : "skip";
 }
 
 /** The mass deletions that have followed these backups. Pure. */

@@ -4,6 +4,7 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Ground, RestoreJob, Work } from "../job/restore-job.ts";
 import { known, type StreamRestoreResult } from "../job/restore-result.ts";
+import type { Choices } from "../plan/choices.ts";
 import { withAddresses } from "../plan/stream-address.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import { fetchLeaderInfo } from "../swap/leader-info.ts";
@@ -14,99 +15,126 @@ import { mergeSafety, requireSafetyInDryRun, safetyRepository } from "./merge-sa
 import { StreamMerges } from "./merge-streams.ts";
 import { endsLoss } from "./merged-stream.ts";
 import { type LiveBucket, type PlannedBucket, planBucket } from "./plan-bucket.ts";
+import { planStreamMerges } from "./plan-stream-merges.ts";
 import { BucketWrites, writtenBucket } from "./write-buckets.ts";
 
-/** Buckets that are read at once. */
+/** How many buckets are planned in parallel. */
 const concurrency = 4;
 
 /**
- * Plans the merge of backups with what is live. A live bucket gets its old values as new revisions, and the other streams
- * are swapped. Buckets come first, because they block nobody. Throws what {@link StreamMerges.plan} throws.
+ * Plans an undo or a merge. A KV bucket or object store that still exists gets its old values as new revisions. Every
+ * other stream is merged message by message. The buckets run first, because their writes block no client.
+ *
+ * Throws the errors of {@link planStreamMerges}.
  */
-export async function planMerges(job: RestoreJob, ground: Ground): Promise<Work[]> {
-  const { context, choices } = job;
-  const { signal } = context;
-  const { keys } = choices.bucket ?? {};
-  const buckets = await liveBuckets(job, ground);
+export async function planMerges(job: RestoreJob, input: Ground): Promise<Work[]> {
+  const buckets = await findLiveBuckets(job, input);
   await job.lock?.take(buckets.map(({ stream }) => stream));
-  const taken = new Set(buckets.flatMap(({ sources }) => sources));
-  const sources = ground.sources.filter((source) => !taken.has(source));
-  const plan = async (bucket: LiveBucket): Promise<readonly PlannedBucket[]> => {
-    try {
-      const bucketPlan = await planBucket(job, bucket);
-      const planned = {
-        ...bucketPlan,
-        plan: withAddresses(bucketPlan.plan, ground.target.resolved?.get(bucket.stream)),
-      };
-      context.onEvent?.({ kind: "planned", plan: planned.plan });
-      const result = await withoutWrites(job, planned);
-      if (!result) return [planned];
-      job.settle(result);
-    } catch (error) {
-      if (signal?.aborted) throw known(error, signal);
-      job.fail(bucket.stream, error);
-    }
-    return [];
-  };
-  const repository = await safetyRepository(job, ground);
-  const writes = new BucketWrites(
-    job,
-    (await Array.fromAsync(readAhead(buckets, concurrency, plan))).flat(),
-    repository,
-  );
-  const works: Work[] = [writes];
+  const repository = await safetyRepository(job, input);
+  const plans = await Array.fromAsync(readAhead(buckets, concurrency, (bucket) => planOrSettle(job, input, bucket)));
+  const bucketsToWrite = plans.filter((planned) => planned !== undefined);
+  const works: Work[] = [new BucketWrites(job, bucketsToWrite, repository)];
+
+  const bucketSources = new Set(buckets.flatMap(({ sources }) => sources));
+  const sources = input.sources.filter((source) => !bucketSources.has(source));
   if (sources.length > 0) {
-    const cut = keys?.length ? { select: { subjects: await subjectsOfKeys(sources, keys, signal) } } : choices.cut;
-    const safety = (): Promise<SwapSafety> => mergeSafety(job, ground, repository);
-    works.push(await StreamMerges.plan(job, { ...ground, sources }, { cut, safety }));
+    const cut = await messageFilter(job, sources);
+    const openSafety = (): Promise<SwapSafety> => mergeSafety(job, input, repository);
+    works.push(new StreamMerges(job, await planStreamMerges(job, { ...input, sources }, { cut, openSafety })));
   }
-  if (choices.dryRun && repository) await requireSafetyInDryRun(job, repository);
+  if (job.choices.dryRun && repository) await requireSafetyInDryRun(job, repository);
   return works;
 }
 
-async function liveBuckets(
-  { session, choices, mergeSafety: given }: RestoreJob,
-  { sources, target, pending }: Ground,
-): Promise<readonly LiveBucket[]> {
-  const { as, cut } = choices;
-  // The merge of streams refuses these.
-  if (as !== undefined || cut?.subjectRules?.length) return [];
-  if (choices.consumer) return [];
-  const nameOf = async (source: BackupSource): Promise<string> =>
-    source.stream || ((await source.describe().catch(() => undefined))?.config.name ?? "");
-  const names = await Array.fromAsync(sources, nameOf);
+/** A deleted bucket is restored as a stream, so a selection of keys becomes a filter on subjects. */
+async function messageFilter(
+  { choices, context }: RestoreJob,
+  sources: readonly BackupSource[],
+): Promise<Choices["cut"]> {
+  const keys = choices.bucket?.keys;
+  if (!keys?.length) return choices.cut;
+  return { select: { subjects: await subjectsOfKeys(sources, keys, context.signal) } };
+}
+
+async function findLiveBuckets(job: RestoreJob, input: Ground): Promise<readonly LiveBucket[]> {
+  const { sources, target } = input;
+  const { as, cut, consumer } = job.choices;
+  // The planner for streams refuses a rename, and handles the undo of a consumer.
+  const renames = as !== undefined || Boolean(cut?.subjectRules?.length);
+  if (renames || consumer) return [];
+
+  const names = await Array.fromAsync(sources, readStreamName);
   const configs = new Map<string, StreamConfig>();
   for (const name of new Set(names.filter(isBucketName))) {
-    // A killed merge of a bucket that was gone has saved values that only its next run knows of.
-    if (pending.found.some(({ restore }) => restore.stream === name && restore.merge)) continue;
-    if ((await given?.journal.unfinished(name))?.saved.length) continue;
-    const isSilent = target.missing.includes(name);
-    const info = isSilent
-      ? await fetchLeaderInfo(session, name).catch(() => undefined)
-      : targetStreams(target).byName.get(name);
-    if (info && bucketKind(info.config)) configs.set(name, info.config);
+    const config = await findBucketConfig(job, input, name);
+    if (config) configs.set(name, config);
   }
   return [...configs].flatMap(([stream, { mirror }]) => {
-    const hasOrigin = Boolean(mirror && !mirror.external && names.includes(mirror.name));
-    // An origin that is gone is restored as a stream, together with its copies.
-    if (hasOrigin && !configs.has(mirror?.name ?? "")) return [];
-    const own = sources.filter((_, at) => names[at] === stream);
-    return [{ stream, followsOrigin: hasOrigin, sources: own, streams: target.streams }];
+    const originInRun = mirror && !mirror.external && names.includes(mirror.name) ? mirror.name : undefined;
+    const followsOrigin = originInRun !== undefined;
+    // A deleted origin is restored as a stream, together with its mirrors.
+    if (followsOrigin && !configs.has(originInRun)) return [];
+    const backups = sources.filter((_, index) => names[index] === stream);
+    return [{ stream, followsOrigin, sources: backups, streams: target.streams }];
   });
 }
 
-/** The result of a bucket into which nothing is written. Undefined for the others. */
-async function withoutWrites(job: RestoreJob, bucket: PlannedBucket): Promise<StreamRestoreResult | undefined> {
+/** Empty for an unreadable source, whose error the planner for streams reports. */
+async function readStreamName(source: BackupSource): Promise<string> {
+  if (source.stream) return source.stream;
+  const description = await source.describe().catch(() => undefined);
+  return description?.config.name ?? "";
+}
+
+/** Undefined unless the stream is a bucket that can be restored by writing keys. */
+async function findBucketConfig(
+  job: RestoreJob,
+  { target, pending }: Ground,
+  name: string,
+): Promise<StreamConfig | undefined> {
+  // An interrupted swap has saved values that only a resumed swap restores.
+  if (pending.found.some(({ restore }) => restore.stream === name && restore.merge)) return undefined;
+  const unfinished = await job.mergeSafety?.journal.unfinished(name);
+  if (unfinished?.saved.length) return undefined;
+
+  const wasUnresponsive = target.missing.includes(name);
+  const info = wasUnresponsive
+    ? await fetchLeaderInfo(job.session, name).catch(() => undefined)
+    : targetStreams(target).byName.get(name);
+  return info && bucketKind(info.config) ? info.config : undefined;
+}
+
+/** Returns the plan of a bucket that needs writes. Any other bucket gets its result right away. */
+async function planOrSettle(
+  job: RestoreJob,
+  { target }: Ground,
+  bucket: LiveBucket,
+): Promise<PlannedBucket | undefined> {
+  const { context } = job;
+  try {
+    const bucketPlan = await planBucket(job, bucket);
+    const planned = { ...bucketPlan, plan: withAddresses(bucketPlan.plan, target.resolved?.get(bucket.stream)) };
+    context.onEvent?.({ kind: "planned", plan: planned.plan });
+    if (planned.plan.action === "merge" && !job.choices.dryRun) return planned;
+    job.settle(await finishWithoutWrites(job, planned));
+  } catch (error) {
+    if (context.signal?.aborted) throw known(error, context.signal);
+    job.fail(bucket.stream, error);
+  }
+  return undefined;
+}
+
+/** For a dry run, a refused bucket, or a bucket with nothing to write. */
+async function finishWithoutWrites(job: RestoreJob, bucket: PlannedBucket): Promise<StreamRestoreResult> {
   const { session, context, choices } = job;
   const { plan, keys } = bucket;
   const { stream, action } = plan;
   if (action === "refuse") return { stream, status: "refused", plan, error: keysRefusal(keys) };
-  if (choices.dryRun && action === "merge") return { stream, status: "planned", plan, isVerified: true };
-  if (action === "merge") return undefined;
+  if (action === "merge") return { stream, status: "planned", plan, isVerified: true };
   const error = keysShortfall(keys.plan, impossibleKeys(keys.plan));
   if (error) return { stream, status: "failed", plan, error };
   if (!choices.dryRun) {
-    // A killed run may have left chunks, or have written everything and not have said so.
+    // An interrupted run may have left orphaned chunks, or have written every key without recording that.
     const outcome = await executeKeys(session.api, keys, { signal: context.signal });
     const { sources } = bucket;
     const restored = endsLoss(choices, sources) ? writtenBucket(bucket, keys.info, outcome, choices) : undefined;

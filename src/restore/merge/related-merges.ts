@@ -17,17 +17,17 @@ import { targetStreams } from "../plan/target-streams.ts";
 import { saveAndDeleteCopy } from "../swap/save-and-delete.ts";
 import type { Swapped } from "../swap/swap.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
+import type { PlanMergeOptions } from "./merge-facts.ts";
 import type { MergeRequest } from "./merge-stream.ts";
 import { MergedCopies } from "./merged-copies.ts";
 import { planMerge } from "./plan-merge.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
-import type { PlanMergeOptions } from "./read-merge.ts";
 import type { MergedOrigin, Relatives } from "./relatives.ts";
 
 /** One stream of the run. */
 interface Member {
   readonly config: StreamConfig;
-  readonly given: readonly BackupSource[];
+  readonly sources: readonly BackupSource[];
   /** The members that it copies from, and that copy from it. In a ring, only those before it count as origins. */
   readonly origins: Member[];
   readonly copies: Member[];
@@ -70,10 +70,10 @@ export class RelatedMerges {
     concurrency: number,
     fail: (stream: string, error: unknown) => void,
   ): Promise<PlannedMerge[]> {
-    const found = readAhead([...byStream], concurrency, ([stream, given]) =>
-      this.#member(stream, given).catch((error: unknown) => void fail(stream, error)),
+    const reading = readAhead([...byStream], concurrency, ([stream, sources]) =>
+      this.#member(stream, sources).catch((error: unknown) => void fail(stream, error)),
     );
-    for (const member of restoreOrder((await Array.fromAsync(found)).filter((one) => one !== undefined))) {
+    for (const member of restoreOrder((await Array.fromAsync(reading)).filter((one) => one !== undefined))) {
       member.origins.push(...[...new Set(originNames(member.config))].flatMap((name) => this.#members.get(name) ?? []));
       for (const origin of member.origins) origin.copies.push(member);
       this.#members.set(member.config.name, member);
@@ -103,7 +103,7 @@ export class RelatedMerges {
    */
   async prepare(stream: string, isReady: (stream: string) => boolean): Promise<ReadyMerge> {
     const member = this.#members.get(stream) as Member;
-    const given = member.planned as PlannedMerge;
+    const lastPlan = member.planned as PlannedMerge;
     const goesFirst = this.#goesFirst(member);
     // Another origin may be taking it away right now.
     await member.away?.catch(() => {});
@@ -111,16 +111,16 @@ export class RelatedMerges {
       ({ planned, ended }) => planned?.prepared.plan.action !== "refuse" && planned?.work === "swap" && !ended,
     );
     if (failed && (goesFirst || member.unfinished)) throw originFailed(member, failed);
-    if (given.work !== "swap") return this.#request(member, given, []);
+    if (lastPlan.work !== "swap") return this.#request(member, lastPlan, []);
     const away = goesFirst ? await this.#takeAway(member, isReady) : undefined;
     const copies = [
       ...namesOf(await this.#takeCopiesAway(member, isReady)),
-      ...((await this.#options.elsewhere?.takeCopiesAway(stream, given.renumbering !== undefined)) ?? []),
+      ...((await this.#options.elsewhere?.takeCopiesAway(stream, lastPlan.renumbering !== undefined)) ?? []),
     ];
     // The plan may read from streams that have been deleted since.
     const isOutdated =
       away !== undefined || copies.length > 0 || member.origins.some(({ planned }) => planned?.work === "swap");
-    const request = this.#request(member, isOutdated ? await this.#plan(member) : given, copies);
+    const request = this.#request(member, isOutdated ? await this.#plan(member) : lastPlan, copies);
     return { ...request, away: away?.deleted[0]?.taken.saved.place, blockedAt: away?.blockedAt };
   }
 
@@ -135,8 +135,10 @@ export class RelatedMerges {
       planned: withoutCopies(planned, gone),
       hasCopies: planned.copies.length + member.copies.length > 0,
       planAgain: async (change) => {
-        if (change !== "growth") this.#options.appends.forget();
-        if (change !== "growth") member.unfinished = await this.#options.journal.unfinished(member.config.name);
+        if (change !== "growth") {
+          this.#options.appends.forget();
+          member.unfinished = await this.#options.journal.unfinished(member.config.name);
+        }
         const away = namesOf(member.copies.filter((copy) => copy.away));
         return withoutCopies(await this.#plan(member), [...gone, ...away]);
       },
@@ -159,22 +161,22 @@ export class RelatedMerges {
     for (const origin of member.origins) await this.#endNote(origin);
   }
 
-  async #member(stream: string, given: readonly BackupSource[]): Promise<Member> {
+  async #member(stream: string, sources: readonly BackupSource[]): Promise<Member> {
     const { journal, signal } = this.#options;
     const unfinished = await journal.unfinished(stream);
     const live = targetStreams(this.#target).byName.get(stream);
     // A half-made stream in memory mirrors a temporary one.
     const own = isUnfilled(holderOf(live)) ? undefined : live?.config;
-    const config = own ?? unfinished?.config ?? (await (given.at(-1) as BackupSource).describe(signal)).config;
-    return { config: { ...withoutAside(config), name: stream }, given, unfinished, origins: [], copies: [] };
+    const config = own ?? unfinished?.config ?? (await (sources.at(-1) as BackupSource).describe(signal)).config;
+    return { config: { ...withoutAside(config), name: stream }, sources, unfinished, origins: [], copies: [] };
   }
 
   async #plan(member: Member): Promise<PlannedMerge> {
-    const { config, given, unfinished } = member;
+    const { config, sources, unfinished } = member;
     const relatives: Relatives = {
       copies: this.#copies.get(config.name) ?? [],
       backedUp: member.copies.flatMap((copy) =>
-        [...copy.given, ...(copy.unfinished?.saved ?? [])].map((source) => ({ config: copy.config, source })),
+        [...copy.sources, ...(copy.unfinished?.saved ?? [])].map((source) => ({ config: copy.config, source })),
       ),
       origins: new Map([
         ...this.#movedElsewhere(config),
@@ -195,7 +197,7 @@ export class RelatedMerges {
       this.#session,
       {
         config,
-        given,
+        sources,
         unfinished,
         plannedConfig: member.planned?.config,
         plannedMoves: member.planned?.moved,

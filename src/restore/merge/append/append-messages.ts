@@ -43,7 +43,7 @@ export interface AppendOutcome extends Findings {
 }
 
 /** So much is on its way at a time. A stream's queue takes that without refusing other publishers. */
-const most = { messages: 1_000, bytes: 4 * 1024 * 1024 };
+const maxInFlight = { messages: 1_000, bytes: 4 * 1024 * 1024 };
 /** A step that took longer may be from before a sleep of this process. */
 const freshMs = 250;
 
@@ -57,33 +57,37 @@ export async function appendMessages(
   context: EventContext<StreamRestoreEvent>,
   job: AppendJob,
   planned: PlannedAppend,
-  seen: StreamInfo,
+  plannedInfo: StreamInfo,
 ): Promise<AppendOutcome> {
   const { session } = job;
   const clock = clockOf(context);
-  const { name: stream } = seen.config;
-  const faults = await createConsumers(session, planned, seen);
-  await requireReaders(session, planned, seen.config, faults);
-  let back = 0;
-  let movedAt = clock.monotonic();
-  const onBack = (count: number): void => {
-    if (count > back) [back, movedAt] = [count, clock.monotonic()];
+  const { name: stream } = plannedInfo.config;
+  const faults = await createConsumers(session, planned, plannedInfo);
+  await requireReaders(session, planned, plannedInfo.config, faults);
+  let restored = 0;
+  let lastProgressAt = clock.monotonic();
+  const onProgress = (count: number): void => {
+    if (count > restored) {
+      restored = count;
+      lastProgressAt = clock.monotonic();
+    }
     const totalBytes = planned.bytes;
-    const bytes = Math.round((totalBytes * back) / Math.max(1, planned.sequences.count));
+    const bytes = Math.round((totalBytes * restored) / Math.max(1, planned.sequences.count));
     context.onEvent?.({ kind: "sending", stream, bytes, totalBytes });
   };
-  const proof = new SubjectProof(session.api, seen);
+  const proof = new SubjectProof(session.api, plannedInfo);
   for (;;) {
     try {
-      const withoutRoom = await appendWhatIsLeft(context, job, planned, { seen, proof, onBack });
+      const withoutRoom = await appendWhatIsLeft(context, job, planned, { plannedInfo, proof, onProgress });
       if (withoutRoom > 0) throw noRoomLeft(stream, withoutRoom);
-      return { info: (await fetchLeaderInfo(session, stream, context)) ?? seen, notes: proof.notes, faults };
+      return { info: (await fetchLeaderInfo(session, stream, context)) ?? plannedInfo, notes: proof.notes, faults };
     } catch (error) {
-      const isPassing = gotNoAnswer(error) || isRelightError(error, "CONNECTION_LOST", "STREAM_NOT_FOUND");
-      const isOver = clock.monotonic() - movedAt > timings.election.withinMs || session.api.connection.isClosed();
+      const isTransient = gotNoAnswer(error) || isRelightError(error, "CONNECTION_LOST", "STREAM_NOT_FOUND");
+      const isOutOfTime =
+        clock.monotonic() - lastProgressAt > timings.election.withinMs || session.api.connection.isClosed();
       if (isRelightError(error, "LOCKED", "PLAN_OUTDATED")) throw error;
-      if (!isPassing || isOver) {
-        const outcome = `at least ${back} of ${planned.sequences.count} messages were restored and nothing was deleted`;
+      if (!isTransient || isOutOfTime) {
+        const outcome = `at least ${restored} of ${planned.sequences.count} messages were restored and nothing was deleted`;
         throw withOutcome(error, outcome, hasOwnHint(error) ? {} : { hint: againHint });
       }
       await pause(context, timings.election.longestPauseMs);
@@ -108,14 +112,14 @@ async function appendWhatIsLeft(
   { session, account, earlier, historyOf }: AppendJob,
   planned: PlannedAppend,
   {
-    seen,
+    plannedInfo,
     proof,
-    onBack,
-  }: { readonly seen: StreamInfo; readonly proof: SubjectProof; readonly onBack: (count: number) => void },
+    onProgress,
+  }: { readonly plannedInfo: StreamInfo; readonly proof: SubjectProof; readonly onProgress: (count: number) => void },
 ): Promise<number> {
   const clock = clockOf(context);
   const { older, sequences } = planned;
-  const { config, created } = seen;
+  const { config, created } = plannedInfo;
   const stream = config.name;
   const isQueue = removesAcknowledged(config);
   const info = await fetchLeaderInfo(session, stream, context);
@@ -126,61 +130,70 @@ async function appendWhatIsLeft(
   let stored = nothing;
   let after = info.state.last_seq;
   await receipts.write(context, { ...stored, after, isFirst: true });
-  // No other run gets further than its last window now, and the server drops those messages if this run sends them too.
+  // That step has fenced off other runs. They can only finish their current window, which the server deduplicates.
   earlier.forget();
-  const known = await earlier.of(context, info);
+  const earlierAppends = await earlier.of(context, info);
   const live = await historyOf(info);
-  const left = sequences.difference(await findAppended(context, known, { older, lacking: sequences, live, fork: 1 }));
-  let back = sequences.count - left.count;
+  const left = sequences.difference(
+    await findAppended(context, earlierAppends, { older, lacking: sequences, live, fork: 1 }),
+  );
+  let restored = sequences.count - left.count;
   // A step has to fit into one message.
-  const size = Math.max(1, Math.min(most.messages, Math.floor(maxPayloadOf(session.api) / 100)));
+  const size = Math.max(1, Math.min(maxInFlight.messages, Math.floor(maxPayloadOf(session.api) / 100)));
   const began = clock.now();
   const now = serverNow(info);
   const appending = (): Appending => {
     const passed = BigInt(Math.round(clock.now() - began)) * 1_000_000n;
     return { token: receipts.token, allowsTtl: config.allow_msg_ttl === true, now: now + passed };
   };
-  const sizeOf = (one: Message): number =>
-    storedSize(config, one, appendedHeaders(one, appending()).length + one.payload.length);
-  let last = { messages: info.state.messages, back };
+  const sizeOf = (message: Message): number =>
+    storedSize(config, message, appendedHeaders(message, appending()).length + message.payload.length);
+  let last = { messages: info.state.messages, restored };
   let reserve = 0;
   /** The limits are read just before each write, because publishers go on. */
   const withRoom = async (messages: readonly Message[]): Promise<Admitted<Message>> => {
     if (!hasCapacityLimits(info.config)) return { now: messages, later: [] };
     const held = await readHeld(session.api, info.config, messages);
-    const growth = held.messages - last.messages - (back - last.back);
-    [last, reserve] = [{ messages: held.messages, back }, Math.max(Math.floor(reserve / 2), 2 * growth)];
+    const growth = held.messages - last.messages - (restored - last.restored);
+    last = { messages: held.messages, restored };
+    reserve = Math.max(Math.floor(reserve / 2), 2 * growth);
     return admit(held.info.config, held, messages, { sizeOf, reserve });
   };
   for await (let rest of inWindows(context, older, left, size)) {
     while (rest.length > 0) {
-      onBack(back);
+      onProgress(restored);
       throwIfCancelled(context);
       await requireReaders(session, planned, config);
       const count = proof.sendable(rest);
       let admitted: Admitted<Message> = { now: [], later: [] };
-      // On a slow link every step is late, so one counts that is about as quick as the one before.
-      for (let [allowedMs, tookMs] = [0, freshMs / 2]; tookMs > allowedMs; ) {
+      // Each step renews the fence against other runs. If it was slow, this process may have been suspended and
+      // overtaken, so it is repeated. On a slow link all steps are slow, so up to twice the previous time is accepted.
+      let allowedMs = 0;
+      let tookMs = freshMs / 2;
+      while (tookMs > allowedMs) {
         const from = clock.now();
         await receipts.write(context, { ...stored, after });
         admitted = await withRoom(rest.slice(0, count));
-        [allowedMs, tookMs] = [2 * tookMs, clock.now() - from];
+        allowedMs = 2 * tookMs;
+        tookMs = clock.now() - from;
       }
       const { now: messages, later } = admitted;
       rest = [...later, ...rest.slice(count)];
-      const places = await window.send(messages, appending());
-      if (messages[0]) await proof.check(messages[0], places[0] as number);
-      stored = joinAppended(messages.map((one, at) => appendedAt(created, one, places[at] as number)))[0] ?? nothing;
+      const newSequences = await window.send(messages, appending());
+      if (messages[0]) await proof.check(messages[0], newSequences[0] as number);
+      stored =
+        joinAppended(messages.map((message, at) => appendedAt(created, message, newSequences[at] as number)))[0] ??
+        nothing;
       // The messages themselves show what a stream with limits has got.
       if (!isQueue) stored = { ...stored, originals: [] };
-      after = Math.max(after, ...places);
-      back += messages.length;
+      after = Math.max(after, ...newSequences);
+      restored += messages.length;
     }
   }
   // An append that has left messages out stays unfinished, so that the next run goes on with it.
-  await receipts.write(context, back < sequences.count ? { ...stored, after } : stored);
-  onBack(back);
-  return sequences.count - back;
+  await receipts.write(context, restored < sequences.count ? { ...stored, after } : stored);
+  onProgress(restored);
+  return sequences.count - restored;
 }
 
 /** An interest stream acknowledges the messages that no consumer wants, and drops them. Throws RESTORE_REFUSED. */
@@ -214,7 +227,8 @@ async function* inWindows(
   size: number,
 ): AsyncGenerator<readonly Message[]> {
   const full: Message[][] = [];
-  let [window, bytes]: [Message[], number] = [[], 0];
+  let window: Message[] = [];
+  let bytes = 0;
   const reading = readOnly(
     source,
     only,
@@ -222,9 +236,10 @@ async function* inWindows(
       for (const message of messagesOf(batch)) {
         window.push(message);
         bytes += message.payload.length + message.headers.length;
-        if (window.length < size && bytes < most.bytes) continue;
+        if (window.length < size && bytes < maxInFlight.bytes) continue;
         full.push(window);
-        [window, bytes] = [[], 0];
+        window = [];
+        bytes = 0;
       }
     },
     { signal },

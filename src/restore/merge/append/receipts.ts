@@ -75,7 +75,8 @@ export async function readReceipts(
         if (step.isFirst) endTry();
         found.push(step);
         // The receipts of a run that was overtaken may come late.
-        [last, sinceLast] = [step, sinceLast.filter(({ at }) => !step.isFirst && !isWithin(at, step.at))];
+        sinceLast = sinceLast.filter(({ at }) => !step.isFirst && !isWithin(at, step.at));
+        last = step;
         continue;
       }
       const [time = "0", old] = subject.split(".").slice(-2);

@@ -119,8 +119,8 @@ describe("where an undo puts a consumer", () => {
       const { live } = rest;
       const wasHad = (one: number): boolean =>
         [...former, ...(live ? [live] : [])].some((held) => held.after < one && one <= held.position);
-      const from =
-        way === "none" ? (live?.position ?? 0) : kept ? Math.max(kept.least, live?.delivered ?? 0) : position;
+      const afterMove = kept ? Math.max(kept.least, live?.delivered ?? 0) : position;
+      const from = way === "none" ? (live?.position ?? 0) : afterMove;
       const pending = way === "swap" ? SequenceRanges.from(kept?.pending ?? []) : new SequenceRanges();
       const gets = all.filter((one) => one > from || pending.has(one));
       assert.deepEqual(

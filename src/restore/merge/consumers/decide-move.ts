@@ -3,17 +3,20 @@ import type { ConsumerConfig, ConsumerInfo } from "../../../jetstream/api-types.
 import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
 import { findRewindReason, type GoBackReason } from "../../../source/merge/rewind-reason.ts";
 
-/** One consumer that has had the name. It has acknowledged its messages after `after`, up to `position`. */
+/**
+ * The lifetime of one consumer under the name. A consumer that was deleted and created again has several. Each has
+ * acknowledged the messages in the range (`after`, `position`].
+ */
 export interface Tenure {
   readonly after: number;
   readonly position: number;
-  /** It may have gone on up to this sequence after its last backup. */
+  /** The consumer may have advanced to this sequence after its last backup. */
   readonly mayHaveReached: number;
-  /** What it has acknowledged above `position`. `maxCount` is a limit for those that match its filter. */
+  /** Out-of-order acks above `position`. At most `maxCount` of those sequences match the consumer's filter. */
   readonly aboveFloor?: { readonly acknowledged: SequenceRanges; readonly maxCount: number } | undefined;
 }
 
-/** All that decides where a consumer goes. */
+/** The input of `decideMove`. */
 export interface MoveSituation {
   readonly cause: ConsumerMove["cause"];
   /** The messages of the stream. */
@@ -25,18 +28,29 @@ export interface MoveSituation {
   /** Undefined if the consumer is missing. `delivered` may be beyond the stream's end. */
   readonly live: (Omit<Tenure, "mayHaveReached"> & { readonly delivered: number }) | undefined;
   readonly config: ConsumerConfig;
-  /** The lowest position to which the server can reset it. Undefined: none. */
+  /** The lowest position that a server-side reset can reach. Undefined if no reset is possible. */
   readonly resetsFrom: number | undefined;
   readonly keepOrder: boolean;
-  /** Why the swap can list no message as pending. */
+  /** Set if a swap cannot mark single messages as pending, and so has to rewind the consumer. */
   readonly noRedeliveries: GoBackReason | undefined;
 }
 
-/** Sets of the stream's sequences. They include those that the consumer's filter leaves out. */
-export type MoveSets = Readonly<Record<"missed" | "again" | "unsure" | "skipped" | "gone", SequenceRanges>>;
+/** What a move means for the messages. The sets include sequences that the consumer's filter excludes. */
+export interface MoveSets {
+  /** Passed without delivery, and delivered after the move. */
+  readonly missed: SequenceRanges;
+  /** Delivered a second time. */
+  readonly again: SequenceRanges;
+  /** Delivered, and possibly for the second time. */
+  readonly unsure: SequenceRanges;
+  /** Acknowledged by an earlier consumer, and no longer delivered to the live one. */
+  readonly skipped: SequenceRanges;
+  /** Never acknowledged, and no longer in the stream. */
+  readonly gone: SequenceRanges;
+}
 
 export interface MoveDecision extends Pick<ConsumerMove, "position" | "kept" | "because" | "avoidsReset">, MoveSets {
-  /** `none`: it is where it should be. */
+  /** `reset` uses the server's API, `swap` rebuilds the stream, and `none` leaves the consumer where it is. */
   readonly way: "none" | "reset" | "swap";
 }
 
@@ -44,27 +58,37 @@ const between = (after: number, last: number): SequenceRanges =>
   SequenceRanges.from(last > after ? [[after + 1, last]] : []);
 
 const unionOf = (sets: readonly SequenceRanges[]): SequenceRanges =>
-  sets.reduce((all, one) => all.union(one), new SequenceRanges());
+  sets.reduce((union, set) => union.union(set), new SequenceRanges());
 
-/** The sequences that are finished, as far as the backups and the live consumer show. A time takes back all since then. */
-function finished({ cause, former, live, sequences, lastSequence, isWorkQueue }: MoveSituation): SequenceRanges {
+/** The acknowledged sequences. A rewind to a point in time discards the acks of the live consumer. */
+function findAcknowledged({
+  cause,
+  former,
+  live,
+  sequences,
+  lastSequence,
+  isWorkQueue,
+}: MoveSituation): SequenceRanges {
   const tenures = [...former, ...(live && cause !== "time" ? [live] : [])];
   const upToFloors = tenures.map(({ after, position }) => between(after, position));
   const aboveFloors = former.map(({ aboveFloor }) => aboveFloor?.acknowledged ?? new SequenceRanges());
   const all = unionOf([...upToFloors, ...aboveFloors]).upTo(lastSequence);
-  // A work queue keeps no finished job.
+  // A work queue deletes acknowledged jobs, so any job that it still has is unfinished.
   return isWorkQueue ? all.difference(sequences) : all;
 }
 
-/** The last message that is finished, or that the live consumer has passed. */
-function reached(situation: MoveSituation): number {
+/** The last message that was acknowledged, or that the live consumer has passed. */
+function lastReached(situation: MoveSituation): number {
   const { cause, live, sequences } = situation;
-  return Math.max(finished(situation).intersection(sequences).last, cause === "time" ? 0 : (live?.position ?? 0));
+  return Math.max(
+    findAcknowledged(situation).intersection(sequences).last,
+    cause === "time" ? 0 : (live?.position ?? 0),
+  );
 }
 
-/** The unfinished messages that consumers have passed. Only these need the consumer's filter to decide. Pure. */
+/** The unacknowledged messages that consumers have passed. The caller applies the filter to only these. Pure. */
 export const findDeliveryGaps = (situation: MoveSituation): SequenceRanges =>
-  situation.sequences.upTo(reached(situation)).difference(finished(situation));
+  situation.sequences.upTo(lastReached(situation)).difference(findAcknowledged(situation));
 
 /** A reset blocks no publisher, so it is preferred to a swap if it repeats at most this many acknowledged messages. */
 const maxRepeatsOfReset = 100;
@@ -77,65 +101,130 @@ function aboveLiveFloor({ live, sequences, isWorkQueue }: MoveSituation): Sequen
   return live && !isWorkQueue ? sequences.above(live.position).upTo(live.delivered) : new SequenceRanges();
 }
 
-/** `gaps`: those of {@link findDeliveryGaps} that match the consumer's filter. Pure. */
+/**
+ * Decides where a consumer goes so that it misses no message and repeats as few as possible, and how it gets there.
+ * `gaps`: the result of {@link findDeliveryGaps}, reduced to the consumer's filter. Pure.
+ */
 export function decideMove(situation: MoveSituation, gaps: SequenceRanges): MoveDecision {
-  const { cause, sequences, lastSequence, former, live, isWorkQueue } = situation;
-  const isReplay = cause === "time";
-  const none = new SequenceRanges();
-  const done = finished(situation);
-  const lastDone = done.intersection(sequences).last;
-  const owed = gaps.union(sequences.above(reached(situation)));
-  const position = gaps.count > 0 ? gaps.first - 1 : Math.min(done.last, (owed.first || lastSequence + 1) - 1);
-  const aboveFloor = aboveLiveFloor(situation);
-  const lastPassed = Math.max(live?.position ?? 0, isReplay ? aboveFloor.last : 0);
-  const passed = owed.upTo(lastPassed);
-  const isAhead = live !== undefined && live.delivered > lastSequence;
-  const mayHaveHad = unionOf(former.map((one) => between(one.position, one.mayHaveReached)));
-  const hadSince = isReplay && live ? between(live.after, lastPassed) : none;
-  const liveProgress = !isReplay && passed.count > 0 ? aboveFloor.above(position) : none;
-  const repeated = done.intersection(sequences).above(position).union(liveProgress);
-  const upcoming = sequences.above(live?.delivered ?? lastSequence);
-  const needsMove = !live || isAhead || passed.count + done.upTo(position).intersection(upcoming).count > 0;
+  const progress = measureProgress(situation, gaps);
+  const { position, acknowledged, passed, isAhead, needsMove } = progress;
+  const { way, because, avoidsReset, redelivers } = chooseMethod(situation, progress, gaps);
+  const effects = predictEffects(situation, progress, redelivers);
 
-  // A reset sets one position, so it cannot keep the acknowledgements above a pending message. A swap can.
-  const obstacle = whyNoRedeliveries(situation, gaps);
-  const acksAboveFloor = Math.min(repeated.count, Math.max(0, ...former.map((one) => one.aboveFloor?.maxCount ?? 0)));
-  const prefersSwap = !obstacle && !isAhead && acksAboveFloor > (needsMove ? maxRepeatsOfReset : 0);
-  const canReset = position >= (situation.resetsFrom ?? Number.POSITIVE_INFINITY);
-  const resets = canReset && !prefersSwap;
-  const because = repeated.count > 0 && !resets ? obstacle : undefined;
-  const redelivers = repeated.count > 0 && !resets && !because && !isAhead;
-
-  const skipped = (redelivers ? done : done.upTo(position)).intersection(upcoming);
-  const isForward = gaps.count === 0 && passed.count === 0 && !isAhead && !isReplay;
-  const least = redelivers ? Math.max(lastDone, gaps.last) : position;
-  const replayed = passed.intersection(hadSince);
-  const way = resets ? "reset" : "swap";
+  // Unless the consumer is rewound, it keeps whatever progress it makes until the move.
+  const isForward = gaps.count === 0 && passed.count === 0 && !isAhead && situation.cause !== "time";
+  const lastAcknowledged = acknowledged.intersection(situation.sequences).last;
+  const least = redelivers ? Math.max(lastAcknowledged, gaps.last) : position;
   return {
-    way: needsMove || skipped.count > 0 ? way : "none",
+    way: needsMove || effects.skipped.count > 0 ? way : "none",
     position,
     kept: redelivers || isForward ? { least, pending: [...gaps] } : undefined,
     because,
-    ...(canReset && prefersSwap && { avoidsReset: true }),
-    missed: passed.difference(hadSince),
+    ...(avoidsReset && { avoidsReset }),
+    ...effects,
+  };
+}
+
+/** Where the consumer is, compared with where it should be. */
+interface Progress {
+  /** The ack floor that it should have. */
+  readonly position: number;
+  readonly acknowledged: SequenceRanges;
+  /** The messages that still have to be delivered. */
+  readonly outstanding: SequenceRanges;
+  /** The outstanding messages that the live consumer has moved past. */
+  readonly passed: SequenceRanges;
+  /** For a rewind to a point in time: what the live consumer has received. */
+  readonly receivedByLive: SequenceRanges;
+  /** The live consumer's deliveries above its floor, if it has to go back behind them. */
+  readonly inFlight: SequenceRanges;
+  /** What a plain rewind to `position` would deliver again. */
+  readonly repeated: SequenceRanges;
+  /** What the live consumer would receive without a move. */
+  readonly upcoming: SequenceRanges;
+  /** The live consumer is beyond the end of the stream. */
+  readonly isAhead: boolean;
+  readonly needsMove: boolean;
+}
+
+function measureProgress(situation: MoveSituation, gaps: SequenceRanges): Progress {
+  const { cause, sequences, lastSequence, live } = situation;
+  const isReplay = cause === "time";
+  const acknowledged = findAcknowledged(situation);
+  const outstanding = gaps.union(sequences.above(lastReached(situation)));
+  const beforeOutstanding = outstanding.count > 0 ? outstanding.first - 1 : lastSequence;
+  const position = gaps.count > 0 ? gaps.first - 1 : Math.min(acknowledged.last, beforeOutstanding);
+
+  const aboveFloor = aboveLiveFloor(situation);
+  const lastPassed = Math.max(live?.position ?? 0, isReplay ? aboveFloor.last : 0);
+  const passed = outstanding.upTo(lastPassed);
+  const receivedByLive = isReplay && live ? between(live.after, lastPassed) : new SequenceRanges();
+  const inFlight = !isReplay && passed.count > 0 ? aboveFloor.above(position) : new SequenceRanges();
+  const repeated = acknowledged.intersection(sequences).above(position).union(inFlight);
+
+  const upcoming = sequences.above(live?.delivered ?? lastSequence);
+  const isAhead = live !== undefined && live.delivered > lastSequence;
+  const isBehind = acknowledged.upTo(position).intersection(upcoming).count > 0;
+  const needsMove = !live || isAhead || isBehind || passed.count > 0;
+  return {
+    position,
+    acknowledged,
+    outstanding,
+    passed,
+    receivedByLive,
+    inFlight,
+    repeated,
+    upcoming,
+    isAhead,
+    needsMove,
+  };
+}
+
+interface Method extends Pick<MoveDecision, "way" | "because"> {
+  /** A reset is possible, but would repeat too many messages. */
+  readonly avoidsReset: boolean;
+  /** The swap marks only the gaps as pending, instead of rewinding the consumer. */
+  readonly redelivers: boolean;
+}
+
+/** A reset sets one position, so it cannot keep the acknowledgements above a pending message. A swap can. */
+function chooseMethod(situation: MoveSituation, progress: Progress, gaps: SequenceRanges): Method {
+  const { former, resetsFrom } = situation;
+  const { position, repeated, isAhead, needsMove } = progress;
+  const obstacle = whyNoRedeliveries(situation, gaps);
+  const canRedeliver = !obstacle && !isAhead;
+  const maxAcksAboveFloor = Math.max(0, ...former.map(({ aboveFloor }) => aboveFloor?.maxCount ?? 0));
+  const toleratedRepeats = needsMove ? maxRepeatsOfReset : 0;
+  const prefersSwap = canRedeliver && Math.min(repeated.count, maxAcksAboveFloor) > toleratedRepeats;
+  const canReset = resetsFrom !== undefined && position >= resetsFrom;
+  if (canReset && !prefersSwap) return { way: "reset", avoidsReset: false, redelivers: false };
+  if (repeated.count === 0) return { way: "swap", avoidsReset: false, redelivers: false };
+  return { way: "swap", because: obstacle, avoidsReset: canReset, redelivers: canRedeliver };
+}
+
+function predictEffects(situation: MoveSituation, progress: Progress, redelivers: boolean): MoveSets {
+  const { cause, sequences, lastSequence, former, isWorkQueue } = situation;
+  const { position, acknowledged, outstanding, passed, receivedByLive, inFlight, repeated, upcoming } = progress;
+  const replayed = passed.intersection(receivedByLive);
+  const afterBackups = unionOf(former.map((tenure) => between(tenure.position, tenure.mayHaveReached)));
+  const maybeReceived = outstanding.intersection(afterBackups).difference(receivedByLive);
+  const keptAcks = redelivers ? acknowledged : acknowledged.upTo(position);
+  // The jobs that a work queue lacks were most likely finished.
+  const countsGone = !isWorkQueue || cause === "time";
+  return {
+    missed: passed.difference(receivedByLive),
     again: redelivers ? replayed : repeated.union(replayed),
     // Without its exact state, a swap restarts the live consumer at its floor.
-    unsure: owed
-      .intersection(mayHaveHad)
-      .difference(hadSince)
-      .union(redelivers ? liveProgress : none),
-    skipped,
-    // The jobs that a work queue lacks were most likely finished.
-    gone:
-      isWorkQueue && cause !== "time"
-        ? new SequenceRanges()
-        : between(0, lastSequence).difference(done).difference(sequences),
+    unsure: redelivers ? maybeReceived.union(inFlight) : maybeReceived,
+    skipped: keptAcks.intersection(upcoming),
+    gone: countsGone ? between(0, lastSequence).difference(acknowledged).difference(sequences) : new SequenceRanges(),
   };
 }
 
 /**
- * The last of the messages that a new consumer has passed before its first delivery; 0 if there is none. `passed`: its
- * messages from its creation to its last delivery. Undefined if redeliveries spoil the count. Pure.
+ * Finds where a new consumer really started. `passed` holds its messages from its creation to its last delivery. If that
+ * is ten and it counts seven deliveries, it skipped the first three, and the result is the sequence of the third.
+ * Returns 0 if it skipped none, and undefined if redeliveries make the count unreliable. Pure.
  */
 export function lastUndelivered(
   passed: SequenceRanges,
@@ -143,7 +232,8 @@ export function lastUndelivered(
 ): number | undefined {
   let undelivered = passed.count - delivered.consumer_seq;
   if (undelivered < 0 || num_redelivered > 0) return undefined;
-  for (const [first, last] of undelivered > 0 ? passed : []) {
+  if (undelivered === 0) return 0;
+  for (const [first, last] of passed) {
     if (undelivered <= last - first + 1) return first + undelivered - 1;
     undelivered -= last - first + 1;
   }
@@ -152,6 +242,6 @@ export function lastUndelivered(
 
 function whyNoRedeliveries(situation: MoveSituation, gaps: SequenceRanges): GoBackReason | undefined {
   const { config, keepOrder, noRedeliveries } = situation;
-  const certain = { startsAtFloors: false, isNew: false, mayBePurged: false, mayGetLateAcks: false };
-  return findRewindReason({ ...certain, config, pending: gaps.count, keepOrder }) ?? noRedeliveries;
+  const noDoubts = { startsAtFloors: false, isNew: false, mayBePurged: false, mayGetLateAcks: false };
+  return findRewindReason({ ...noDoubts, config, pending: gaps.count, keepOrder }) ?? noRedeliveries;
 }

@@ -24,10 +24,10 @@ import {
 } from "./decide-move.ts";
 
 /** The stream in which a consumer is moved. */
-export interface MoveGround {
-  /** The stream as it is afterwards. */
+export interface MoveContext {
+  /** The stream as it will be after the merge. */
   readonly stream: History;
-  /** Where the live messages are in it. */
+  /** Maps the sequences of the live stream to those of `stream`. */
   readonly shifts: Pick<Shifts, "place" | "last">;
   readonly consumers: readonly ConsumerInfo[];
   /** Undefined if the stream is swapped anyway, or the operator has asked for a swap. */
@@ -42,64 +42,74 @@ export interface PlannedMove {
   readonly move: ConsumerMove;
 }
 
-/** No more is read only to count the messages of a filter. */
+/** Above this size, the messages that match a filter are estimated and not counted. */
 const maxCounted = { messages: 100_000, bytes: 256 * 1024 * 1024 };
 
-/** Plans the undo of one consumer. It reads messages only for times and filters. Throws what the stream's source throws. */
-export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<PlannedMove> {
+/** A consumer that exists, with a function that selects the messages which match its filter. */
+interface LiveConsumer {
+  readonly info: ConsumerInfo;
+  readonly matching: (among: SequenceRanges) => Promise<SequenceRanges>;
+}
+
+/**
+ * Plans the undo of one consumer. Backups remember the "former" consumers that had its name. This translates their
+ * positions into the stream's sequences, calls `decideMove`, and counts the affected messages. It reads messages only
+ * to resolve times and filters. Throws the errors of the stream's source.
+ */
+export async function planMove(undo: ConsumerUndo, context: MoveContext): Promise<PlannedMove> {
   const { name, former } = undo;
-  const isToTime = undo.at !== undefined;
-  const { stream, signal } = ground;
-  const info = ground.consumers.find((one) => one.name === name);
-  const [first, last] = [former[0], former.at(-1)] as [FormerConsumer, FormerConsumer];
-  const config = info?.config ?? last.config;
+  const { stream, signal } = context;
+  const info = context.consumers.find((consumer) => consumer.name === name);
+  const oldest = former[0] as FormerConsumer;
+  const latest = former.at(-1) as FormerConsumer;
+  const config = info?.config ?? latest.config;
   const subjects = filtersOf(config).filter((subject) => subject !== ">");
+  const isFiltered = subjects.length > 0;
   const matching = async (among: SequenceRanges): Promise<SequenceRanges> =>
-    subjects.length > 0 ? await selected(stream, among, { subjects }, signal) : among;
-  const starts = await Array.fromAsync(former, (one) =>
-    startOf(one.next?.start, ground, one === last && info ? { info, matching } : undefined),
-  );
-  const tenures = await Array.fromAsync(former, (one, at) =>
-    tenureOf(one, starts[at - 1]?.after ?? 0, starts[at] as Start, ground),
-  );
+    isFiltered ? await selected(stream, among, { subjects }, signal) : among;
+
+  const isToTime = undo.at !== undefined;
   const situation: MoveSituation = {
-    ...ground,
-    cause: isToTime ? "time" : last.cause,
+    ...(await readTenures(former, info && { info, matching }, context)),
+    cause: isToTime ? "time" : latest.cause,
     sequences: stream.sequences,
     lastSequence: stream.lastSequence,
     isWorkQueue: stream.description.config.retention === "workqueue",
-    former: tenures,
-    live: info && liveTenure(info, starts.at(-1)?.after ?? 0, ground),
     config,
-    resetsFrom: await resetsFrom(config, ground),
+    resetsFrom: await lowestResetPosition(config, context),
+    keepOrder: context.keepOrder,
+    noRedeliveries: context.noRedeliveries,
   };
   const decision = decideMove(situation, await matching(findDeliveryGaps(situation)));
-  const all = decision.missed.union(decision.again).union(decision.unsure).union(decision.skipped);
-  const isEstimate = subjects.length > 0 && isTooMuch(all, stream);
-  const own = isEstimate ? all : await matching(all);
-  const count = (set: keyof MoveSets): number => decision[set].intersection(own).count;
   const { position, kept, because } = decision;
-  const isInPlace = situation.live && situation.live.delivered <= stream.lastSequence;
-  const changes = count("missed") + count("again") + count("skipped");
-  const hasNothingToReplay = isToTime && info !== undefined && isUnchanged(last, info);
-  const liveRepeats = situation.live ? situation.live.delivered - situation.live.position : 0;
+
+  const affected = decision.missed.union(decision.again).union(decision.unsure).union(decision.skipped);
+  const isEstimate = isFiltered && isTooLargeToCount(affected, stream);
+  const relevant = isEstimate ? affected : await matching(affected);
+  const count = (set: keyof MoveSets): number => decision[set].intersection(relevant).count;
+
+  const { live } = situation;
+  const isWithinStream = live !== undefined && live.delivered <= stream.lastSequence;
+  const changesNothing = count("missed") + count("again") + count("skipped") === 0;
+  const hasNothingToReplay = isToTime && info !== undefined && isUnchanged(latest, info);
+  const liveRepeats = live ? live.delivered - live.position : 0;
   return {
-    way: isInPlace && (changes === 0 || hasNothingToReplay) ? "none" : decision.way,
+    way: isWithinStream && (changesNothing || hasNothingToReplay) ? "none" : decision.way,
     move: {
       name,
       cause: situation.cause,
-      ...(last.isStateLost && { isStateLost: last.isStateLost }),
-      backup: first.backup ?? null,
+      ...(latest.isStateLost && { isStateLost: latest.isStateLost }),
+      backup: oldest.backup ?? null,
       config: info ? undefined : config,
       from: info?.delivered.stream_seq ?? null,
       position,
       kept,
       missed: count("missed"),
       again: count("again"),
-      unsure: Math.min(count("unsure"), deliveriesOf(former) + liveRepeats),
+      unsure: Math.min(count("unsure"), maxDeliveries(former) + liveRepeats),
       skipped: count("skipped"),
-      gone: Math.max(decision.gone.count, droppedWith(former, stream)),
-      mayBeFewerGone: subjects.length > 0 || former.some(({ backlog }) => backlog),
+      gone: Math.max(decision.gone.count, countDroppedBacklog(former, stream)),
+      mayBeFewerGone: isFiltered || former.some(({ backlog }) => backlog),
       isEstimate,
       because,
       ...(decision.avoidsReset && { avoidsReset: true }),
@@ -107,8 +117,23 @@ export async function planMove(undo: ConsumerUndo, ground: MoveGround): Promise<
   };
 }
 
+/** Each former consumer records how its successor started. The successor of the last one is the live consumer. */
+async function readTenures(
+  former: readonly FormerConsumer[],
+  live: LiveConsumer | undefined,
+  context: MoveContext,
+): Promise<Pick<MoveSituation, "former" | "live">> {
+  const successorStarts = await Array.fromAsync(former, (consumer) =>
+    findStart(consumer.next?.start, context, consumer === former.at(-1) ? live : undefined),
+  );
+  const tenures = await Array.fromAsync(former, (consumer, index) =>
+    readFormerTenure(consumer, successorStarts[index - 1]?.after ?? 0, successorStarts[index] as Start, context),
+  );
+  return { former: tenures, live: live && liveTenure(live.info, successorStarts.at(-1)?.after ?? 0, context) };
+}
+
 /** `after`: where the live consumer began. */
-function liveTenure(info: ConsumerInfo, after: number, { shifts }: MoveGround): MoveSituation["live"] {
+function liveTenure(info: ConsumerInfo, after: number, { shifts }: MoveContext): MoveSituation["live"] {
   const delivered = shifts.place(info.delivered.stream_seq);
   // It has passed all messages before its start, even if a pending message keeps its floor below that.
   const position = Math.max(shifts.place(positionOf(info)), Math.min(after, delivered));
@@ -121,44 +146,55 @@ function isUnchanged({ position, aboveFloor, next }: FormerConsumer, info: Consu
   return aboveFloor.lastDelivered === info.delivered.stream_seq && aboveFloor.pendingCount === info.num_ack_pending;
 }
 
-/** What an interest stream has dropped with earlier consumers. A successor seems to have passed those messages. */
-function droppedWith(former: readonly FormerConsumer[], { sequences }: History): number {
-  const counts = former.map(({ position, backlog: { messages, last } = { messages: 0, last: position } }) =>
-    Math.min(messages, last - position - sequences.above(position).upTo(last).count),
-  );
-  return counts.reduce((sum, count) => sum + Math.max(0, count), 0);
+/**
+ * Counts the backlog that an interest stream dropped when former consumers were deleted. Positions do not show it,
+ * because a successor seems to have passed those messages.
+ */
+function countDroppedBacklog(former: readonly FormerConsumer[], { sequences }: History): number {
+  let dropped = 0;
+  for (const { position, backlog } of former) {
+    if (!backlog) continue;
+    const remaining = sequences.above(position).upTo(backlog.last).count;
+    dropped += Math.max(0, Math.min(backlog.messages, backlog.last - position - remaining));
+  }
+  return dropped;
 }
 
-const deliveriesOf = (former: readonly FormerConsumer[]): number =>
+const maxDeliveries = (former: readonly FormerConsumer[]): number =>
   former.reduce((sum, { deliveries = Number.POSITIVE_INFINITY }) => sum + deliveries, 0);
 
-function isTooMuch({ count }: SequenceRanges, { description, sequences }: History): boolean {
+function isTooLargeToCount({ count }: SequenceRanges, { description, sequences }: History): boolean {
   const bytesEach = (description.facts.bytes ?? 0) / Math.max(1, sequences.count);
   return count > maxCounted.messages || count * bytesEach > maxCounted.bytes;
 }
 
-/** `after`: where it began. `next`: where its successor did. */
-async function tenureOf(one: FormerConsumer, after: number, next: Start, ground: MoveGround): Promise<Tenure> {
-  const { stream } = ground;
-  // The stream may have gone back since that backup, and have given the same sequences to other messages.
-  const known = await lastBefore(stream, (parseRfc3339(one.lastTime ?? "") ?? 0n) + 1n);
-  const end = one.cause === "ahead" ? undefined : parseRfc3339(one.next?.created ?? one.foundAt);
-  const reached = end === undefined ? stream.lastSequence : await lastBefore(stream, end);
+/** `after`: where this consumer started. `next`: where its successor started. */
+async function readFormerTenure(
+  consumer: FormerConsumer,
+  after: number,
+  next: Start,
+  context: MoveContext,
+): Promise<Tenure> {
+  const { stream } = context;
+  // After a rollback, new messages reuse sequences. An old position is valid only for messages that the backup saw.
+  const lastBackedUp = await lastBefore(stream, (parseRfc3339(consumer.lastTime ?? "") ?? 0n) + 1n);
+  const endTime = consumer.cause === "ahead" ? undefined : parseRfc3339(consumer.next?.created ?? consumer.foundAt);
+  const reached = endTime === undefined ? stream.lastSequence : await lastBefore(stream, endTime);
   return {
     after,
-    position: Math.min(await findFloor(one, ground), known),
+    position: Math.min(await findFloor(consumer, context), lastBackedUp),
     mayHaveReached: Math.max(reached, next.isSure ? 0 : next.after),
     // A consumer that was ahead gets no redeliveries, so only its floor matters.
-    aboveFloor: one.cause === "ahead" ? undefined : acknowledgedAboveFloor(one, after, known),
+    aboveFloor: consumer.cause === "ahead" ? undefined : acknowledgedAboveFloor(consumer, after, lastBackedUp),
   };
 }
 
 /** The ack floor of a former consumer, or its start if the server had not set the floor yet. */
-async function findFloor({ position, aboveFloor, config }: FormerConsumer, ground: MoveGround): Promise<number> {
+async function findFloor({ position, aboveFloor, config }: FormerConsumer, context: MoveContext): Promise<number> {
   if (!aboveFloor?.isFloorUnset) return position;
   const firstPending = aboveFloor.exact?.pending[0]?.[0];
   if (firstPending !== undefined) return firstPending - 1;
-  return await findStartFloor(config, aboveFloor, searchedStream(ground.stream, ground.signal));
+  return await findStartFloor(config, aboveFloor, searchedStream(context.stream, context.signal));
 }
 
 /** Only sequences above `after` and up to `lastKnown` count. */
@@ -174,7 +210,7 @@ function acknowledgedAboveFloor(former: FormerConsumer, after: number, lastKnown
   };
 }
 
-/** A consumer has had no message up to `after`. Unless that is sure, it may have had the last of them. */
+/** A consumer started after this sequence. Unless `isSure`, that is an upper bound. */
 interface Start {
   readonly after: number;
   readonly isSure: boolean;
@@ -183,19 +219,24 @@ interface Start {
 /** How long a new consumer can take to choose its first message. */
 const startingMs = { single: 1_000, replicated: 10_000 };
 
-/** `counted`: the consumer if it is still live, with the way to find its messages. */
-async function startOf(
+/**
+ * Finds where a consumer started. With `isEarly`, the recorded time is only a lower bound. The delivery count of a live
+ * consumer then gives the exact start. Otherwise the latest possible start is assumed, so that no message is missed.
+ */
+async function findStart(
   start: ConsumerStart | undefined,
-  ground: MoveGround,
-  counted?: { readonly info: ConsumerInfo; readonly matching: (among: SequenceRanges) => Promise<SequenceRanges> },
+  context: MoveContext,
+  live: LiveConsumer | undefined,
 ): Promise<Start> {
-  const { stream } = ground;
-  const after = await before(start, ground);
+  const { stream } = context;
+  const after = await sequenceBeforeStart(start, context);
   if (!start?.isEarly) return { after, isSure: true };
-  const passed = stream.sequences.above(after).upTo(counted?.info.delivered.stream_seq ?? 0);
-  const canCount = counted && (filtersOf(counted.info.config).length === 0 || !isTooMuch(passed, stream));
-  const skipped = canCount ? lastUndelivered(await counted.matching(passed), counted.info) : undefined;
-  if (skipped !== undefined) return { after: Math.max(after, skipped), isSure: true };
+  if (live) {
+    const passed = stream.sequences.above(after).upTo(live.info.delivered.stream_seq);
+    const canCount = filtersOf(live.info.config).length === 0 || !isTooLargeToCount(passed, stream);
+    const lastSkipped = canCount ? lastUndelivered(await live.matching(passed), live.info) : undefined;
+    if (lastSkipped !== undefined) return { after: Math.max(after, lastSkipped), isSure: true };
+  }
   const waitMs = startingMs[(stream.description.config.num_replicas ?? 1) > 1 ? "replicated" : "single"];
   const latest = (parseRfc3339(start.time ?? "") ?? 0n) + BigInt(waitMs) * 1_000_000n;
   return { after: await lastBefore(stream, latest), isSure: false };
@@ -206,14 +247,14 @@ async function lastBefore(stream: History, time: bigint): Promise<number> {
   return ((await firstSince(stream, time))?.sequence ?? stream.lastSequence + 1) - 1;
 }
 
-async function before(start: ConsumerStart | undefined, { stream, shifts }: MoveGround): Promise<number> {
+async function sequenceBeforeStart(start: ConsumerStart | undefined, { stream, shifts }: MoveContext): Promise<number> {
   if (start?.time !== undefined) return await lastBefore(stream, parseRfc3339(start.time) ?? 0n);
   return start?.sequence && start.sequence > 1 ? shifts.place(start.sequence - 1) : 0;
 }
 
-/** A server resets no consumer to before its start. */
-async function resetsFrom(config: ConsumerConfig, ground: MoveGround): Promise<number | undefined> {
-  if (!ground.version || !canBeReset(config, ground.version)) return undefined;
+/** The server cannot reset a consumer to before its configured start. Undefined if it cannot reset it at all. */
+async function lowestResetPosition(config: ConsumerConfig, context: MoveContext): Promise<number | undefined> {
+  if (!context.version || !canBeReset(config, context.version)) return undefined;
   const time = config.opt_start_time ? String(config.opt_start_time) : undefined;
-  return await before({ time, sequence: Number(config.opt_start_seq ?? 1) }, ground);
+  return await sequenceBeforeStart({ time, sequence: Number(config.opt_start_seq ?? 1) }, context);
 }

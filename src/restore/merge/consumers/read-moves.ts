@@ -9,80 +9,105 @@ import { RepositorySource } from "../../../source/repository-source.ts";
 import { type Context, currentDate } from "../../../system/context.ts";
 import type { Choices, ConsumerUndo } from "../../plan/choices.ts";
 import type { LiveHistory } from "../live-history.ts";
-import { type PlannedMove, planMove } from "./plan-move.ts";
+import { type MoveContext, type PlannedMove, planMove } from "./plan-move.ts";
 import { type SeenRecord, skippingConsumers } from "./skipping-consumers.ts";
 
 export interface PlannedMoves extends ConsumerMoves {
-  /** `none`: the consumer that a person has named stays where it is. */
+  /** `none`: the consumer that the operator has named needs no move. */
   readonly way: PlannedMove["way"];
 }
 
-interface MovesCase {
-  readonly found: Merge;
+interface MovesInput {
+  readonly merge: Merge;
   readonly live: LiveHistory;
   readonly backups: readonly BackupSource[];
   readonly version: ServerVersion;
 }
 
-/** Plans the consumer that a person has named, or else those that skip messages. Throws what the sources throw. */
-export async function readMoves(
-  { found, live, backups, version }: MovesCase,
-  options: Context & Pick<Choices, "consumer" | "keepOrder" | "append">,
-): Promise<PlannedMoves | undefined> {
-  const { consumer, signal } = options;
-  const others = consumer?.others ?? [];
-  const isSingle = consumer !== undefined && others.length === 0;
-  const undos = consumer ? [consumer, ...others] : await findSkipping({ found, live, backups }, currentDate(options));
-  if (consumer?.former.length === 0) return { way: "none", moves: [], isAlone: true };
-  if (undos.length === 0) return undefined;
-  const shifts = found.alignment.newer;
-  const ground = {
-    stream: consumer ? live : applyMerge(found, live),
-    shifts,
-    consumers: live.reported,
-    version: isSingle && options.append !== false ? version : undefined,
-    keepOrder: options.keepOrder === true,
-    noRedeliveries: found.startsAtFloors ? "restore" : shifts.last > 0 ? "late-acks" : undefined,
-    signal,
-  } as const;
-  const planned = await Array.fromAsync(undos, (undo) => planMove(undo, ground));
-  const needed = planned.filter(({ way }) => way !== "none");
-  const way = needed[0]?.way ?? "none";
-  // The plan of a named consumer that stays still says which of its messages are gone.
-  if (consumer)
-    return { way, moves: (isSingle || way === "none" ? planned : needed).map(({ move }) => move), isAlone: true };
-  return way === "none" ? undefined : { way, moves: needed.map(({ move }) => move), isAlone: false };
+type MoveOptions = Context & Pick<Choices, "consumer" | "keepOrder" | "append">;
+
+/**
+ * Plans which consumers a merge moves to another position: those that the operator has named, or else those that skip
+ * messages because the stream was rolled back under them. Throws the errors of the sources.
+ */
+export function readMoves(input: MovesInput, options: MoveOptions): Promise<PlannedMoves | undefined> {
+  return options.consumer
+    ? planNamedConsumers(options.consumer, input, options)
+    : planSkippingConsumers(input, options);
 }
 
-async function findSkipping(
-  { found, live, backups }: Omit<MovesCase, "version">,
-  now: Date,
-): Promise<readonly ConsumerUndo[]> {
+async function planNamedConsumers(
+  consumer: ConsumerUndo,
+  input: MovesInput,
+  options: MoveOptions,
+): Promise<PlannedMoves> {
+  if (consumer.former.length === 0) return { way: "none", moves: [], isAlone: true };
+  const undos = [consumer, ...(consumer.others ?? [])];
+  // Several consumers are moved together in one swap.
+  const mayReset = undos.length === 1 && options.append !== false;
+  const context = { ...swapContext(input, input.live, options), version: mayReset ? input.version : undefined };
+  const planned = await Array.fromAsync(undos, (undo) => planMove(undo, context));
+  const needed = planned.filter(({ way }) => way !== "none");
+  // Even if no consumer moves, the plans tell the operator which of their messages are gone.
+  const reported = needed.length > 0 ? needed : planned;
+  return { way: needed[0]?.way ?? "none", moves: reported.map(({ move }) => move), isAlone: true };
+}
+
+async function planSkippingConsumers(input: MovesInput, options: MoveOptions): Promise<PlannedMoves | undefined> {
+  const undos = await findSkipping(input, currentDate(options));
+  if (undos.length === 0) return undefined;
+  const context = swapContext(input, applyMerge(input.merge, input.live), options);
+  const planned = await Array.fromAsync(undos, (undo) => planMove(undo, context));
+  const needed = planned.filter(({ way }) => way !== "none");
+  if (!needed[0]) return undefined;
+  return { way: needed[0].way, moves: needed.map(({ move }) => move), isAlone: false };
+}
+
+/** A context without a server version, which rules out a reset. */
+function swapContext({ merge, live }: MovesInput, stream: MoveContext["stream"], options: MoveOptions): MoveContext {
+  return {
+    stream,
+    shifts: merge.alignment.newer,
+    consumers: live.reported,
+    version: undefined,
+    keepOrder: options.keepOrder === true,
+    noRedeliveries: findRedeliveryObstacle(merge),
+    signal: options.signal,
+  };
+}
+
+function findRedeliveryObstacle({ startsAtFloors, alignment }: Merge): MoveContext["noRedeliveries"] {
+  if (startsAtFloors) return "restore";
+  const renumbersLiveMessages = alignment.newer.last > 0;
+  return renumbersLiveMessages ? "late-acks" : undefined;
+}
+
+async function findSkipping({ merge, live, backups }: MovesInput, now: Date): Promise<readonly ConsumerUndo[]> {
   if (live.reported.length === 0) return [];
-  const sources = backups.filter((one) => one instanceof RepositorySource);
+  const sources = backups.filter((backup) => backup instanceof RepositorySource);
   const source = sources.findLast(({ state }) => state.isBeforeLoss) ?? sources.at(-1);
-  const { last: shift, firstMoved } = found.alignment.newer;
+  const { last: shift, firstMoved } = merge.alignment.newer;
   return skippingConsumers({
     consumers: live.reported,
     lastSequence: live.lastSequence,
-    known: source ? await openFormer(source) : [],
-    backup: source && (await seenRecord(source)),
+    known: source ? await readUnresolvedPositions(source) : [],
+    backup: source && (await readBackupRecord(source)),
     firstReused: shift > 0 ? Math.max(1, firstMoved) : undefined,
     now: now.toISOString(),
   });
 }
 
-const seenRecord = async ({ repository, state: { entry } }: RepositorySource): Promise<SeenRecord> => ({
+const readBackupRecord = async ({ repository, state: { entry } }: RepositorySource): Promise<SeenRecord> => ({
   record: await repository.readRecord(entry.record),
   takenAt: entry.takenAt,
 });
 
-/** What the stream's newest backup has found, unless a restore has followed that one. */
-async function openFormer(source: RepositorySource): Promise<readonly FormerConsumer[]> {
+/** The lost consumer positions that the newest backup has recorded, and that no later restore has resolved. */
+async function readUnresolvedPositions(source: RepositorySource): Promise<readonly FormerConsumer[]> {
   const { repository } = source;
   const entry = await source.newestEntry();
   const record = await repository.readRecord(entry.record);
-  // The consumers of another site are not these.
+  // The backups of another site describe other consumers.
   if (repository.target !== repository || !record.former?.some(({ cause }) => cause === "ahead")) return [];
   const restores = restoresSince(await readRestores(repository))(entry);
   return stillValid({ record, takenAt: entry.takenAt, restores }, { isContinued: true, at: entry.takenAt });

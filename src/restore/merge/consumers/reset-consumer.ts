@@ -15,47 +15,68 @@ import type { Choices } from "../../plan/choices.ts";
 import { recreatedConsumer } from "../../send/publish/recreate-consumers.ts";
 import { outdatedSwapError } from "../../swap/swap-errors.ts";
 
-/** A new consumer delivers nothing until it has its position. After a kill, it starts by its deliver policy. */
+/**
+ * A missing consumer is created paused, so that it delivers nothing before it has its position. If this process dies,
+ * the pause expires and the consumer starts by its deliver policy.
+ */
 const pausedMs = 60_000;
 
 /**
- * Moves a consumer by the server's reset, and creates it first if it is missing. `seen`: the stream in the plan. Returns
- * notes for the result. Throws PLAN_OUTDATED, RESTORE_FAILED, and what the API throws.
+ * Moves a consumer with the server's reset API, and creates it first if it is missing. `planned` is the stream as the
+ * plan saw it. Returns notes for the result. Throws PLAN_OUTDATED, RESTORE_FAILED, and the errors of the API.
  */
 export async function resetConsumer(
   context: Context,
   api: JetStreamApi,
-  seen: StreamInfo,
+  planned: StreamInfo,
   move: ConsumerMove,
 ): Promise<readonly string[]> {
-  const { name: stream } = seen.config;
-  const { name, position, kept } = move;
-  const now = await api.streamInfo(stream);
-  if (now.created !== seen.created || now.state.last_seq < seen.state.last_seq) throw outdatedSwapError(stream);
+  const { name: stream } = planned.config;
+  const { name, kept } = move;
+  const current = await api.streamInfo(stream);
+  // In a recreated or rolled-back stream, the planned position would refer to other messages.
+  const isSameStream = current.created === planned.created && current.state.last_seq >= planned.state.last_seq;
+  if (!isSameStream) throw outdatedSwapError(stream);
   const live = await findConsumer(api, stream, name);
-  if ((live === undefined) !== (move.from === null)) throw outdatedSwapError(stream);
-  if (live && kept && live.delivered.stream_seq >= kept.least) {
+  const wasMissing = move.from === null;
+  const isMissing = live === undefined;
+  if (isMissing !== wasMissing) throw outdatedSwapError(stream);
+
+  if (isMissing) return await recreateAtPosition(context, api, current, move);
+  if (kept && live.delivered.stream_seq >= kept.least) {
     return [`consumer "${name}" had already reached the target position and was not reset`];
   }
-  if (!live) await createPaused(context, api, now, move);
+  await requestReset(context, api, stream, move);
+  return goneOnNotes(move, live);
+}
+
+async function recreateAtPosition(
+  context: Context,
+  api: JetStreamApi,
+  info: StreamInfo,
+  move: ConsumerMove,
+): Promise<readonly string[]> {
+  const stream = info.config.name;
+  await createPaused(context, api, info, move);
   try {
-    const reset = (): Promise<ConsumerInfo & { readonly reset_seq?: number }> =>
-      api.request(`CONSUMER.RESET.${stream}.${name}`, { seq: position + 1 });
-    // In a cluster, nobody listens until the consumer has a leader.
-    const answer = await retry(uncancelled(context), timings.election, reset, gotNoAnswer);
-    if (answer.reset_seq !== position + 1) throw notMoved(stream, move, answer.reset_seq);
+    await requestReset(context, api, stream, move);
   } catch (error) {
-    // It would start by its deliver policy.
-    if (!live) await api.request(`CONSUMER.DELETE.${stream}.${name}`).catch(ignoring());
+    // Roll back, or the consumer would start at the wrong position when its pause expires.
+    await api.request(`CONSUMER.DELETE.${stream}.${move.name}`).catch(ignoring());
     throw error;
   }
-  // A client that has lost its consumer may wait for a missed heartbeat, or have ended.
-  if (!live)
-    return [
-      ...(await resume(api, stream, move)),
-      "restart the consumer's clients if they receive no messages within a minute",
-    ];
-  return goneOnNotes(move, live);
+  const notes = await resume(api, stream, move);
+  // A client that has lost its consumer may be waiting for a missed heartbeat, or may have exited.
+  return [...notes, "restart the consumer's clients if they receive no messages within a minute"];
+}
+
+async function requestReset(context: Context, api: JetStreamApi, stream: string, move: ConsumerMove): Promise<void> {
+  const nextSequence = move.position + 1;
+  const reset = (): Promise<{ readonly reset_seq?: number }> =>
+    api.request(`CONSUMER.RESET.${stream}.${move.name}`, { seq: nextSequence });
+  // In a cluster, the request has no responder until the consumer has a leader.
+  const response = await retry(uncancelled(context), timings.election, reset, gotNoAnswer);
+  if (response.reset_seq !== nextSequence) throw wrongPositionError(stream, move, response.reset_seq);
 }
 
 /** Adds the command for a swap to the error of a failed reset. Pure. */
@@ -73,9 +94,10 @@ export function withSwapOffer(error: unknown, stream: string, choices: Choices):
   });
 }
 
-/** What a consumer repeats beyond its plan. `last`: the consumer just before it was moved. Pure. */
+/** Reports the extra redeliveries of a consumer that advanced after the plan. `last`: its state before the move. */
 export function goneOnNotes({ name, kept, from }: ConsumerMove, last: ConsumerInfo | undefined): readonly string[] {
-  const more = kept || !last ? 0 : last.delivered.stream_seq - (from ?? 0);
+  if (kept || !last) return [];
+  const more = last.delivered.stream_seq - (from ?? 0);
   const text = `consumer "${name}" advanced after the plan was created, so up to ${countText(more, "more message")} will be redelivered`;
   return more > 0 ? [text] : [];
 }
@@ -89,14 +111,17 @@ async function findConsumer(api: JetStreamApi, stream: string, name: string): Pr
 }
 
 async function createPaused(context: Context, api: JetStreamApi, info: StreamInfo, move: ConsumerMove): Promise<void> {
-  const { name, config: own = {} } = move;
+  const { name, config: backedUpConfig = {} } = move;
   const stream = info.config.name;
   const until = new Date((Date.parse(info.ts ?? "") || clockOf(context).now()) + pausedMs).toISOString();
-  const config = { ...recreatedConsumer({ name, config: own }, info.config, api.serverVersion), pause_until: until };
+  const config = {
+    ...recreatedConsumer({ name, config: backedUpConfig }, info.config, api.serverVersion),
+    pause_until: until,
+  };
   await api.request(`CONSUMER.CREATE.${stream}.${name}`, { stream_name: stream, config, action: "create" });
 }
 
-/** Ends the pause, or gives the consumer its own one back. */
+/** Ends the temporary pause. A consumer that was paused in the backup gets that pause back. */
 async function resume(api: JetStreamApi, stream: string, { name, config }: ConsumerMove): Promise<readonly string[]> {
   const pause = config?.pause_until ? { pause_until: config.pause_until } : undefined;
   try {
@@ -110,9 +135,13 @@ async function resume(api: JetStreamApi, stream: string, { name, config }: Consu
   }
 }
 
-const notMoved = (stream: string, { name, position }: ConsumerMove, got: number | undefined): RelightError =>
+const wrongPositionError = (
+  stream: string,
+  { name, position }: ConsumerMove,
+  reported: number | undefined,
+): RelightError =>
   new RelightError(
     "RESTORE_FAILED",
-    `expected consumer "${name}" to resume at sequence ${position + 1}, but the server reported ${got ?? "no sequence"}`,
+    `expected consumer "${name}" to resume at sequence ${position + 1}, but the server reported ${reported ?? "no sequence"}`,
     { context: { stream }, hint: "Rerun the command." },
   );

@@ -17,41 +17,50 @@ export interface SeenRecord {
 
 export interface SkippingCase {
   readonly consumers: readonly ConsumerInfo[];
-  /** Read after the consumers. */
+  /** The stream's last sequence. It must be read after the consumers, or an active one would seem to be ahead. */
   readonly lastSequence: number;
-  /** What backups have found, and no undo or release has ended. */
+  /** The lost positions that backups have recorded, and that no undo or release has resolved. */
   readonly known: readonly FormerConsumer[];
   /** The last backup before the stream's loss, or else its last one. Undefined if that is not in a repository. */
   readonly backup: SeenRecord | undefined;
-  /** The first sequence that the stream has given to another message than the backup has. Undefined: none. */
+  /** The first sequence that the stream has reused for another message than the backup has, if any. */
   readonly firstReused: number | undefined;
   /** RFC 3339. */
   readonly now: string;
 }
 
-/** The consumers that are ahead of their stream, or have skipped messages because they were. Pure. */
+/**
+ * Finds the consumers that skip messages. When a stream is rolled back and its consumers are not, they are ahead of it,
+ * and ignore new messages until the stream reaches their old position. Pure.
+ */
 export function skippingConsumers(stream: SkippingCase): readonly ConsumerUndo[] {
   const { known, backup, now } = stream;
   return stream.consumers.filter(isOfApplication).flatMap((consumer) => {
     const { name } = consumer;
-    const former = known.filter((one) => one.name === name && one.cause === "ahead");
+    const former = known.filter((recorded) => recorded.name === name && recorded.cause === "ahead");
     if (former.length > 0) return { name, former };
-    const isFound = isAhead(consumer, stream.lastSequence) || hasSkipped(consumer, stream);
-    return isFound ? { name, former: [beforeSkipping(consumer, backup, now)] } : [];
+    const isSkipping = isAhead(consumer, stream.lastSequence) || hasSkipped(consumer, stream);
+    return isSkipping ? { name, former: [beforeSkipping(consumer, backup, now)] } : [];
   });
 }
 
-/** Publishers have passed it. It has then had fewer deliveries since the backup than it has passed new messages. */
+/**
+ * Recognises a consumer that was ahead, after the stream has caught up with it: since the backup, it has passed more new
+ * messages than it has had deliveries.
+ */
 function hasSkipped(consumer: ConsumerInfo, { backup, firstReused }: SkippingCase): boolean {
-  const old = backup?.record.consumers.find(({ name }) => name === consumer.name);
-  if (!old || firstReused === undefined || old.delivered.stream_seq < firstReused) return false;
-  // With a filter, the sequences that it has passed say nothing of its deliveries.
-  if (filtersOf(consumer.config).length > 0 || isConsumerRecreated(old, consumer)) return false;
-  const { stream_seq: reached, consumer_seq: count } = consumer.delivered;
-  const deliveries = count - old.delivered.consumer_seq;
-  // One that was created with a new stream has had a delivery for each sequence.
-  const isOfNewStream = Date.parse(consumer.created) > Date.parse(backup?.takenAt ?? "") && count >= reached;
-  return (
-    !isOfNewStream && reached >= old.delivered.stream_seq && deliveries >= 0 && deliveries <= reached - firstReused
-  );
+  if (!backup || firstReused === undefined) return false;
+  const backedUp = backup.record.consumers.find(({ name }) => name === consumer.name);
+  if (!backedUp || backedUp.delivered.stream_seq < firstReused) return false;
+  // A filtered consumer passes messages without delivery all the time, and a recreated one has a new count.
+  if (filtersOf(consumer.config).length > 0 || isConsumerRecreated(backedUp, consumer)) return false;
+
+  const { stream_seq: position, consumer_seq: totalDeliveries } = consumer.delivered;
+  // A consumer that was created with a new stream has had a delivery for each sequence.
+  const isOfNewStream = Date.parse(consumer.created) > Date.parse(backup.takenAt) && totalDeliveries >= position;
+  const newDeliveries = totalDeliveries - backedUp.delivered.consumer_seq;
+  const wasRolledBack = position < backedUp.delivered.stream_seq || newDeliveries < 0;
+  if (isOfNewStream || wasRolledBack) return false;
+  const newMessagesPassed = position - firstReused + 1;
+  return newDeliveries < newMessagesPassed;
 }

@@ -38,7 +38,8 @@ export function keysPlanText({ changes, warnings }: RestorePlan, plan: KeysPlan,
   const whyKept = plan.isForeign
     ? "the bucket has unrelated entries, which may be older than the backup"
     : "modified after the backup";
-  const head = hasWrites ? (to ? ` will be reverted to ${timeText(to)}:` : ":") : ": no changes.";
+  const headOfWrites = to ? ` will be reverted to ${timeText(to)}:` : ":";
+  const head = hasWrites ? headOfWrites : ": no changes.";
   return block(nameOf(plan) + head, [
     ...groups,
     ...(unchanged > 0 ? [`${count(unchanged)} unchanged since ${to ? "the specified time" : "the backup"}.`] : []),

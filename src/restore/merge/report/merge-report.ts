@@ -43,7 +43,8 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
     ),
     ...moves.flatMap((move) => [`${moveText(move)}.`, ...deliveryLines(withMergeDuplicates(move, merge))]),
     ...consumerLines(unmoved(merge)),
-    ...(isAppend ? appendLines : found === "missing" ? [] : swapLines(merge)),
+    ...(isAppend ? appendLines : []),
+    ...(isAppend || found === "missing" ? [] : swapLines(merge)),
     ...roomLines(plan, merge),
     ...(merge.otherSettings.length > 0
       ? [`These settings differ from the backup and will not be changed: ${merge.otherSettings.join(", ")}.`]

@@ -1,0 +1,71 @@
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { ConsumerMoves } from "../../repository/restores/consumer-move.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import type { History } from "../../source/merge/history.ts";
+import type { Merge } from "../../source/merge/merge-histories.ts";
+import type { Context } from "../../system/context.ts";
+import type { SwapJournal, UnfinishedMerge } from "../journal/swap-journal.ts";
+import type { Elsewhere } from "../plan/external-copies.ts";
+import type { RestoreOptions } from "../plan/restore-plan.ts";
+import type { EarlierAppends } from "./append/earlier-appends.ts";
+import type { PlannedMoves } from "./consumers/read-moves.ts";
+import type { MergeSituation } from "./decide-merge.ts";
+import type { LiveHistory } from "./live-history.ts";
+import type { MergeSteps } from "./merge-steps.ts";
+import type { Relatives } from "./relatives.ts";
+
+export interface PlanMergeOptions extends RestoreOptions, Context {
+  readonly journal: SwapJournal;
+  readonly appends: EarlierAppends;
+  readonly elsewhere?: Elsewhere | undefined;
+}
+
+/** One stream to merge, as far as the run knows it before reading the stream. */
+export interface MergeOrder {
+  /** Only the name, the mirror and the sources are reliable. */
+  readonly config: StreamConfig;
+  /** The backups that were chosen for this run, oldest first. */
+  readonly sources: readonly BackupSource[];
+  readonly unfinished: UnfinishedMerge | undefined;
+  /** The configuration in this run's previous plan, if the stream is planned again. */
+  readonly plannedConfig?: StreamConfig | undefined;
+  /** The consumer moves in that plan. The consumers may no longer show why they had to move. */
+  readonly plannedMoves?: ConsumerMoves | undefined;
+  readonly relatives: Relatives;
+}
+
+/** What the server, the backups and the journal say about one merge. */
+export interface MergeFacts {
+  readonly situation: MergeSituation;
+  readonly backups: readonly BackupSource[];
+  readonly live: LiveHistory | undefined;
+  /** The live stream, renumbered if its origin will be. Empty if there is no live stream. */
+  readonly newer: History;
+  /** Everything that the backups have and `newer` lacks. */
+  readonly difference: Merge;
+  readonly moved: PlannedMoves | undefined;
+  /** The stream's configuration before any flag changes it. */
+  readonly currentConfig: StreamConfig;
+  /** The same with the flags that decide how many messages fit. */
+  readonly config: StreamConfig;
+  readonly steps: Pick<
+    MergeSteps,
+    "renumbering" | "taken" | "warnings" | "isSettled" | "firstCreated" | "endBeforeLoss"
+  >;
+  /** The stream is restored by publishing, which gives its messages new timestamps. */
+  readonly isPublished: boolean;
+  /** Gaps in the live sequences are messages in no backup. Not so after a partial restore, or for an earlier backup. */
+  readonly canCountUnsaved: boolean;
+  /** An earlier restore has left out the missing messages, so no client has deleted them. */
+  readonly isPartlyRestored: boolean;
+  /** An earlier append has left its journal on the server. */
+  readonly hasReceipts: boolean;
+  /** That append was interrupted. */
+  readonly isAppendBegun: boolean;
+  /** The merge that an earlier run left unfinished. Undefined if this run has deleted the stream itself. */
+  readonly interrupted: UnfinishedMerge | undefined;
+  /** How a swap would affect workers and controllers. */
+  readonly warnings: { readonly workers: readonly string[]; readonly controllers: readonly string[] };
+  /** Milliseconds since 1970. */
+  readonly now: number;
+}
