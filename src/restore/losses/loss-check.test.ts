@@ -151,6 +151,24 @@ describe("a loss", () => {
     assert.deepEqual(await scene.openLosses(), []);
   });
 
+  it("stays open after a filtered merge whose check could not read the repository", async () => {
+    for (const append of [false, true]) {
+      const { scene, last, messages } = await afterPurge();
+      // With its first messages present, the stream's state alone does not show the loss.
+      scene.stream.messages = messages.slice(0, 10);
+      const repository = scene.repository.through(scene.repository.store);
+      scene.deniedReads = /./;
+      const onTargets = (): void => {
+        scene.deniedReads = undefined;
+      };
+      const choices = { append, cut: { select: { subjects: ["orders.a"] } } };
+      await scene.undo(choices, { repository, sources: [scene.source(last)], onTargets });
+      assert.equal(scene.stream.texts.length, 15);
+      assert.equal((await scene.restores())[0]?.compared, undefined);
+      assert.deepEqual(await scene.openLosses(), [last.takenAt]);
+    }
+  });
+
   it("counts messages as missing whose room older ones have taken", async () => {
     const { scene, early, messages } = await afterPurge();
     scene.configure({ max_msgs: 15 });

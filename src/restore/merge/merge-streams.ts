@@ -300,10 +300,10 @@ export class StreamMerges implements Work {
    * record is durable, so they are deleted only then. Returns a note if they have to stay.
    */
   async #record(planned: PlannedMerge, done: MergeEnd): Promise<string[]> {
-    const { session, context, log, options } = this.#job;
+    const { session, context, log, options, choices } = this.#job;
     const { name, retention = "limits" } = planned.config;
     const receipts = planned.hasReceipts ? await readReceipts(uncancelled(context), session, name) : undefined;
-    const merged = mergedStream(planned, { ...done, appended: receipts?.appended }, this.#swapJob.journal);
+    const merged = mergedStream(planned, { ...done, appended: receipts?.appended }, this.#swapJob.journal, choices);
     const ended = { plan: planned.prepared.plan, sources: planned.backups, returned: merged.returned };
     await this.#job.conclude(ended, merged);
     if (!receipts) return [];

@@ -33,9 +33,12 @@ export function mergedStream(
   { backups, merge, prepared, renumbering, append, reset, moved }: PlannedMerge,
   done: MergeEnd,
   journal: Pick<SwapJournal, "savedTimes">,
+  { cut, bucket }: Choices,
 ): LoggedStream {
   const { stream } = prepared.plan;
-  const whole = prepared.options.cut || moved?.isAlone ? [] : backups.flatMap(({ whole }) => whole ?? []);
+  // Listing a backup as restored in full resolves the loss that followed it.
+  const isPartial = cut || bucket?.keys?.length || moved?.isAlone;
+  const whole = isPartial ? [] : backups.flatMap(({ whole }) => whole ?? []);
   return {
     stream,
     // Without work, it records an append that was killed at its end. Like an append, a reset changes no earlier message.

@@ -312,6 +312,15 @@ describe("the undo of a bucket", () => {
     assert.deepEqual(await scene.openLosses(), []);
   });
 
+  it("restores only the selected keys of a deleted bucket, and does not record the backup as restored", async () => {
+    const scene = await purgedBucket(["a", "ab"]);
+    scene.server.streams.clear();
+    await scene.undo({}, { request: { keys: ["a"] } });
+    assert.deepEqual(scene.values, { a: "old" });
+    assert.deepEqual((await scene.restores())[0]?.backups, []);
+    assert.equal((await scene.openLosses()).length, 1);
+  });
+
   it("resolves a loss whose keys were all rewritten, but not in a dry run", async () => {
     const scene = await purgedBucket(manyKeys);
     await scene.backUp();
