@@ -8,6 +8,8 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { held, isMarked } from "../../jetstream/held-consumer.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import { setAside } from "../../jetstream/set-aside-config.ts";
+import { appendedHeaders } from "./append/appended-message.ts";
+import { admit } from "./append/live-capacity.ts";
 
 type Settings = Partial<StreamConfig>;
 
@@ -161,6 +163,19 @@ describe("an append", () => {
     assert.equal(headerValue(scene.stream.last("orders.a")!, "Trace"), "t");
   });
 
+  it("gives each message an id that only concurrent runs of the same append share", () => {
+    const empty = Buffer.alloc(0);
+    const idOf = (sequence: number, time: bigint, token: string, now = 0n) => {
+      const message = { sequence, time, subject: "a", headers: empty, payload: empty };
+      return headerValue(
+        { headers: Buffer.from(appendedHeaders(message, { token, now, allowsTtl: false })) },
+        "Nats-Msg-Id",
+      );
+    };
+    assert.equal(idOf(1, 1n, "a"), idOf(1, 1n, "a", 9n));
+    assert.equal(new Set([idOf(1, 1n, "a"), idOf(2, 1n, "a"), idOf(1, 2n, "a"), idOf(1, 1n, "b")]).size, 4);
+  });
+
   it("lifts max_age without reverting a concurrent update", async () => {
     const scene = await afterLoss({ max_age: dayNs });
     await scene.undo({ append: true, liftMaxAge: true }, { afterPlan: () => scene.configure({ description: "new" }) });
@@ -203,6 +218,21 @@ describe("an append to a stream with limits", () => {
       assert.equal((await scene.undo({ dryRun: true })).plan?.merge?.way, "append");
     });
   }
+
+  it("admits half of the free room at a time, and a single message that just fits", () => {
+    const stored = { messages: 10, bytes: 100, bySubject: new Map([["a", 10]]) };
+    const waiting = Array.from({ length: 8 }, () => ({ subject: "a" }));
+    for (const [limit, unit] of Object.entries({ max_msgs: 1, max_bytes: 10, max_msgs_per_subject: 1 })) {
+      const admitted = (free: number, reserve = 0): number =>
+        admit({ name: "S", [limit]: (10 + free) * unit }, stored, waiting, { sizeOf: () => 10, reserve }).now.length;
+      assert.deepEqual(
+        [0, 1, 3, 4, 5, 6].map((free) => admitted(free)),
+        [0, 1, 1, 2, 2, 3],
+        limit,
+      );
+      assert.deepEqual([admitted(1, 1), admitted(2, 1)], [0, 1], limit);
+    }
+  });
 
   it("leaves room for active publishers", async () => {
     const scene = await afterLoss({ max_msgs: 5 });

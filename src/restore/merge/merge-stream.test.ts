@@ -192,6 +192,62 @@ describe("the swap of a merge", () => {
     assert.deepEqual(scene.stream.texts, all);
   });
 
+  it("restores the jobs of a recorded loss, but none that were finished since", async () => {
+    const scene = await afterPurge({ retention: "workqueue" });
+    const beforeLoss = scene.source(await scene.lastBackup(), { isBeforeLoss: true });
+    const sources = [beforeLoss, scene.source(await scene.backUp())];
+    scene.stream.remove(5);
+    scene.stream.setConsumer("ship", 5);
+    assert.equal(await swap(scene, { sources }), "restored");
+    assert.deepEqual(scene.stream.texts, all.slice(0, 4));
+  });
+
+  it("does not restore a one-time schedule that has fired", async () => {
+    const scene = new MergeScene({ allow_msg_schedules: true });
+    for (const [name, year] of Object.entries({ fired: 2020, overdue: 2020, future: 2200 })) {
+      const schedule = { "Nats-Schedule": `@at ${year}-01-01T00:00:00Z`, "Nats-Schedule-Target": `orders.${name}` };
+      scene.stream.add(`orders.schedule.${name}`, name, schedule);
+    }
+    await scene.backUp();
+    scene.stream.purge();
+    scene.publish(1, "orders.fired");
+    const restorable = async () => (await scene.undo({ dryRun: true })).plan?.merge?.returning.firstSequence;
+    assert.equal(await restorable(), 2);
+    // Any message that is gone may have come from the overdue schedule.
+    scene.stream.purge();
+    assert.equal(await restorable(), 3);
+  });
+
+  it("restores the messages that a lowered limit evicts while the plan is shown", async () => {
+    const scene = new MergeScene();
+    scene.publish(4);
+    await scene.backUp();
+    scene.configure({ max_msgs: 2 });
+    scene.stream.remove(1, 2);
+    await scene.undo({ limits: { max_msgs: -1 } }, { afterPlan: () => scene.publish(1) });
+    assert.deepEqual(scene.stream.texts, all);
+  });
+
+  it("rebuilds a stream that an interrupted restore left incomplete, and only opens a complete one", async () => {
+    for (const [count, hasConsumer] of [
+      [4, true],
+      [5, false],
+      [5, true],
+    ] as const) {
+      const scene = new MergeScene();
+      scene.publish(5);
+      scene.stream.setConsumer("ship", 0);
+      const sources = [scene.source(await scene.backUp())];
+      scene.configure(setAside(scene.stream.config, "restored"));
+      const messages = scene.stream.messages.slice(0, count);
+      Object.assign(scene.stream, { messages, lastSequence: count, lastTime: messages.at(-1)?.time });
+      if (!hasConsumer) scene.stream.consumers.clear();
+      assert.equal(await swap(scene, { sources }), "restored");
+      assert.deepEqual([scene.stream.texts, positionOf(scene), scene.stream.config.subjects], [all, 0, ["orders.>"]]);
+      assert.equal(scene.server.changes.includes("STREAM.DELETE.ORDERS"), count < 5 || !hasConsumer);
+    }
+  });
+
   it("deletes only the temporary streams of the merged stream, and none in a dry run", async () => {
     const scene = await afterPurge();
     const subjects = [interimNames.originSubject(restoreId)];

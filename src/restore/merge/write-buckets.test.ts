@@ -178,6 +178,32 @@ describe("the plan for a KV bucket", () => {
     }
   });
 
+  it("takes no value from a bucket that was replaced before the point in time", async () => {
+    const scene = await purgedBucket();
+    scene.recreate();
+    scene.put("new", "b");
+    assert.equal(outcomeText(await scene.undo({}, { request: { at: await scene.now() } })), "skipped");
+    assert.deepEqual(scene.values, { b: "new" });
+  });
+
+  it("treats a directory as foreign unless its creation time is the bucket's", async () => {
+    const scene = await purgedBucket();
+    const backup = scene.backups[0]!.source;
+    const directory: BucketBackup["source"] = {
+      stream: backup.stream,
+      location: "directory",
+      describe: () => backup.describe(),
+      consumers: () => backup.consumers(),
+      read: (take, options) => backup.read(take, options),
+      close: () => backup.close(),
+    };
+    const isForeign = async () =>
+      (await scene.undo({ dryRun: true }, { sources: [backup, directory] })).plan?.keys?.isForeign;
+    assert.equal(await isForeign(), undefined);
+    scene.stream.created = "2020-01-01T00:00:00Z";
+    assert.equal(await isForeign(), true);
+  });
+
   it("fails if the bucket is recreated between its two passes", async () => {
     const { scene, to } = await changedBucket();
     const { source } = scene.backups[0]!;
