@@ -176,6 +176,17 @@ describe("an append", () => {
     assert.equal(new Set([idOf(1, 1n, "a"), idOf(2, 1n, "a"), idOf(1, 2n, "a"), idOf(1, 1n, "b")]).size, 4);
   });
 
+  it("tells apart lost messages that share a timestamp when it resumes", async () => {
+    const scene = await afterLoss({}, ({ stream }) => {
+      stream.messages = stream.messages.map((message) => ({ ...message, time: stream.lastTime }));
+    });
+    scene.server.intercept(publishes, refuse, { skip: 2 });
+    await append(scene);
+    scene.stream.messageIds.clear();
+    await append(scene);
+    assert.deepEqual(scene.stream.texts.sort(), [...lost, "m5"]);
+  });
+
   it("lifts max_age without reverting a concurrent update", async () => {
     const scene = await afterLoss({ max_age: dayNs });
     await scene.undo({ append: true, liftMaxAge: true }, { afterPlan: () => scene.configure({ description: "new" }) });

@@ -137,9 +137,19 @@ export async function findAppended(
       sharing.push(one);
     }
   };
-  await drain(readOnly(older.source, lacking, take, { signal }));
+  // Read the originals of all copies too. Otherwise a copy of one message would count for another with the same time.
+  await drain(readOnly(older.source, lacking.union(originalsOf(copies, older)), take, { signal }));
   settle();
-  return found;
+  return found.intersection(lacking);
+}
+
+/** The messages of the backup that the appended copies name as their originals. */
+function originalsOf(copies: ReadonlyMap<bigint, readonly number[]>, older: History): SequenceRanges {
+  const originals = new SequenceRanges();
+  for (const sequence of Float64Array.from([...copies.values()].flat()).sort()) {
+    if (Number.isSafeInteger(sequence) && sequence > originals.last) originals.append(sequence);
+  }
+  return originals.intersection(older.sequences);
 }
 
 const isBefore = (one: Original, other: Original): boolean =>
