@@ -14,6 +14,8 @@ export interface Job extends Pick<JobContext, "signal"> {
   readonly job: JobName;
   /** Its name in the log; default: `job`. */
   readonly called?: string;
+  /** Shortens the pause after a failure, for a job that is scheduled more often than that. */
+  readonly maxPauseMs?: number;
   /** Called when it has ended, also after a failure. */
   readonly onEnd?: (ok: boolean) => void;
 }
@@ -59,7 +61,7 @@ export class Jobs {
   }
 
   /** Begins a job that does not run, unless it failed a moment ago. `work` returns whether all went well. */
-  begin({ job, called = job, signal, onEnd }: Job, work: () => Promise<boolean>): void {
+  begin({ job, called = job, signal, maxPauseMs = Infinity, onEnd }: Job, work: () => Promise<boolean>): void {
     const { report, repository, view, onDone, clock } = this.#context;
     if (this.#running.has(called) || clock.monotonic() < (this.#notBefore.get(called) ?? 0)) return;
     const began = clock.monotonic();
@@ -78,7 +80,8 @@ export class Jobs {
         const { message, hint } = asRelightError(thrown);
         report("trouble", `${called} failed: ${message}`, hint, { durationMs: elapsedMs(clock, began) });
         this.failures[job] = { text: message, hint };
-        this.#notBefore.set(called, clock.monotonic() + (isBackup ? this.againAfterMs : 60 * againAfterMs));
+        const pauseMs = isBackup ? this.againAfterMs : 60 * againAfterMs;
+        this.#notBefore.set(called, clock.monotonic() + Math.min(pauseMs, maxPauseMs));
         return false;
       })
       .then((ok) => {

@@ -126,7 +126,8 @@ export class RepositoryWork {
     if (replicas?.isDue) jobs.begin({ job: "replicas", called: "replica verification", signal }, () => replicas.run());
     // Copies run beside the other jobs, because they mostly wait for the network.
     for (const copy of this.#context.settings.copies.filter(({ name }) => due.copies.includes(name))) {
-      jobs.begin({ job: "copy", called: `copy to ${copy.name}`, signal }, () => this.#copies.run(copy));
+      const maxPauseMs = "everyMs" in copy.when ? copy.when.everyMs : Infinity;
+      jobs.begin({ job: "copy", called: `copy to ${copy.name}`, signal, maxPauseMs }, () => this.#copies.run(copy));
     }
   }
 
