@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Readable } from "node:stream";
 import { after, before, describe, it } from "node:test";
 import { openTestSession } from "../../test/support/open-test-session.ts";
 import { publishAll } from "../../test/support/publish.ts";
-import { pasteIntoShell } from "../../test/support/relight-process.ts";
+import { pasteIntoShell, startRelight } from "../../test/support/relight-process.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
@@ -63,6 +65,40 @@ describe("data loss in the second of two accounts", () => {
   it("piped snapshots have all columns despite their notes", async () => {
     assert.match(await paste("relight snapshots -r both"), /^Snapshot +Time \(UTC\) +Age +Streams +Added +Notes$/m);
   });
+
+  for (const [further, expected] of [
+    [["--account-context", "bank"], "--context bank"],
+    [[], `--context '${placeholder}'`],
+  ] as const) {
+    it(`relight web suggests ${expected}, and never the first user's context`, async () => {
+      const { child, ended } = startRelight(home, [
+        "web",
+        "--listen",
+        "0",
+        "-r",
+        join(home, "both"),
+        "--context",
+        "shop",
+        ...further,
+      ]);
+      try {
+        const [output] = await Promise.race([
+          once(child.stdout as Readable, "data"),
+          ended.then(({ stderr }) => assert.fail(stderr)),
+        ]);
+        const address = String(output).trim();
+        const overview = await (await fetch(`${address}api/overview`)).text();
+        assert.ok(findHint(overview, "undo").includes(placeholder), overview);
+        const body = JSON.stringify({ account: "BANK", stream: "ORDERS", at: null, replace: true });
+        const { command } = await (await fetch(`${address}api/restore/plan`, { method: "POST", body })).json();
+        assert.ok(command.endsWith(expected), command);
+        assert.doesNotMatch(overview + command, /--context shop/);
+      } finally {
+        child.kill();
+        await ended;
+      }
+    });
+  }
 
   it("the hints of backup and release lead to a restore into that account", async () => {
     const report = await paste(backup);

@@ -97,7 +97,7 @@ export function forAccount(command: SuggestedCommand, whereabouts: Whereabouts, 
   });
 }
 
-const contextPlaceholder = (account: string | undefined): readonly string[] => [
+export const contextPlaceholder = (account: string | undefined): readonly string[] => [
   Flag.context,
   `<context of ${account ? `account ${account}` : "its account"}>`,
 ];

@@ -2,7 +2,6 @@ import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { connectionWords, optionWords, repositoryWords } from "../../hints/suggested-commands.ts";
-import type { Session } from "../../jetstream/session.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import { storeFlagsOf } from "../../repository/store/store-kinds.ts";
 import type { AccessFiles } from "../../web/server/access/access-settings.ts";
@@ -76,22 +75,24 @@ export function registerWeb(parent: Command): void {
         };
         const site = allAccounts ? [Flag.allAccounts, ...further, ...optionWords(ways)] : [];
         const asOf = flags.asOf?.toISOString();
+        const { WebAccounts } = await import("../web-accounts.ts");
+        const accounts = new WebAccounts(command, connection);
         const servers: Servers = {
           tool,
           repositoryOptions: repositoryWords({ ...place, asOf }),
-          openAccount: (account) => openAccount(command, account, signal),
+          openAccount: (account) => accounts.open(account, signal),
           logins: async () => (await import("../logins-of.ts")).loginsOf(command),
           openCluster: () => connectCluster(command, signal),
           connectionOptions: (to) => {
             if (to === "cluster") return [...connection, ...(allAccounts ? site : further)];
-            return [...connection, ...site.slice(1)];
+            return allAccounts ? [...connection, ...site.slice(1)] : accounts.flagsFor(to.account, view.facts.streams);
           },
         };
         const view = new RepositoryView(
           repository,
-          () => ({
+          (facts, account) => ({
             repository: repositoryWords(place),
-            connection,
+            connection: allAccounts || account === null ? connection : accounts.flagsFor(account, facts.streams),
             site,
             asOf,
           }),
@@ -117,13 +118,6 @@ const addressRenderer: Renderer<string, string> = {
   eventJson: (address) => printJson({ type: "page", address }),
   json: (address, exitCode) => printSummary("web", exitCode, { address }),
 };
-
-/** Throws USAGE where the connection leads to another account. */
-async function openAccount(command: Command, account: string, signal: AbortSignal): Promise<Session> {
-  const { loginsOf } = await import("../logins-of.ts");
-  const { openNamedAccount } = await import("../../jetstream/accounts/connect-accounts.ts");
-  return await openNamedAccount({ signal }, loginsOf(command), { identity: account, purpose: "restore" });
-}
 
 function registerUser(parent: Command): void {
   const command = parent

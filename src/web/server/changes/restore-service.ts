@@ -139,8 +139,10 @@ export class RestoreService implements AsyncDisposable {
     // A folder that has gone would look like a repository without snapshots.
     await this.#repository.checkPlace();
     const selected = await selectBackups(this.#repository, wanted);
+    const repositoryOptions = await this.#repositoryOptions();
+    // Call this only after connecting, which finds out the flags that lead to the account.
+    const command = (): string => this.#commandOf(request, repositoryOptions);
     const about = {
-      command: this.#commandOf(request, await this.#repositoryOptions()),
       plan: randomBytes(8).toString("hex"),
       confirm: keys.length > 1 ? countText(keys.length, "stream") : (request.as ?? stream),
     };
@@ -165,6 +167,7 @@ export class RestoreService implements AsyncDisposable {
       const warnings = [`${what}: ${error.message}. The command below runs its own checks.`];
       return {
         ...about,
+        command: command(),
         plan: "",
         warnings,
         refusals: [],
@@ -173,7 +176,7 @@ export class RestoreService implements AsyncDisposable {
     }
     const { jobSteps: steps, ...planned } = plannedOf(results, request, chosen);
     const target = addressLines(results.flatMap(({ plan }) => plan ?? []));
-    const document = { ...about, ...planned, target, found: foundTexts(chosen) };
+    const document = { ...about, command: command(), ...planned, target, found: foundTexts(chosen) };
     if (planned.refusals.length === 0) {
       this.#open = { chosen, request, document, steps, until: this.#clock.monotonic() + planMs };
     }
