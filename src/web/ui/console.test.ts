@@ -9,6 +9,7 @@ import { badDay } from "../../../test/support/page/scenes.ts";
 import { StandInServer } from "../../../test/support/page/stand-in-server.ts";
 import { openModeStep, type View, views } from "../../../test/support/page/views.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
+import type { StreamDocument } from "../server/api.ts";
 
 const axeSource = readFileSync(new URL(import.meta.resolve("axe-core/axe.min.js")), "utf8");
 const findViolations = `axe.run({ resultTypes: ["violations"] }).then(({ violations }) => violations
@@ -93,6 +94,20 @@ it("the operations console", async (t) => {
     await open({ ...stream, hash: `${stream.hash}?at=${new Date().toISOString()}`, act: openModeStep });
     await page.getByText("run a backup first").waitFor();
     assert.ok(await button("Back up now").isEnabled());
+  });
+
+  await t.test("keeps the confirmed time if a backup runs before the plan", async () => {
+    await open({ ...stream, act: openModeStep });
+    const before = badDay["GET streams/APP/ORDERS"] as StreamDocument;
+    const row = { ...before.row, safeUntil: new Date().toISOString(), messages: 777_777 };
+    server.answers = { ...badDay, "GET streams/APP/ORDERS": { ...before, row } };
+    await eventually(() => assert.ok(server.events.isHeard));
+    server.events.send("overview", {});
+    await page.getByText("777,777").waitFor();
+    await page.getByLabel("Replace the existing").check();
+    await button("Show the plan").click();
+    await page.getByText("Planned changes").waitFor();
+    assert.deepEqual(server.orders[0]?.body, { ...address, at: before.row.safeUntil, as: null, replace: true });
   });
 
   await t.test("plans an undo again when an option changes", async () => {

@@ -147,7 +147,7 @@ describe("a restore on the page", () => {
     assert.equal((await readStream(server.nc, "ORDERS")).messages.length, 42);
   });
 
-  it("leaves a key deleted that was deleted after the loss, as the command does", widens, async () => {
+  it("leaves a key deleted that was deleted after the loss, as the command does", async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     const { nc } = story.server;
     process.env.XDG_STATE_HOME = story.server.path("state");

@@ -9,6 +9,9 @@ import type { ExecutedRestore } from "../../../restore/send/execute-restore.ts";
 import { countText, shortNameList, timeText } from "../../../text/text.ts";
 import type { RunningJob } from "./jobs.ts";
 
+/** An indented line, such as a consumer's duplicates, is ambiguous without the line above it. */
+const nestedLineBreak = /\n {4,}/g;
+
 const linesOf = (text: string): readonly string[] =>
   text.replaceAll(` (use ${Flag.json} for the full list)`, "").trim().split(/\n */);
 
@@ -22,7 +25,10 @@ export function describePlanSteps(plan: RestorePlan, account: string): readonly 
   if (merge) {
     // The page shows changes and warnings apart from the steps, and has the stream's name in its title.
     const [head = "", ...lines] = linesOf(
-      mergePlanText({ ...plan, changes: [], warnings: [] }, { ...merge, mayAppend: false }),
+      mergePlanText({ ...plan, changes: [], warnings: [] }, { ...merge, mayAppend: false }).replace(
+        nestedLineBreak,
+        " ",
+      ),
     );
     return head === `Stream "${stream}":` ? lines : [head.replace(/:$/, "."), ...lines];
   }
@@ -103,9 +109,14 @@ export function showEvent(event: StreamRestoreEvent, job: RunningJob): void {
   }
 }
 
-/** Sentences as one paragraph. Each warning begins a line of its own. Pure. */
+const remarkLabel = /^(?:warning|note|wrong|action required):/i;
+
+/** Sentences as one paragraph. Each warning gets a line of its own. Pure. */
 export const resultLines = (sentences: readonly string[]): string =>
-  sentences.reduce((text, next) => text + (/^(?:warning|note|wrong|action required):/i.test(next) ? "\n" : " ") + next);
+  sentences.reduce((text, next) => {
+    const startsLine = remarkLabel.test(next) || remarkLabel.test(text.split("\n").at(-1) ?? "");
+    return text + (startsLine ? "\n" : " ") + next;
+  });
 
 /** What a restore did, in some sentences. Pure. */
 export function resultText(done: ExecutedRestore): string {

@@ -3,7 +3,7 @@ export function NotAllowed({ action, change }: { readonly action: string; readon
   return (
     <p class="soft">
       {action} is disabled in the web UI. To enable it, add <code>allow: [{change}]</code> under <code>web</code> in the
-      configuration file.
+      configuration file, and sign in to the agent's web UI.
     </p>
   );
 }

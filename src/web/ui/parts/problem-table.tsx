@@ -86,10 +86,13 @@ function ProblemRow({ problem }: { readonly problem: Problem }) {
           <div>
             {loss && (
               <button type="button" class="main" onClick={() => location.assign(loss.undoLink)}>
-                Undo<span class="unseen"> data loss in {scope}</span>
+                {loss.isTail ? "Restore older messages" : "Undo"}
+                <span class="unseen">
+                  {loss.isTail ? " of" : " data loss in"} {scope}
+                </span>
               </button>
             )}
-            {loss?.releaseCommand && toggle("accept", problem.isTail ? "Discard older messages" : "Accept the loss")}
+            {loss?.releaseCommand && toggle("accept", problem.isTail ? "Discard them" : "Accept the loss")}
             {view && (
               <a class="button" href={linkTo([view.path])}>
                 Open {view.name}

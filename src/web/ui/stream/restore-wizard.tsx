@@ -104,7 +104,10 @@ function ModeAndPlan({ stream, at, mayRestore, onBack }: Props & { readonly onBa
   // A plan keeps its time and mode, even if a newer backup arrives while the operator reads it.
   const [planned, setPlanned] = useState<{ plan: RestorePlanDocument; at: string; label: string }>();
   const { run, isRunning, trouble } = useAction();
-  const time = at ?? row.safeUntil;
+  const [confirmedTime] = useState(at ?? row.safeUntil);
+  // A newer backup may contain what the operator wants to roll back. A merge removes nothing, so it can use that one.
+  const usesLatest = at === null && (mode === "merge" || row.safeUntil === confirmedTime);
+  const time = usesLatest ? row.safeUntil : confirmedTime;
   const createPlan = (append?: boolean): Promise<void> =>
     run(async () => {
       setPlanned(undefined);
@@ -112,7 +115,7 @@ function ModeAndPlan({ stream, at, mayRestore, onBack }: Props & { readonly onBa
       const revert: UndoRequest = { ...address, to: time };
       const restore: RestoreRequest = {
         ...address,
-        at,
+        at: usesLatest ? null : time,
         as: mode === "copy" ? copyName : null,
         replace: mode === "replace",
         merge: mode === "merge" || undefined,
@@ -142,7 +145,7 @@ function ModeAndPlan({ stream, at, mayRestore, onBack }: Props & { readonly onBa
       <RestoreStepper current="Mode" />
       <p>
         Point in time: <Time at={time} isFull />
-        {at === null && " (latest backup)"}
+        {usesLatest && " (latest backup)"}
       </p>
       {time > row.safeUntil && row.vanishedAt === null && (
         <div class="note late">
