@@ -15,12 +15,14 @@ import {
 import { sketchProbe } from "../../../test/support/sketch-cluster.ts";
 import { sketchConsumer } from "../../../test/support/sketch-consumer.ts";
 import { before, now, rememberingServer, three, whole } from "../../../test/support/sketch-situation.ts";
+import { TestClock } from "../../../test/support/test-clock.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { allStreams, type Probe, streamIn } from "../state/cluster-state.ts";
-import { isKnown, type Known } from "../state/known.ts";
+import { isKnown, type Known, knownOr } from "../state/known.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import type { ObservedStream } from "../state/observed-stream.ts";
-import { type ObserveOptions, observeCluster } from "./observe-cluster.ts";
+import { peerIdOf } from "../state/peer-id.ts";
+import { type ObserveOptions, observeCluster, readClusterState } from "./observe-cluster.ts";
 
 /** Replies by subject. An error is thrown, and a function gets the request's body. Other subjects time out. */
 type Replies = Readonly<Record<string, unknown>>;
@@ -75,6 +77,7 @@ function connect(changes: Replies): ObserveOptions {
   const connection = {
     info: {
       server_id: "n1",
+      client_id: 7,
       server_name: "n1",
       cluster: "C",
       jetstream: true,
@@ -271,6 +274,7 @@ describe("a probe", () => {
       allStreams(result).map(({ name }) => name),
       ["ONE", "ORDERS"],
     );
+    assert.equal(result.sight.allServersAnswered, false);
     assert.partialDeepStrictEqual(result.servers[2], { name: "n3", answers: false, lastSeen: created });
   });
 
@@ -299,6 +303,20 @@ decisionTable(
   "an account that does not report its name",
   async (replies: Replies) => shown((await probe({ "$SYS.REQ.USER.INFO": { data: {} }, ...replies })).sight.account),
   {
+    "is looked up by its connection": [
+      {
+        "$SYS.REQ.USER.INFO": timeout,
+        "n1.CONNZ": {
+          data: {
+            connections: [
+              { cid: 6, account: "APP" },
+              { cid: 7, account: "SHOP" },
+            ],
+          },
+        },
+      },
+      "SHOP",
+    ],
     "is recognised by its streams": [{}, "APP"],
     "is not guessed from stream names": [{ "STREAM.INFO.ONE": { ...info, created: recreatedAt } }, "not-told"],
     "is not guessed from some of its streams": [
@@ -346,6 +364,10 @@ decisionTable(
       },
       [[true, 1, "n2", 5, 6]],
     ],
+    "are listed even if the stream does not respond": [
+      { "STREAM.INFO.ONE": timeout, "CONSUMER.INFO.ONE.work": worker(5) },
+      [[true, 1, "n2", 5, 6]],
+    ],
     "have no position without a leader": [
       { "n1.JSZ": jsz({ consumer_detail: [worker(0, "")] }) },
       [[true, 1, null, "not-told", undefined]],
@@ -381,3 +403,61 @@ decisionTable(
     "is skipped without permission": [{ "STREAM.MSG.GET.ONE": denied }, undefined],
   },
 );
+
+it("the leader's report of a peer defaults to neither current nor offline", async () => {
+  const replicas = [
+    { name: "n2", active: 5e9, lag: 3 },
+    { name: "n3", peer: "id" },
+    { name: "n4", offline: true, current: true },
+  ];
+  const { leader, peers } = await probeStream({ "STREAM.INFO.ONE": { ...info, cluster: { ...cluster, replicas } } });
+  assert.equal(leader, null);
+  assert.deepEqual(knownOr(peers, []).slice(1, 3), [
+    { name: "n2", peer: peerIdOf("n2"), standing: { current: false, offline: false, activeMs: 5_000, lag: 3 } },
+    { name: "n3", peer: "id", standing: { current: false, offline: false, activeMs: null, lag: 0 } },
+  ]);
+});
+
+it("a follower's response neither hides a replica nor sets the creation time", async () => {
+  const response = { ...info, created: recreatedAt, cluster: { replicas: [{ name: "n2" }] } };
+  assert.equal((await probeStream({ "STREAM.INFO.ONE": response })).created, created);
+  const { peers } = await probeStream({ "STREAM.INFO.ONE": response, "n1.JSZ": jsz(unled), "n2.JSZ": jsz(unled) });
+  assert.deepEqual(
+    knownOr(peers, []).map(({ name }) => name),
+    ["n1", "n2"],
+  );
+});
+
+decisionTable(
+  "the meta group's size, and the sizes that servers claim",
+  async (leader: string) => {
+    const report = (size: number) => ({
+      data: { meta_cluster: { leader, cluster_size: size, replicas: [{ name: "n1", current: true }] } },
+    });
+    return shown((await probe({ "n1.JSZ": report(5), "n2.JSZ": report(2) })).meta, ({ size, claims }) => [
+      size,
+      claims.map((claim) => claim.size),
+    ]);
+  },
+  { "with a leader": ["n2", [2, [5, 2]]], "without a leader": ["", [5, [5, 2]]] },
+);
+
+it("a silent member without streams is still in the probe", async () => {
+  const { servers } = await probe({ ...noReplicas, PING: [ping("n1")], "STREAM.NAMES": { total: 0 } });
+  assert.deepEqual(
+    servers.map(({ answers }) => answers),
+    [true, false],
+  );
+});
+
+it("the second probe starts 12 seconds after the first", async () => {
+  const clock = new TestClock();
+  const onWait = (ms: number): void => void setImmediate(() => clock.advance(ms));
+  const { earlier, later } = await readClusterState({ ...connect({}), clock, onWait });
+  assert.equal(Date.parse(later.takenAt) - Date.parse(earlier?.takenAt ?? ""), 12_000);
+});
+
+it("a single probe is never passed off as two", async () => {
+  for (const options of [{ gapMs: 0 }, { enough: () => true }])
+    assert.equal((await readClusterState({ ...connect({}), ...options })).earlier, null);
+});

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { planLines, planOf, stepOf } from "../../../test/support/check-plan.ts";
 import { decisionTable } from "../../../test/support/decision-table.ts";
-import { firstStream, viewFor, withAccount } from "../../../test/support/situation-parts.ts";
+import { firstStream, viewFor, withAccount, withShop } from "../../../test/support/situation-parts.ts";
 import {
   backup,
   before,
@@ -194,6 +194,7 @@ const byBackup = { memory: [], backups: [inRepository(reference)] };
 const withConsumers = (...consumers: ObservedConsumer[]) => ({ streams: [{ ...whole(), consumers }] });
 const intactEarlier = { earlier: withAccount(withConsumers(observed({}))) };
 const bystander = { ...observed({}), name: "other" };
+const { progress: _progress, ...untracked } = observed({});
 const orders = remembered("ORDERS", three, { consumers: [inLedger("old")] });
 
 decisionTable(
@@ -216,6 +217,10 @@ decisionTable(
       [],
     ],
     "do not depend on other streams' losses": [{ memory: [orders, remembered("OTHER", three)] }, ["work"]],
+    "do not depend on a namesake's loss": [
+      { memory: [orders, { ...orders, account: "SHOP" }], later: withShop([]) },
+      ["work"],
+    ],
     "exclude one recreated after the backup": [{ ...byBackup, ...withConsumers(observed(recreated)) }, []],
     "ignore another account's backup": [{ memory: [], backups: [{ ...inRepository(reference), account: "SHOP" }] }, []],
     "ignore a backup that is newer than the first probe": [
@@ -251,7 +256,17 @@ decisionTable(
   },
   {
     "stays open while it is behind": [observed(at(49, 49)), "open"],
+    "stays open while it does not respond": [{ ...untracked, delivered: { unseen: "no-answer" } }, "open"],
     "closes when it has caught up": [observed(at(50, 50)), "closed"],
     "closes when it is recreated": [observed({ ...at(0, 0), created: before(5_000) }), "closed"],
   },
 );
+
+it("a resettable neighbour does not permit a rebuild that resets a memory consumer", () => {
+  const resettable = { ...observed({ startsAtEnd: false }), name: "first" };
+  const inMemory = { ...observed({ isInMemory: true }), name: "cache" };
+  assert.deepEqual(
+    planLines(situation(observed(skipped), withConsumers(resettable, observed(skipped), inMemory))),
+    question,
+  );
+});

@@ -7,12 +7,14 @@ import {
   firstStream,
   ledgerEntry,
   liveStream,
+  noAnswer,
   owed,
   recreatedAt,
   replicaAt,
   type Scenario,
   startingServer,
   stepFor,
+  stepStates,
   stepsFor,
   streamSettings,
   viewFor,
@@ -23,9 +25,11 @@ import { sketchPeer } from "../../../test/support/sketch-cluster.ts";
 import {
   backup,
   before,
+  mirrorOf,
   n3Gone,
   now,
   remembered,
+  rememberingServer,
   replicated,
   shortOfN3,
   three,
@@ -34,6 +38,7 @@ import {
 } from "../../../test/support/sketch-situation.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import type { ObservedReplica, ObservedStream } from "../state/observed-stream.ts";
+import { peerIdOf } from "../state/peer-id.ts";
 import { pendingBackup } from "../state/pending-restores.ts";
 import { planLeaderless } from "./plan-leaderless.ts";
 import { defaultThresholds } from "./plan-request.ts";
@@ -294,3 +299,116 @@ describe("the steps that replace a lost stream", () => {
     assert.deepEqual(waits(withShop([copy], { unseen: "no-account-credential" })), []);
   });
 });
+
+it("the removal of a stream's peer names that peer, and needs confirmation", () => {
+  const emptiedPeer = {
+    ...degraded,
+    version: "2.14.6",
+    streams: [replicated("ONE", ["+n1", "+n2", "xn3"], null, { replicas: [replicaAt("n1", 500), replicaAt("n2", 0)] })],
+  };
+  const stalePeer = { streams: [stale("ONE")], ledger: rememberingServer("n9", 90_000, 60_000) };
+  for (const [server, scenario] of Object.entries({ n2: emptiedPeer, n9: stalePeer })) {
+    const { target, safe } = stepFor(scenario, `peer-remove:APP/ONE>${server}`);
+    assert.deepEqual(
+      [target, safe],
+      [{ server, peer: peerIdOf(server), account: "APP", stream: "ONE", consumer: null }, false],
+    );
+  }
+});
+
+it("a stale peer is not removed during an election", () => {
+  assert.ok(
+    !stepsFor({ streams: [replicated("A", ["+n1", "+n2", "xn9"], null)] }).some(({ kind }) => kind === "peer-remove"),
+  );
+});
+
+it("a salvage must reach the survivor's last sequence", () => {
+  assert.equal(stepFor(belowQuorum({ allowDirect: true }), "salvage:APP/ONE").arguments.lastSeq, 500);
+});
+
+it("a stream whose leader just died is salvaged before the meta quorum is lowered", () => {
+  const streams = [replicated("ONE", ["+n1", "-n2", "-n3"], "n2", { allowDirect: true })];
+  assert.deepEqual(
+    stepFor({ servers: ["n1", "!n2", "!n3"], words: { gone: ["n2", "n3"] }, streams }, "meta-rescue:meta").after,
+    ["salvage:APP/ONE"],
+  );
+});
+
+describe("a drain", () => {
+  it("needs a spare server even if fewer replicas are accepted", () => {
+    for (const version of ["2.10.27", "2.15.1"]) {
+      const steps = stepsFor({ version, streams: [whole()], words: { drain: ["n3"], withoutSpare: true } });
+      assert.deepEqual(steps.find(({ kind }) => kind === "move" || kind === "evacuate")?.after, [
+        "add-node:in cluster C",
+      ]);
+    }
+  });
+
+  it("empties and stops one server at a time", () => {
+    const steps = stepsFor({ streams: [liveStream(5)], words: { drain: ["n1", peerIdOf("n2")] } });
+    assert.deepEqual(
+      steps.map(({ id, after }) => [id, ...after]),
+      [
+        ["evacuate:n1"],
+        ["wait:empty:n1", "evacuate:n1"],
+        ["ask:stop:n1", "wait:empty:n1"],
+        ["ask:stop:n2", "ask:stop:n1"],
+      ],
+    );
+  });
+
+  it("does not start while a stream lacks a replica", () => {
+    assert.deepEqual(
+      stepStates({ streams: [replicated("A", ["+n1", "+n2", "+n3"], "n1", { wanted: 5 })], words: { drain: ["n1"] } }),
+      ["add-node:in cluster C ready"],
+    );
+  });
+});
+
+decisionTable(
+  "an account that could not be opened",
+  (released: string) =>
+    stepStates({
+      words: { released: [released] },
+      later: (probe) => ({
+        ...probe,
+        sight: { ...probe.sight, unopened: [{ account: "SHOP", reason: "", hint: "" }] },
+      }),
+    }),
+  {
+    "is skipped if all of it is released": ["SHOP/*", []],
+    "is reported if only one stream is": ["SHOP/ONE", ["ask:account SHOP blocked"]],
+  },
+);
+
+decisionTable(
+  "an unlisted account blocks a removal",
+  (released: string) =>
+    stepFor(
+      { ...degraded, later: withShop([], noAnswer), words: { gone: ["n3"], released: [released] } },
+      "peer-remove:n3",
+    ).state,
+  {
+    "unless all of it is released": ["SHOP/*", "ready"],
+    "if only one stream is": ["SHOP/ONE", "blocked"],
+    "if another account is": ["SHOPS/*", "blocked"],
+  },
+);
+
+decisionTable(
+  "the restore of a lost mirror's origin waits",
+  (mirror: ObservedStream) =>
+    stepFor(
+      {
+        streams: [mirrorOf("ONE", mirror)],
+        memory: [ledgerEntry(), remembered("COPY", ["n1"], { deletedAt: now })],
+        backups: [backup("ONE"), backup("COPY")],
+        words: { ifExists: "merge" },
+      },
+      "restore:APP/ONE",
+    ).after,
+  {
+    "for the deletion of the mirror's stub": [liveStream(0, { name: "COPY" }), ["delete-stub:APP/COPY"]],
+    "for nothing if the mirror is merged": [liveStream(0, { name: "COPY", created: recreatedAt }), []],
+  },
+);

@@ -20,7 +20,7 @@ import {
   withAccount,
   withShop,
 } from "../../../test/support/situation-parts.ts";
-import { sketchProbe } from "../../../test/support/sketch-cluster.ts";
+import { sketchProbe, sketchServer } from "../../../test/support/sketch-cluster.ts";
 import { consumer } from "../../../test/support/sketch-health.ts";
 import { type Moment, observed, story, time, wellUntil400 } from "../../../test/support/sketch-power-cut.ts";
 import {
@@ -36,10 +36,11 @@ import {
 } from "../../../test/support/sketch-situation.ts";
 import { acceptStreams } from "./accept-streams.ts";
 import { allStreams, clusterStateOf } from "./cluster-state.ts";
+import { markToCheck } from "./continuity.ts";
 import { deletedStreams } from "./deleted-streams.ts";
-import { emptyLedger, type Ledger, type LedgerStream, withoutBaseline } from "./ledger.ts";
+import { emptyLedger, type Ledger, type LedgerStream, withChecks, withoutBaseline } from "./ledger.ts";
 import { mergeLedger } from "./merge-ledger.ts";
-import type { ObservedReplica, StreamCounters } from "./observed-stream.ts";
+import type { ObservedReplica, ObservedStream, StreamCounters } from "./observed-stream.ts";
 import {
   isRestored,
   notePendingRestores,
@@ -50,7 +51,7 @@ import {
   withSnapshot,
 } from "./pending-restores.ts";
 import { pendingStreams, recordedWork, withSharedWork } from "./pending-work.ts";
-import { isRestoredOnRequest } from "./stream-losses.ts";
+import { isRestoredOnRequest, streamLosses } from "./stream-losses.ts";
 
 const rolledBack: Moment = { at: 30, lastSeq: 300, lastAt: -50 };
 const confirmed = [rolledBack, { ...rolledBack, at: 32 }];
@@ -79,6 +80,15 @@ decisionTable(
     "is shown by the first message's time": [[{ ...refilled, firstAt: 25 }], "certain 1-400"],
     "is suspected if the first message changed": [[{ ...refilled, firstAt: -99 }], "suspected null-400"],
     "closes when the lost messages reappear": [[...confirmed, kept(400)], "none"],
+    "closes if the first of them reappears and no sequence was reused": [[...confirmed, kept(301)], "none"],
+    "is confirmed if a consumer stays ahead": [
+      [30, 32].map((at) => ({ ...restarted, at, changes: delivered("work", 401) })),
+      "certain 401-401",
+    ],
+    "is confirmed by reuse while a follower is ahead": [
+      [{ ...reused, changes: { replicas: [replicaAt("n2", 411, "n1")] } }],
+      "certain 301-400",
+    ],
     "stays open if they do not": [[...confirmed, kept(300)], "certain 301-400"],
     "stays open if they cannot be read": [[...confirmed, { ...refilled, check: noAnswer }], "certain 301-400"],
     "stays open if they were not read": [[...confirmed, refilled], "certain 301-400"],
@@ -180,6 +190,20 @@ decisionTable(
     "an empty memory stream with unknown replicas": [
       { ...inMemory, streams: [liveStream(0, { replicas: noAnswer })] },
       "emptied false",
+    ],
+    "a successor that rolled back": [
+      {
+        memory: [ledgerEntry({ anew: { created: recreatedAt, counters: counters(9), countersAt: before(12_000) } })],
+        streams: [liveStream(8, { created: recreatedAt })],
+      },
+      "went-back true",
+    ],
+    "a consumer without a known position": [
+      {
+        memory: [ledgerEntry({ consumers: [ledgerConsumer("billing")] })],
+        streams: [liveStream(500, { consumers: [{ ...consumer, ackFloor: noAnswer }] })],
+      },
+      "",
     ],
     "recreated without a leader": [
       { streams: [liveStream(0, { created: recreatedAt, leader: null })] },
@@ -361,4 +385,83 @@ it("every kind of unfinished work is pending, and changes what is shared", () =>
   assert.deepEqual(pendingStreams(ledgerWith({ owedConsumers: [] })), []);
   assert.notEqual(recordedWork(rememberingServer("n3", 9, 0)(emptyLedger)), recordedWork(emptyLedger));
   assert.equal(recordedWork(rememberingServer("n3", 9, null)(ledgerWith({}))), recordedWork(emptyLedger));
+});
+
+it("a check against another baseline does not advance the baseline", () => {
+  assert.equal(
+    story({ ...refilled, check: { seq: 399, keptSeq: 399, reused: null } }).ledger.streams[0]?.counters?.lastSeq,
+    400,
+  );
+});
+
+it("on a standalone server, a loss closes only when the counters have caught up", () => {
+  const isOpenAfter = (moment: Moment): boolean => {
+    const probe = observed(moment);
+    return streamLosses(
+      story(...confirmed).ledger,
+      clusterStateOf({ ...probe, sight: { ...probe.sight, standalone: true } }),
+    ).has("APP/ORDERS");
+  };
+  assert.deepEqual([{ ...rolledBack, at: 50 }, refilled].map(isOpenAfter), [true, false]);
+});
+
+decisionTable(
+  "messages are compared with the ledger",
+  ({
+    stream = liveStream(500, { state: newEnd(500) }),
+    restartedServer,
+    ...entry
+  }: Partial<LedgerStream> & { stream?: ObservedStream; restartedServer?: string }) => {
+    const servers = three.map((name) => sketchServer(name, name === restartedServer ? { id: "new" } : {}));
+    return (
+      markToCheck(
+        { ...emptyLedger, servers: runningServers },
+        ledgerEntry({ servers: ["n2"], counters: oldMessages(500), ...entry }),
+        stream,
+        { servers },
+      ) !== null
+    );
+  },
+  {
+    "not by default": [{}, false],
+    "after its server restarted": [{ restartedServer: "n2" }, true],
+    "not after another one did": [{ restartedServer: "n1" }, false],
+    "not for a memory stream": [{ restartedServer: "n2", storage: "memory" }, false],
+    "not without a state": [{ restartedServer: "n2", stream: unanswered("ONE") }, false],
+    "while a loss is open": [{ loss: openLoss }, true],
+    "if the stream ends earlier": [{ stream: liveStream(499, { state: newEnd(499) }) }, true],
+  },
+);
+
+function newEnd(lastSeq: number): StreamCounters {
+  return { ...oldMessages(lastSeq), lastTime: now };
+}
+
+it("a pending restore is recorded beside a namesake in another account", () => {
+  const { streams } = notePendingRestores(
+    ledgerWith({ account: "SHOP" }),
+    [{ ...target, backup: owed, lacks: null }],
+    "",
+    now,
+  );
+  assert.deepEqual(
+    streams.map((entry) => [entry.account, entry.owed]),
+    [
+      ["APP", owed],
+      ["SHOP", undefined],
+    ],
+  );
+});
+
+it("a new safety backup changes what is shared", () => {
+  const ledger = ledgerWith({ owed });
+  assert.notEqual(recordedWork(withSnapshot(ledger, target, "held")), recordedWork(ledger));
+});
+
+it("merging ledgers keeps the manual checks that were never shared", () => {
+  const withCheck = (step: string): Ledger => withChecks(emptyLedger, [{ step, text: "", hint: "" }]);
+  const checksAfter = (local: Ledger) =>
+    withSharedWork(local, withCheck("remote"), { isOpen: true }).checks?.map(({ step }) => step);
+  assert.deepEqual(checksAfter(withCheck("local")), ["remote", "local"]);
+  assert.deepEqual(checksAfter({ ...withCheck("local"), shared }), ["remote"]);
 });
