@@ -34,8 +34,10 @@ export const aheadText = (origin: string, lastSeqs: { readonly mirror: number; r
 const probeMs = 60_000;
 
 /**
- * The mirrors that are ahead of their origins, by the counters alone. A probe may see a mirror a moment after its
- * origin, so the mirror must have been that far before the origin was asked. Pure.
+ * The mirrors whose last sequence is beyond their origin's. Pure.
+ *
+ * A probe races with publishers: it may read the origin first, and the mirror after more messages have arrived. A
+ * mirror therefore counts only if the earlier probe or the age of its last message rules that race out.
  */
 export function mirrorsAhead({ earlier, later }: ClusterState, pairs = mirrorPairs(later)): readonly DifferingMirror[] {
   return pairs.flatMap(({ mirror: { account, name, state }, origin }) => {
@@ -43,8 +45,8 @@ export function mirrorsAhead({ earlier, later }: ClusterState, pairs = mirrorPai
     const before = streamIn(earlier, account, name)?.state;
     const wasAhead = before !== undefined && isKnown(before) && before.lastSeq > origin.state.lastSeq;
     const lastMessageMs = Date.parse(state.lastTime ?? "");
-    const predatesProbe =
-      lastMessageMs < Date.parse(origin.state.lastTime ?? "") || lastMessageMs < Date.parse(later.takenAt) - probeMs;
+    const isOlderThanOriginEnd = lastMessageMs < Date.parse(origin.state.lastTime ?? "");
+    const predatesProbe = isOlderThanOriginEnd || lastMessageMs < Date.parse(later.takenAt) - probeMs;
     const text = aheadText(origin.name, { mirror: state.lastSeq, origin: origin.state.lastSeq });
     return wasAhead || predatesProbe ? [{ account, stream: name, text }] : [];
   });

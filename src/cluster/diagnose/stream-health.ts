@@ -1,3 +1,7 @@
+/**
+ * Classifies each stream for the planner. The main task is to find its group, the servers that host its replicas. A
+ * dead stream reports none, so the ledger's last record is used, unless a running server contradicts it.
+ */
 import type {
   ClusterState,
   ObservedPeer,

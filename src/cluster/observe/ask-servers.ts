@@ -24,43 +24,45 @@ export async function pingServers(
   const answers = new Map<string, StatszAnswer>();
   const { signal } = context;
   const clock = clockOf(context);
-  const asked = clock.monotonic();
-  let stopTimer: (() => void) | undefined;
-  let stopLimit: (() => void) | undefined;
+  const askedAt = clock.monotonic();
+  let cancelGraceTimer: (() => void) | undefined;
+  let cancelDeadline: (() => void) | undefined;
   try {
     const maxWait = firstAnswerMs + longestMs;
     const replies = await system.requestMany("$SYS.REQ.SERVER.PING", "", { strategy: "timer", maxWait });
     const stop = (): void => (replies as { stop?(): void }).stop?.();
     for await (const reply of replies) {
       signal?.throwIfAborted();
-      stopLimit ??= systemClock.after(longestMs, stop);
+      cancelDeadline ??= systemClock.after(longestMs, stop);
       const answer = reply.json<StatszAnswer>();
       answers.set(answer.server.id, answer);
-      if (knownServers(answers) <= answers.size) break;
+      if (reportedServerCount(answers) <= answers.size) break;
       const names = new Set([...answers.values()].map(({ server }) => server.name));
-      if (stopTimer === undefined && expected && expected.size > 0 && [...expected].every((name) => names.has(name))) {
+      const haveExpectedAnswered =
+        expected !== undefined && expected.size > 0 && [...expected].every((name) => names.has(name));
+      if (cancelGraceTimer === undefined && haveExpectedAnswered) {
         // The others get as much time again as the slowest expected server took.
-        const more = Math.max(shortestMomentMs, 2 * (clock.monotonic() - asked));
-        stopTimer = clock.after(more, stop);
+        const graceMs = Math.max(minGraceMs, 2 * (clock.monotonic() - askedAt));
+        cancelGraceTimer = clock.after(graceMs, stop);
       }
     }
   } catch (error) {
     if (signal?.aborted) throw new RelightError("CANCELLED", "the cluster check was cancelled", { cause: error });
     if (answers.size === 0) return whyUnknown(error);
   } finally {
-    stopTimer?.();
-    stopLimit?.();
+    cancelGraceTimer?.();
+    cancelDeadline?.();
   }
   if (answers.size === 0) return { unseen: "no-answer", detail: "no server responded on the system account" };
   return [...answers.values()].sort((a, b) => a.server.name.localeCompare(b.server.name));
 }
 
-const shortestMomentMs = 200;
+const minGraceMs = 200;
 /** A slow link or a busy host delays all answers alike, which says nothing about any server. */
 const firstAnswerMs = 3_000;
 
 /** The number of servers that those which answered know; infinite: they are too old to say. */
-function knownServers(answers: ReadonlyMap<string, StatszAnswer>): number {
+function reportedServerCount(answers: ReadonlyMap<string, StatszAnswer>): number {
   return Math.max(...[...answers.values()].map(({ statsz }) => statsz?.active_servers ?? Number.POSITIVE_INFINITY));
 }
 
@@ -88,8 +90,8 @@ export function whyUnknown(error: unknown): Unknown {
   const text = error instanceof Error ? error.message : String(error);
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause.message : "";
   if (/permissions? violation/i.test(`${text} ${cause}`)) return { unseen: "forbidden", detail: cause || text };
-  const nobody = /no ?responders/i.test(`${(error as Error)?.name} ${text}`);
-  if (nobody || (error instanceof RequestError && error.isNoResponders())) {
+  const hasNoResponders = /no ?responders/i.test(`${(error as Error)?.name} ${text}`);
+  if (hasNoResponders || (error instanceof RequestError && error.isNoResponders())) {
     return { unseen: "refused", detail: "no responders (the user is not in the system account)" };
   }
   return { unseen: "no-answer", detail: text };

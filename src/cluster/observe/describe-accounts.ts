@@ -62,6 +62,7 @@ async function describeAccount(
   const { api, view } = asked ?? {};
   const standaloneServers = isKnown(system) ? system.alone : [];
   const names = view ? trustedNames(standaloneServers, view.names) : ({ unseen: "no-account-credential" } as const);
+  // A standalone server in the same domain can answer in the cluster's place. Ignore the streams that only it has.
   const clusterResponses = [...(view?.streams ?? [])].filter(
     ([name, { info }]) => replicasByStream.has(name) || !isFromStandalone(standaloneServers, info),
   );
@@ -117,13 +118,13 @@ function trustedNames(standaloneServers: readonly string[], names: Known<readonl
 export function ownAccount(system: Known<SystemView>, { account, streams }: AccountView): Known<string> {
   if (isKnown(account)) return account;
   const answeredStreams = [...streams].flatMap(([name, { info }]) => (info ? [{ name, created: info.created }] : []));
-  const matchingAccounts = [...indexReplicas(system)].filter(([, accountReplicas]) =>
-    answeredStreams.every(({ name, created }) =>
-      accountReplicas.get(name)?.some(({ detail }) => detail.created === created),
-    ),
-  );
-  const [only] = matchingAccounts;
-  return answeredStreams.length > 0 && matchingAccounts.length === 1 && only ? only[0] : account;
+  if (answeredStreams.length === 0) return account;
+  const hasAllStreams = (replicas: ReadonlyMap<string, readonly StreamReplica[]>): boolean =>
+    answeredStreams.every(({ name, created }) => replicas.get(name)?.some(({ detail }) => detail.created === created));
+  const [match, ...otherMatches] = [...indexReplicas(system)]
+    .filter(([, replicas]) => hasAllStreams(replicas))
+    .map(([name]) => name);
+  return match !== undefined && otherMatches.length === 0 ? match : account;
 }
 
 type ReplicaIndex = Map<string, Map<string, StreamReplica[]>>;

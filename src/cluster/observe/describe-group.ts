@@ -34,6 +34,7 @@ export function describeGroup(reports: readonly MemberReport[]): ObservedGroup {
   const groupsWithQuorum = claimedGroups.filter(({ server, peers, quorum }) =>
     hasQuorumBehindIt(server, peers, quorum),
   );
+  // A claimant without a quorum is not the leader, but still has the best information on the peers.
   const [chosen] = groupsWithQuorum.length > 0 ? groupsWithQuorum : claimedGroups;
   const leader = groupsWithQuorum.length === 1 ? (chosen?.server ?? null) : null;
   if (chosen) return { leader, claimants, peers: chosen.peers };

@@ -19,6 +19,7 @@ export function describeMeta(servers: readonly ServerView[]): Known<ObservedMeta
   });
   const { leader, claimants, peers } = describeGroup(reports);
   const claims = answers.map(({ server, meta }): MetaClaim => {
+    // A server may know its leader only by the peer id.
     const reportedLeader = meta.leader ? identity({ name: meta.leader }) : null;
     const nameFromPeerId = answers.find((other) => peerIdOf(other.server) === reportedLeader?.peer)?.server;
     return { server, leader: reportedLeader?.name ?? nameFromPeerId ?? null, size: meta.cluster_size ?? 0 };

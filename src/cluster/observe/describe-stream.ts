@@ -78,9 +78,9 @@ function createdOf(
   leaderReplica: StreamReplica | undefined,
   details: readonly StreamReplica[],
 ): string | undefined {
-  if (info !== undefined && (leaderReplica?.detail.created === undefined || info.cluster?.leader === leader))
-    return info.created;
-  if (leaderReplica?.detail.created !== undefined) return leaderReplica.detail.created;
+  if (info !== undefined && info.cluster?.leader === leader) return info.created;
+  const created = leaderReplica?.detail.created ?? info?.created;
+  if (created !== undefined) return created;
   const reportedTimes = new Set(details.map(({ detail }) => detail.created));
   return reportedTimes.size === 1 ? [...reportedTimes][0] : undefined;
 }

@@ -54,17 +54,20 @@ export function withForeignOrigins(
   if (importers.length === 0) return accounts;
   // The origin itself need not exist: it may be lost, and about to be restored.
   const finder = new OriginFinder(importers, []);
-  const resolved = (copy: ObservedStream): ObservedStream => {
+  const withResolvedOrigins = (copy: ObservedStream): ObservedStream => {
     if (!isKnown(copy.config)) return copy;
-    const resolve = (origin: StreamOrigin): StreamOrigin => {
-      const originIdentity =
-        origin.external && finder.follow(accountIdentity(copy.account, domain), origin.external, origin.name);
-      return originIdentity && splitIdentity(originIdentity).domain === domain
-        ? { ...origin, account: splitIdentity(originIdentity).account }
-        : origin;
+    const resolveOrigin = (origin: StreamOrigin): StreamOrigin => {
+      if (!origin.external) return origin;
+      const identity = finder.follow(accountIdentity(copy.account, domain), origin.external, origin.name);
+      if (!identity) return origin;
+      const location = splitIdentity(identity);
+      return location.domain === domain ? { ...origin, account: location.account } : origin;
     };
     const { mirror, sources } = copy.config;
-    return { ...copy, config: { ...copy.config, mirror: mirror && resolve(mirror), sources: sources.map(resolve) } };
+    return {
+      ...copy,
+      config: { ...copy.config, mirror: mirror && resolveOrigin(mirror), sources: sources.map(resolveOrigin) },
+    };
   };
-  return accounts.map((account) => ({ ...account, streams: account.streams.map(resolved) }));
+  return accounts.map((account) => ({ ...account, streams: account.streams.map(withResolvedOrigins) }));
 }

@@ -8,7 +8,9 @@ import type { View } from "./view.ts";
 export function copiesAmong(givenUp: readonly GivenUpStream[], { backups, memory }: View): readonly GivenUpStream[] {
   return givenUp.filter(({ account, stream, backup }) => {
     const settings = backups.get(stream)?.find(({ path }) => path === backup?.backup)?.settings;
-    return settings?.mirror || settings?.sources.length || memory.get(streamKey(account, stream))?.origins?.length;
+    const isCopyInBackup = Boolean(settings?.mirror || settings?.sources.length);
+    const originsInLedger = memory.get(streamKey(account, stream))?.origins ?? [];
+    return isCopyInBackup || originsInLedger.length > 0;
   });
 }
 

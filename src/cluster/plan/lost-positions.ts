@@ -1,3 +1,8 @@
+/**
+ * Finds consumers that lost their position while their stream survived. That happens to an in-memory consumer, or one
+ * with fewer replicas than its stream, when its server loses its state. The last good position comes from the ledger's
+ * checkpoint or, failing that, from the repository's latest backup.
+ */
 import { isSameConsumer, type PositionLoss } from "../../backup/loss/consumer-state-loss.ts";
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
@@ -68,6 +73,7 @@ export function lastRepositoryBackup({ backups }: View, { account, name }: Strea
   return backups.get(name)?.find((backup) => backup.isListed && (backup.account ?? account) === account);
 }
 
+/** Compares a consumer with its backup. Both probes must show the loss, unless a later backup already recorded it. */
 function lossSinceBackup(
   { request, rules }: View,
   stream: StreamHealth,
@@ -88,5 +94,6 @@ function lossSinceBackup(
   };
   const isNewerThanProbe = reference.takenAt > (request.clusterState.earlier?.takenAt ?? "");
   if (isNewerThanProbe) return undefined;
-  return lossIn(streamIn(request.clusterState.earlier, stream.account, stream.name)) && lossIn(stream.seen);
+  const earlierLoss = lossIn(streamIn(request.clusterState.earlier, stream.account, stream.name));
+  return earlierLoss === undefined ? undefined : lossIn(stream.seen);
 }

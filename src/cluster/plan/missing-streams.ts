@@ -20,15 +20,16 @@ export function findMissingStreams(view: View): readonly MissingStream[] {
   const missing = new Map<string, MissingStream>();
   for (const { kind, account, stream, text } of view.regressions) {
     const key = streamKey(account, stream);
-    // A released stream without a backup is given up, so it is not missing.
+    // With --allow-loss and no backup, the operator has discarded the stream.
     const coverage = coverageOf(view, account, stream);
     const givenUp = coverage.released && coverage.backup === null && view.memory.get(key)?.owed == null;
     if (kind !== "consumer-reset" && !givenUp) missing.set(key, { key, text, hint: missingHint(key) });
   }
-  // A stub that does not answer shows no regression.
+  // Check pending restores separately, because an unresponsive placeholder stream shows no regression.
   for (const [key, entry] of view.memory) {
-    if (entry.owed == null || missing.has(key) || isRestored(entry.owed, view.streamsByKey.get(key)?.seen ?? null))
-      continue;
+    if (entry.owed == null || missing.has(key)) continue;
+    const observed = view.streamsByKey.get(key)?.seen ?? null;
+    if (isRestored(entry.owed, observed)) continue;
     missing.set(key, { key, text: pendingText(entry, entry.owed), hint: "Rerun the command." });
   }
   for (const { key, text } of lessThanBackups(view)) {

@@ -83,7 +83,7 @@ function unavailableMetaSteps({ request }: View): readonly PlanStep[] {
   return state === "no-quorum" || state === "unavailable" ? [holdStep("look-again", [], reason)] : [];
 }
 
-/** The operator asked for all accounts, so the cluster is not whole while one of them cannot be looked into. */
+/** The operator asked for all accounts, so the recovery is incomplete while one of them is inaccessible. */
 function unopenedSteps({ request }: View): readonly PlanStep[] {
   return (request.clusterState.later.sight.unopened ?? [])
     .filter(({ account }) => !request.words.released.includes(`${account}/*`))
@@ -139,29 +139,45 @@ function summaryOf(outlook: Outlook, steps: readonly PlanStep[]): string {
 }
 
 function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
-  const notes: string[] = [];
+  return [
+    ...removalNotes(view),
+    ...scopeNotes(view, steps),
+    ...unneededRestores(view, steps),
+    ...consumerRiskNotes(view),
+    ...accountAccessNotes(view, steps),
+  ];
+}
+
+/** Precautions to take before lost servers are removed. */
+function removalNotes(view: View): readonly string[] {
   const toRemove = serversOfKind(view, "gone").filter(({ member }) => member);
-  if (toRemove.length > 0) {
-    const gone = toRemove.map(({ name }) => name);
-    notes.push(
-      `Before removing ${gone.join(", ")}, save a copy of each store directory. ` +
-        "Make sure that no lost server can restart. " +
-        "A removed server may only rejoin with an empty store directory.",
-    );
-    for (const server of toRemove) {
-      const { young, text } = memoryOfServer(view, server);
-      if (!young) notes.push(`${text}. The backups may be missing those messages.`);
-    }
-    if (view.rules.mayPickOfflinePeer) {
-      notes.push("This nats-server version may place new replicas on offline servers. Remove all lost servers.");
-    }
-    if (!view.rules.removeAnswersAfterCommit) {
-      notes.push(
-        "This nats-server version acknowledges a server removal before it is committed. " +
-          "Check the cluster status to confirm the removal.",
-      );
-    }
+  if (toRemove.length === 0) return [];
+  const notes: string[] = [];
+  const gone = toRemove.map(({ name }) => name);
+  notes.push(
+    `Before removing ${gone.join(", ")}, save a copy of each store directory. ` +
+      "Make sure that no lost server can restart. " +
+      "A removed server may only rejoin with an empty store directory.",
+  );
+  for (const server of toRemove) {
+    const { young, text } = memoryOfServer(view, server);
+    if (!young) notes.push(`${text}. The backups may be missing those messages.`);
   }
+  if (view.rules.mayPickOfflinePeer) {
+    notes.push("This nats-server version may place new replicas on offline servers. Remove all lost servers.");
+  }
+  if (!view.rules.removeAnswersAfterCommit) {
+    notes.push(
+      "This nats-server version acknowledges a server removal before it is committed. " +
+        "Check the cluster status to confirm the removal.",
+    );
+  }
+  return notes;
+}
+
+/** What the plan leaves out or postpones. */
+function scopeNotes(view: View, steps: readonly PlanStep[]): readonly string[] {
+  const notes: string[] = [];
   const standalone = standaloneServer(view);
   if (standalone !== null)
     notes.push(`${standalone} is a standalone server, so there is no meta group or replica to recover.`);
@@ -178,7 +194,11 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
         `To restore a stream, pass its name, for example ${shellCommand`--restore ${account}/${backupOnlyNames[0]}`}.`,
     );
   }
-  notes.push(...unneededRestores(view, steps), ...consumerRiskNotes(view));
+  return notes;
+}
+
+function accountAccessNotes(view: View, steps: readonly PlanStep[]): readonly string[] {
+  const notes: string[] = [];
   const accountsWithoutCredentials = view.request.clusterState.later.accounts
     .map(({ name }) => name)
     .filter((name) => isLeftToRepository(view, name));

@@ -1,5 +1,6 @@
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import type { ServerHealth } from "../diagnose/server-health.ts";
 import { candidates } from "./candidates.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
@@ -23,84 +24,94 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
       );
       continue;
     }
-    const { name, peer } = server;
-    const target = { server: name, peer };
-    const hostedStreams = view.streams.filter(({ group }) => group?.includes(name));
-    const precondition = [
-      oneMetaLeader,
-      condition("server-answers", `${name} is online`),
-      condition("no-change-in-flight", "no stream move is in progress"),
-      condition("candidates", `other running servers can host all replicas from ${name}`),
-    ];
-    const newServerSteps = hostedStreams.flatMap((stream) =>
-      missingServers.before(stream, stream.group ?? [], 1, false),
-    );
-    if (hostedStreams.length > 0 && view.rules.evacuate) {
-      steps.push(
-        makeStep({
-          kind: "evacuate",
-          id: name,
-          target,
-          why:
-            `${name} is being drained, so all its replicas will move to other servers, including R1 streams and ` +
-            "their messages",
-          risk: "the move adds load, and streams led by this server will have no leader for a few seconds",
-          precondition,
-          after: [...previousStepIds, ...newServerSteps],
-          verify: verifications.serverEmpty,
-          undo: "cancel any moves still in progress",
-        }),
-      );
-      previousStepIds = [`evacuate:${name}`];
-    }
-    for (const stream of view.rules.evacuate ? [] : hostedStreams) {
-      const [preferred = null] = candidates(view, stream, stream.group ?? []).names;
-      const step = makeStep({
-        kind: "move",
-        id: `${stream.key} off ${name}`,
-        target: { ...target, account: stream.account, stream: stream.name },
-        why: `${name} is being drained and has a replica of ${stream.key}`,
-        // The server ends a move as soon as a quorum of the new group has everything. The old members are a quorum
-        // already.
-        risk:
-          "the move adds load (streams are moved one at a time)" +
-          `${replicaRisk(stream.wanted)}${consumerRisk(view, stream.wanted)}`,
-        precondition,
-        after: [...previousStepIds, ...missingServers.before(stream, stream.group ?? [], 1, false)],
-        verify: verifications.replicasCurrent,
-        undo: "cancel the move before it completes",
-        arguments: { preferred },
-      });
-      steps.push(step);
-      previousStepIds = [step.id];
-    }
-    const wait = waitStep({
-      id: `empty:${name}`,
-      target,
-      why: `${name} must be fully drained before it is stopped`,
-      after: [...previousStepIds],
-      verify: verifications.serverEmpty,
-    });
-    if (hostedStreams.length > 0) steps.push(wait);
-    // This step is also shown while the steps before it are blocked, or not yet done.
-    const when =
-      hostedStreams.length > 0
-        ? `${name} still has replicas and must keep running. When it is drained,`
-        : `${name} is drained. Now`;
-    const stop = makeStep({
-      kind: "ask",
-      id: `stop:${name}`,
-      target,
-      by: "operator",
-      why:
-        `${when} stop the server permanently and pass ${shellCommand`--gone ${name}`} to remove it from the meta ` +
-        "group",
-      risk: "the server must not rejoin with its old name or its old store directory",
-      after: hostedStreams.length > 0 ? [wait.id] : [...previousStepIds],
-      verify: verifications.person,
-    });
-    steps.push(stop);
-    previousStepIds = [stop.id];
+    steps.push(...drainServer(view, missingServers, server, previousStepIds));
+    previousStepIds = [`ask:stop:${server.name}`];
   }
   return steps;
+}
+
+/** Moves all replicas off a server, then asks the operator to stop it. Before 2.15, streams move one at a time. */
+function drainServer(
+  view: View,
+  missingServers: MissingServers,
+  { name, peer }: ServerHealth,
+  prerequisites: readonly string[],
+): readonly PlanStep[] {
+  const steps: PlanStep[] = [];
+  let previousStepIds = prerequisites;
+  const target = { server: name, peer };
+  const hostedStreams = view.streams.filter(({ group }) => group?.includes(name));
+  const precondition = [
+    oneMetaLeader,
+    condition("server-answers", `${name} is online`),
+    condition("no-change-in-flight", "no stream move is in progress"),
+    condition("candidates", `other running servers can host all replicas from ${name}`),
+  ];
+  const newServerSteps = hostedStreams.flatMap((stream) => missingServers.before(stream, stream.group ?? [], 1, false));
+  if (hostedStreams.length > 0 && view.rules.evacuate) {
+    steps.push(
+      makeStep({
+        kind: "evacuate",
+        id: name,
+        target,
+        why:
+          `${name} is being drained, so all its replicas will move to other servers, including R1 streams and ` +
+          "their messages",
+        risk: "the move adds load, and streams led by this server will have no leader for a few seconds",
+        precondition,
+        after: [...previousStepIds, ...newServerSteps],
+        verify: verifications.serverEmpty,
+        undo: "cancel any moves still in progress",
+      }),
+    );
+    previousStepIds = [`evacuate:${name}`];
+  }
+  const streamsToMove = view.rules.evacuate ? [] : hostedStreams;
+  for (const stream of streamsToMove) {
+    const [preferred = null] = candidates(view, stream, stream.group ?? []).names;
+    const step = makeStep({
+      kind: "move",
+      id: `${stream.key} off ${name}`,
+      target: { ...target, account: stream.account, stream: stream.name },
+      why: `${name} is being drained and has a replica of ${stream.key}`,
+      // The server ends a move as soon as a quorum of the new group has everything. The old members are a quorum
+      // already.
+      risk:
+        "the move adds load (streams are moved one at a time)" +
+        `${replicaRisk(stream.wanted)}${consumerRisk(view, stream.wanted)}`,
+      precondition,
+      after: [...previousStepIds, ...missingServers.before(stream, stream.group ?? [], 1, false)],
+      verify: verifications.replicasCurrent,
+      undo: "cancel the move before it completes",
+      arguments: { preferred },
+    });
+    steps.push(step);
+    previousStepIds = [step.id];
+  }
+  const wait = waitStep({
+    id: `empty:${name}`,
+    target,
+    why: `${name} must be fully drained before it is stopped`,
+    after: [...previousStepIds],
+    verify: verifications.serverEmpty,
+  });
+  if (hostedStreams.length > 0) steps.push(wait);
+  // This step is also shown while the steps before it are blocked, or not yet done.
+  const when =
+    hostedStreams.length > 0
+      ? `${name} still has replicas and must keep running. When it is drained,`
+      : `${name} is drained. Now`;
+  const stop = makeStep({
+    kind: "ask",
+    id: `stop:${name}`,
+    target,
+    by: "operator",
+    why:
+      `${when} stop the server permanently and pass ${shellCommand`--gone ${name}`} to remove it from the meta ` +
+      "group",
+    risk: "the server must not rejoin with its old name or its old store directory",
+    after: hostedStreams.length > 0 ? [wait.id] : [...previousStepIds],
+    verify: verifications.person,
+  });
+  return [...steps, stop];
 }

@@ -1,3 +1,4 @@
+/** Detects servers whose local copy of the meta state is corrupt, so that they have forgotten their streams. */
 import { shortNameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { streamIn } from "../state/cluster-state.ts";
@@ -41,9 +42,10 @@ function listsStreamsInBothProbes({ request: { clusterState } }: View, server: s
  */
 function isReplicaMissing({ request }: View, stream: StreamHealth, server: string): boolean {
   const { group, movedFrom, seen, remembered, leader, account, name } = stream;
-  const since = leader === null ? remembered?.leaderlessSince : remembered?.behindSince;
-  if (!(group ?? movedFrom).includes(server) || since == null) return false;
-  if (Date.parse(request.now) - Date.parse(since) < request.thresholds.electionMs) return false;
+  const isAssigned = (group ?? movedFrom).includes(server);
+  const unhealthySince = leader === null ? remembered?.leaderlessSince : remembered?.behindSince;
+  if (!isAssigned || unhealthySince == null) return false;
+  if (Date.parse(request.now) - Date.parse(unhealthySince) < request.thresholds.electionMs) return false;
   const before = streamIn(request.clusterState.earlier, account, name);
   return [seen, before].every((observed) => {
     const replicas = observed == null ? null : knownOr(observed.replicas, null);

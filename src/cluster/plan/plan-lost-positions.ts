@@ -37,10 +37,13 @@ export function planLostPositions(view: View, earlierSteps: readonly PlanStep[])
 
 /** The step resets the stream's baseline, so both probes must agree on all its consumers first. */
 function isSettled({ request, regressions }: View, { account, name, seen }: StreamHealth): boolean {
-  const trackedConsumerNames = (stream: ObservedStream | null | undefined): string =>
-    String(
-      (stream ? knownOr(stream.consumers, []) : []).flatMap((consumer) => (consumer.progress ? consumer.name : [])),
-    );
+  const trackedConsumerNames = (stream: ObservedStream | null | undefined): string => {
+    const consumers = stream ? knownOr(stream.consumers, []) : [];
+    return consumers
+      .filter(({ progress }) => progress !== undefined)
+      .map((consumer) => consumer.name)
+      .join();
+  };
   const hasUncertainLoss = regressions.some(
     (regression) => regression.account === account && regression.stream === name && !regression.certain,
   );
@@ -108,7 +111,10 @@ function operatorHint(view: View, stream: StreamHealth, loss: LostPosition): str
   );
 }
 
-/** Without a reset by the server, the undo swaps the stream. Memory consumers then keep their position only by a reset. */
+/**
+ * The consumers that would lose their position if this one's were restored. If the server cannot reset the consumer in
+ * place, the undo rebuilds the stream. That restarts every in-memory consumer that cannot be reset afterwards.
+ */
 function consumersRestartedByUndo({ rules }: View, { seen }: StreamHealth, name: string): readonly string[] {
   const consumers = seen === null ? [] : knownOr(seen.consumers, []);
   const canBeReset = (progress: ConsumerProgress | undefined): boolean =>

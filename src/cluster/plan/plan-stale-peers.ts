@@ -15,15 +15,18 @@ export function planStalePeers(
   before: readonly string[],
 ): readonly PlanStep[] {
   const steps: PlanStep[] = [];
-  let previous = before;
+  let previousStepIds = before;
   for (const stream of view.streams) {
     if (stream.moving || stream.divergence.length > 0) continue;
     for (const name of stream.dead) {
       const server = view.servers.get(name);
-      if (server?.member || server?.kind === "disabled" || stream.peers.length < 2) continue;
+      // Members are removed from the whole cluster instead, and a disabled server may still be repaired.
+      if (server?.member || server?.kind === "disabled") continue;
+      // A stream without another replica is restored by `planLosses`.
+      if (stream.peers.length < 2 || stream.kind === "lost") continue;
       const { key, account } = stream;
-      if (stream.leader === null || stream.kind !== "degraded") {
-        if (stream.kind === "lost") continue;
+      const hasLeaderAndQuorum = stream.leader !== null && stream.kind === "degraded";
+      if (!hasLeaderAndQuorum) {
         const hint =
           "Save the stream's readable messages. Wait until the cluster marks the peer as offline. Then scale the " +
           "stream down to 1 replica, and up to its original replica count.";
@@ -50,7 +53,7 @@ export function planStalePeers(
           ),
           condition("candidates", "a running server can host the replica"),
         ],
-        after: [...previous, ...missingServers.before(stream, stream.alive, 1, false)],
+        after: [...previousStepIds, ...missingServers.before(stream, stream.alive, 1, false)],
         verify: verifications.replicasCurrent,
       });
       const wait = waitStep({
@@ -61,7 +64,7 @@ export function planStalePeers(
         verify: verifications.replicasCurrent,
       });
       steps.push(removal, wait);
-      previous = [wait.id];
+      previousStepIds = [wait.id];
     }
   }
   return steps;

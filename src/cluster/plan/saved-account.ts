@@ -1,3 +1,7 @@
+/**
+ * Handles accounts for which Relight has no credentials. Their offline streams cannot be listed, so the repository's
+ * latest backups serve as their inventory.
+ */
 import { timeText } from "../../text/text.ts";
 import { isUnknown } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";

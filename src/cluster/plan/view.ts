@@ -10,7 +10,10 @@ import { streamLosses } from "../state/stream-losses.ts";
 import { type ClusterRules, clusterRules } from "../state/version-hazards.ts";
 import { defaultThresholds, noWords, type PlanRequest, type UsableBackup } from "./plan-request.ts";
 
-/** What all planners work from: the request, and what the diagnosis says of it. */
+/**
+ * The input of all planners: the request, its diagnosis, and indexes for lookups. Streams are keyed by
+ * "ACCOUNT/STREAM". `request.words` has the operator's flags, and `memory` the ledger's entries.
+ */
 export interface View {
   readonly request: PlanRequest;
   readonly rules: ClusterRules;
