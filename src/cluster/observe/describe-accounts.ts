@@ -12,7 +12,7 @@ import { isKnown, isUnknown, type Known, knownOr } from "../state/known.ts";
 import type { ObservedStream } from "../state/observed-stream.ts";
 import type { AccountView, StreamView } from "./account-view.ts";
 import { describeConsumers } from "./describe-consumers.ts";
-import { describeStream, type StreamReplica, toStreamSettings } from "./describe-stream.ts";
+import { describeStream, type StreamEvidence, type StreamReplica, toStreamSettings } from "./describe-stream.ts";
 import type { AccountDetail } from "./server-answers.ts";
 import type { SystemView } from "./system-view.ts";
 
@@ -59,7 +59,7 @@ async function describeAccount(
   asked: AskedAccount | undefined,
   { system, timeoutMs }: AccountsEvidence,
 ): Promise<ObservedAccount> {
-  const { api, view } = asked ?? {};
+  const view = asked?.view;
   const standaloneServers = isKnown(system) ? system.alone : [];
   const names = view ? trustedNames(standaloneServers, view.names) : ({ unseen: "no-account-credential" } as const);
   // A standalone server in the same domain can answer in the cluster's place. Ignore the streams that only it has.
@@ -73,28 +73,40 @@ async function describeAccount(
   await inParallel([...streamNames.entries()], concurrency, async ([index, name]) => {
     const replicas: Known<readonly StreamReplica[]> = isUnknown(system) ? system : (replicasByStream.get(name) ?? []);
     const response: StreamView = view?.streams.get(name) ?? { answer: { kind: "not-asked" } };
-    const { answer, info }: StreamView = isFromStandalone(standaloneServers, response.info)
-      ? { answer: foreignAnswer }
-      : response;
-    const config = info?.config ?? knownOr(replicas, []).find(({ detail }) => detail.config)?.detail.config;
-    // If no living server holds the stream, nobody can answer for its consumers either.
-    const hasNoReplica = info === undefined && view !== undefined && isKnown(replicas) && replicas.length === 0;
-    const consumers = hasNoReplica
-      ? ({ unseen: "no-answer" } as const)
-      : await describeConsumers({
-          stream: name,
-          settings: config ? toStreamSettings(config) : { unseen: "no-answer" },
-          replicas,
-          streamLeader: info?.cluster?.leader,
-          api,
-          mayHaveSome: !view || info === undefined || info.state.consumer_count > 0,
-          timeoutMs,
-        });
-    const unfinished = config && (await unfinishedRestore(info && api, config));
-    const stream = describeStream({ account, name, answer, info, replicas, consumers });
-    streams[index] = unfinished ? { ...stream, unfinished } : stream;
+    const trustedResponse = isFromStandalone(standaloneServers, response.info) ? { answer: foreignAnswer } : response;
+    streams[index] = await describeWithConsumers(
+      { account, name, ...trustedResponse, replicas },
+      asked?.api,
+      timeoutMs,
+    );
   });
   return { name: account, inventory: isKnown(names) ? "complete" : names, streams };
+}
+
+/** Adds a stream's consumers, and any unfinished restore. `api` is undefined without the account's credentials. */
+async function describeWithConsumers(
+  evidence: Omit<StreamEvidence, "consumers">,
+  api: JetStreamApi | undefined,
+  timeoutMs: number,
+): Promise<ObservedStream> {
+  const { name, info, replicas } = evidence;
+  const config = info?.config ?? knownOr(replicas, []).find(({ detail }) => detail.config)?.detail.config;
+  // If no living server holds the stream, nobody can answer for its consumers either.
+  const hasNoReplica = info === undefined && api !== undefined && isKnown(replicas) && replicas.length === 0;
+  const consumers = hasNoReplica
+    ? ({ unseen: "no-answer" } as const)
+    : await describeConsumers({
+        stream: name,
+        settings: config ? toStreamSettings(config) : { unseen: "no-answer" },
+        replicas,
+        streamLeader: info?.cluster?.leader,
+        api,
+        mayHaveSome: !api || info === undefined || info.state.consumer_count > 0,
+        timeoutMs,
+      });
+  const unfinished = config && (await unfinishedRestore(info && api, config));
+  const stream = describeStream({ ...evidence, consumers });
+  return unfinished ? { ...stream, unfinished } : stream;
 }
 
 /** Whether an answer came from one of the servers that run JetStream by themselves. */
