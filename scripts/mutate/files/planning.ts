@@ -7,11 +7,9 @@ export const planningFiles: readonly string[] = [
   "src/cluster/plan/find-lost-streams.ts",
   "src/cluster/plan/less-than-backup.ts",
   "src/cluster/plan/discard-stream.ts",
-  "src/cluster/plan/merged-in-place.ts",
   "src/cluster/state/deleted-streams.ts",
   "src/cluster/state/shared-losses.ts",
   "src/cluster/state/stream-identity.ts",
-  "src/cluster/state/stream-losses.ts",
   "src/cluster/diagnose/server-health.ts",
   "src/cluster/diagnose/stream-health.ts",
 ];

@@ -46,6 +46,7 @@ decisionTable(
       { offline: ["n3"], silentMs: 9e6, ledger: rememberingServer("n3", 60_000, null) },
       "silent",
     ],
+    "is not gone if its flag is unknown": [{ silentMs: 9e6, meta: { peers: noAnswer } }, "silent"],
     "is gone if named": [{ ...named, silentMs: 10_000 }, "gone"],
     "is gone if named by its peer id": [{ words: { gone: [peerIdOf("n3")] } }, "gone"],
     "is not gone if similar names are given": [

@@ -208,6 +208,7 @@ decisionTable("a stream has less than its backup", shortfalls, {
   "if it is missing and was backed up on its own": [{ streams: [], list: [{ role: "single" }, laterRun(9e6)] }, other],
   "unless it is missing and superseded": [{ streams: [], list: [superseded] }, ""],
   "unless the ledger reports it missing": [{ streams: [], memory: [ledgerEntry()] }, ""],
+  "if only another account is unlisted": [{ streams: [], later: withShop([], noAnswer) }, other],
   "unless its account is unlisted": [{ streams: [], later: withAccount({ inventory: noAnswer }) }, ""],
   "in the connected account by default": [{ streams: [], list: [anonymous] }, other],
   "in the only account with its name": [{ streams: [], ...shopHasName, list: [anonymous] }, "SHOP/ONE other 500"],

@@ -38,10 +38,17 @@ import {
   unanswered,
   withSpare,
 } from "../../../test/support/sketch-situation.ts";
+import { timings } from "../../jetstream/timings.ts";
 import type { LedgerStream } from "../state/ledger.ts";
 import type { ObservedReplica, ObservedStream, StreamCounters } from "../state/observed-stream.ts";
 import { isOrphaned } from "./discard-stream.ts";
-import { findLostStreams, isDeletedByRelight, isGivenUp, type LostStream } from "./find-lost-streams.ts";
+import {
+  findLostStreams,
+  isDeletedByRelight,
+  isGivenUp,
+  type LostStream,
+  mayRestoreUnattended,
+} from "./find-lost-streams.ts";
 import { isMergedInPlace } from "./merged-in-place.ts";
 import { findMissingStreams } from "./missing-streams.ts";
 import type { UsableBackup } from "./plan-request.ts";
@@ -63,11 +70,31 @@ const onTwoDead = {
   streams: [unanswered("ONE")],
   memory: [ledgerEntry({ servers: ["n4", "n5"] })],
 };
+const onlyBackedUp = { memory: [], backups: [backup("ONE", 500, { created })] };
 const mayReturn = ["ONE may-come-back"];
 
 decisionTable("lost streams", describeLosses, {
   "include one whose servers are all gone": [{ ...onTwoDead, words: { gone: ["n4", "n5"] } }, ["ONE stub"]],
   "exclude one with a server that may return": [{ ...onTwoDead, words: { gone: ["n4"] } }, []],
+  "exclude an unlocated one while no server is lost": [{ memory: [], streams: [unanswered("ONE")] }, []],
+  "exclude one whose consumer was reset": [
+    {
+      streams: [liveStream(500, { consumers: [consumer] })],
+      memory: [ledgerEntry({ consumers: [ledgerConsumer("billing", 9)] })],
+    },
+    [],
+  ],
+  "include a damaged mirror": [
+    { streams: [mirrorOf("ORIGIN", liveStream(500, { state: counters(500, { messages: 501 }) }))] },
+    ["ONE stub"],
+  ],
+  "include an empty one with a backup": [{ ...onlyBackedUp, streams: [liveStream(0)] }, ["ONE stub"]],
+  "need approval if that has a new message": [
+    { ...onlyBackedUp, streams: [liveStream(1)] },
+    ["ONE stub written-since"],
+  ],
+  "get that approval from --restore": [{ ...onlyBackedUp, ...requested, streams: [liveStream(1)] }, ["ONE stub"]],
+  "exclude one with only a predecessor's backup": [{ ...onlyBackedUp, ...recreated(0) }, []],
   "wait for a starting server": [{ ...onN3, server: { n3: startingServer } }, mayReturn],
   "wait for a disabled server": [{ ...onN3, server: { n3: disabledServer } }, mayReturn],
   "wait for a partitioned server": [{ ...onN3, servers: withSpare, silentMs: 1_000 }, mayReturn],
@@ -123,6 +150,9 @@ decisionTable(
     "unless its replicas are unknown": [{ streams: [unanswered("ONE", { replicas: noAnswer })] }, false],
     "unless it was always empty": [{ memory: [remembered("ONE", ["n4"], { lastSeq: 0 })] }, false],
     "unless one of its servers remains": [{ memory: [ledgerEntry({ servers: ["n4", "n1"] })] }, false],
+    "unless its server is unaccounted for": [{ memory: [ledgerEntry({ servers: ["n9"] })] }, false],
+    "unless it has no baseline": [{ memory: [ledgerEntry({ servers: ["n4"], counters: null })] }, false],
+    "unless an unknown server has a message": [stubWith(replicaAt("n9", 1)), false],
     "unless its servers are unknown": [{ memory: [ledgerEntry({ servers: [] })] }, false],
     "if its restore is pending": [pending, true],
     "unless no replica is reported then": [{ ...pending, ...stubWith() }, false],
@@ -267,4 +297,28 @@ decisionTable("the stream under a lost stream's name", fateOf, {
     { stream: rewritten, entry: { loss: openLoss }, loss: cutOff, saved: { trace: newMessages(500) } },
     "deleted",
   ],
+});
+
+decisionTable(
+  "the leftover of an interrupted restore",
+  (elapsedMs: number) =>
+    findLostStreams(
+      viewFor({ streams: [liveStream(500)], memory: [ledgerEntry({ restoringAt: before(elapsedMs) })] }),
+    ).map(({ stub, cutOff }) => [stub, cutOff?.wait?.id, cutOff?.wait?.target.stream]),
+  {
+    "waits while the server may still be restoring": [
+      timings.abandonedRestore.withinMs - 1,
+      [[true, "wait:restore:APP/ONE", "ONE"]],
+    ],
+    "does not wait after that": [timings.abandonedRestore.withinMs, [[true, undefined, undefined]]],
+  },
+);
+
+it("a stub is reported before it elects a leader, with the removed server", () => {
+  const [loss] = findLostStreams(viewFor({ ...removedN4, ...stubWith(replicaAt("n1", 0)) }));
+  assert.match(loss?.why ?? "", /removed server n4,/);
+});
+
+it("a stream that is neither requested nor in the ledger is not restored unattended", () => {
+  assert.equal(mayRestoreUnattended(viewFor(requested), "APP/TWO"), false);
 });
