@@ -155,6 +155,17 @@ describe("a release", () => {
     );
   });
 
+  it("from a clock that was ahead covers no loss after the corrected time", async (context) => {
+    const scene = await RepositoryScene.start(context);
+    const { repository } = scene;
+    await scene.snapshot(-99);
+    await writeRelease(repository, { account: "APP", stream: "ORDERS", until: hoursAgo(-99) });
+    await repository.timeline.correct(
+      (await repository.snapshots()).map((name) => ({ name, time: new Date(hoursAgo(5)) })),
+    );
+    assert.deepEqual(await released(repository), [["APP/ORDERS", hoursAgo(5)]]);
+  });
+
   it("reaches a copy only if the deletion was expected", async (context) => {
     const source = await RepositoryScene.start(context);
     const target = await RepositoryScene.start(context);

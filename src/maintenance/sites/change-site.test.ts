@@ -11,7 +11,7 @@ import { noteName, readSites } from "../../repository/sites/site-list.ts";
 import { spareSiteRecords } from "../../repository/sites/site-upkeep.ts";
 import { snapshotId } from "../../repository/snapshots/snapshot.ts";
 import { siteFolder } from "../../repository/store/site-folder.ts";
-import { type RemoveRequest, removeSite } from "./change-site.ts";
+import { type RemoveRequest, removeSite, renameSite } from "./change-site.ts";
 
 /** Each site has a snapshot and a pack. The folder and the name of site 20 begin like those of site 2. */
 async function withBackedUpSites(context: TestContext, fields: Record<number, Partial<KnownSite>> = {}) {
@@ -75,10 +75,34 @@ describe("removing a site", () => {
     assert.ok((await remove("site2")).kept > 0);
     assert.deepEqual([scene.deleted("site-2/packs/"), await removedSites()], [[], []]);
     assert.deepEqual(
-      (await readUnwanted(scene.repository)).flatMap(({ names }) => names),
+      (await readUnwanted(scene.repository)).flatMap(({ names, by }) => (by === "person" ? names : [])),
       (await scene.repository.snapshots()).map(({ name }) => name),
     );
   });
+});
+
+it("renaming a site takes no name that is in use, and resolves no claim", async (context) => {
+  const scene = await RepositoryScene.start(context);
+  await scene.site(1);
+  await scene.site(2, { question: { kind: "claim", since: hoursAgo(1), site: "id1" } });
+  await scene.site(3, { question: { kind: "new", since: hoursAgo(1) } });
+  await scene.site(4, { ended: "removed" });
+  const rename = (name: string, newName: string, dryRun = false) =>
+    renameSite(scene.repository, { name, newName, dryRun });
+  await assert.rejects(rename("site2", "site1"), { code: "USAGE" });
+  await rename("site1", "other", true);
+  await rename("site2", "site4");
+  await rename("site3", "site3");
+  assert.deepEqual(
+    (await readSites(scene.repository))
+      .slice(0, 3)
+      .map(({ name, isNamed, question }) => [name, isNamed, question?.kind]),
+    [
+      ["site1", undefined, undefined],
+      ["site4", true, "claim"],
+      ["site3", true, undefined],
+    ],
+  );
 });
 
 it("only the oldest unnamed or removed sites without backups are dropped", async (context) => {

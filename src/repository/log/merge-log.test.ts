@@ -15,7 +15,7 @@ import { randomPart } from "../snapshots/shard.ts";
 import type { MessageMark } from "../snapshots/stream-record.ts";
 import type { Change } from "./change.ts";
 import { listLog } from "./log-names.ts";
-import { readLog } from "./log-object.ts";
+import { readLog, readLogIndex, sealLog } from "./log-object.ts";
 import { mergeLog } from "./merge-log.ts";
 
 async function merge({ repository }: RepositoryScene): Promise<readonly string[]> {
@@ -61,6 +61,20 @@ describe("merging the log", () => {
     assert.deepEqual(await merge(scene), ["1-1"]);
   });
 
+  it("keeps the tombstones of expired changes, and orders objects by number", async (context) => {
+    const scene = await RepositoryScene.start(context);
+    await scene.snapshot(1);
+    const tombstones = [{ account: "APP", stream: "A", from: hoursAgo(6), until: hoursAgo(6) }];
+    const name = smallLogName(6, 2);
+    await scene.memory.put(name, await sealLog(scene.repository.keyRing, name, [], tombstones));
+    await scene.log(smallLogName(5, 1), []);
+    assert.deepEqual(await merge(scene), ["1-2"]);
+    const [merged = assert.fail()] = (await listLog(scene.store)).objects;
+    assert.deepEqual((await readLogIndex(scene.repository, merged)).expired, tombstones);
+    await scene.snapshot(0);
+    assert.deepEqual(await merge(scene), ["1-2"], "a merged object is not merged again");
+  });
+
   it("does not replace an object whose messages fail their checksum", async (context) => {
     const scene = await RepositoryScene.start(context);
     await scene.snapshot(1);
@@ -102,6 +116,15 @@ describe("merging the log", () => {
         marks: marksAt(stream === "OLD_MARK" ? 2 : 3),
       }),
     ]);
+    // The snapshot has only one of this change's two ranges.
+    changes.push(
+      changeOf("LACKS_FIRST", 5, {
+        chain: "gaps",
+        came: sequences(1, 1).union(sequences(3, 3)),
+        segments: [scene.segment(1), scene.segment(3)],
+        marks: marksAt(3),
+      }),
+    );
     await scene.log(smallLogName(5, 1), changes);
     assert.deepEqual(await merge(scene), ["1-1"]);
     const merged = await readLog(scene.repository, (await listLog(scene.store)).objects[0] ?? assert.fail());
@@ -133,6 +156,7 @@ describe("merging the log", () => {
     for (const [index, stream] of streams.entries())
       await scene.log(smallLogName(5, index + 1), [
         changeOf(stream, 5, { came: sequences(2, 2), segments: [scene.segment(2)], marks: [mark(2)] }),
+        changeOf(stream, 5),
       ]);
     await scene.log(
       smallLogName(0.5, 9),

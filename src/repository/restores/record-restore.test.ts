@@ -34,11 +34,24 @@ describe("the record of a restore", () => {
       return isClosed;
     };
     assert.equal(await closes(restoredFrom([hoursAgo(6)])), false);
+    const compared = [{ backups: [lost.takenAt, hoursAgo(4)], missing: 1 }];
+    assert.equal(await closes(restoredFrom([lost.takenAt], { compared })), false);
     assert.equal(await closes(restoredFrom([lost.takenAt], { account: "OTHER" })), false);
     assert.equal(await closes(restoredFrom([lost.takenAt], { site: ["staging"] })), false);
     assert.equal(await closes(restoredFrom([lost.takenAt], { site: ["production"] })), true);
     assert.equal(await closes(restoredFrom([], { action: "merge" })), true);
     assert.equal(await closes(restoredFrom([hoursAgo(6)], { action: "replace" })), false);
+  });
+
+  it("closes an audited purge with the followed state just before it", async (context) => {
+    const scene = await RepositoryScene.start(context);
+    const before = [{ ...(await scene.backup("A", 5)), purge: { followedAt: hoursAgo(4) } }];
+    await scene.snapshot(1, [{ ...(await scene.backup("A", 1, { before })), beforeLosses: [hoursAgo(5)] }]);
+    for (const age of [4.5, 4]) await recordRestore(scene.repository, restoredFrom([hoursAgo(age)]));
+    assert.deepEqual(
+      (await readRestores(scene.repository)).map(({ undoes }) => undoes),
+      [[], [hoursAgo(5)]],
+    );
   });
 
   it("does not close another loss, or one that a later backup has found", () => {

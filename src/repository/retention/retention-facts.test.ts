@@ -92,6 +92,32 @@ describe("a hold", () => {
     assert.equal(catalogue.names("snapshots/hold-").length, 2, "the object that earlier releases read goes last");
   });
 
+  it("becomes manual if a restore places its safety hold at the same time", async (context) => {
+    const scene = await RepositoryScene.start(context);
+    const id = await scene.snapshot(999);
+    scene.onRequest = async ({ kind }) => {
+      if (kind !== "put") return;
+      scene.heal();
+      await placeSafetyHold(scene.repository, id, []);
+    };
+    await holdSnapshots(scene.repository, id, { dryRun: false });
+    assert.deepEqual(await readHolds(scene.repository), [{ snapshot: id }]);
+    scene.mutations.length = 0;
+    await holdSnapshot(scene.repository, id);
+    assert.deepEqual(scene.mutations, []);
+  });
+
+  it("of latest covers every shard, and is idempotent", async (context) => {
+    const scene = await RepositoryScene.start(context);
+    const ids = await Array.fromAsync([0, 1], (index) => scene.snapshot(2 - index, [], { shard: { index, count: 2 } }));
+    for (let call = 0; call < 2; call++) await holdSnapshots(scene.repository, "latest", { dryRun: false });
+    assert.deepEqual(
+      await scene.names("snapshots/hold-"),
+      ids.map((id) => `snapshots/hold-${id}`),
+    );
+    await assert.rejects(releaseSnapshot(scene.repository, "x"), { hint: `Snapshots on hold: ${ids.join(", ")}` });
+  });
+
   it("is released only by an unambiguous name, and not in a dry run", async (context) => {
     const scene = await RepositoryScene.start(context);
     const { repository } = scene;
@@ -143,7 +169,7 @@ describe("an overdue safety hold is extended", () => {
 
 it("the release of an expected deletion stays for a day, and while a damaged snapshot may have the stream", async () => {
   const catalogue = new PlainCatalogue();
-  catalogue.addSnapshot(1);
+  catalogue.addSnapshot(1, { expired: [entryOf("ORDERS", 2, { account: "OTHER" })] });
   await writeRelease(catalogue, { account: "OTHER", stream: "ORDERS", until: hoursAgo(2), isExpectedDeletion: true });
   const releasesAfter = async (ms: number) => {
     catalogue.now = start + ms;

@@ -2,14 +2,15 @@ import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { entryOf, hourMs, hoursAgo, start } from "../../../test/support/plain-catalogue.ts";
 import { changeOf, RepositoryScene, rangeLogName, smallLogName } from "../../../test/support/repository-scene.ts";
+import { RelightError } from "../../errors.ts";
 import { marginMs } from "../log/change.ts";
-import { type LogName, listLog } from "../log/log-names.ts";
+import { type LogName, listLog, logExtent } from "../log/log-names.ts";
 import { loadChanges, readLog, readLogIndex } from "../log/log-object.ts";
 import { perStreamMarker } from "../snapshots/expiry-notes.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { type ForgetOptions, forgetBackups } from "./forget.ts";
-import { classifyChanges } from "./plan-log-trim.ts";
+import { classifyChanges, planLogTrim } from "./plan-log-trim.ts";
 import type { LogTrimResult } from "./trim-log.ts";
 
 describe("a stream's changes in a log object", () => {
@@ -35,6 +36,27 @@ describe("a stream's changes in a log object", () => {
     assert.equal(statusWith(entryOf("A", 5)), "recent");
     assert.equal(statusWith(entryOf("A", 1, { isSafety: true })), "recent");
     assert.equal(statusWith(entryOf("A", 5), { isMerged: true }), "expired");
+  });
+
+  it("stay if a write-only key would have to copy any message of another stream", () => {
+    const object = { until, isMerged: true, bytes: 1 } as LogName;
+    const momentsMsOf = ({ stream }: { stream: string }) => (stream === "A" ? 0 : Number.POSITIVE_INFINITY);
+    const rewritesWith = (segments: readonly unknown[]): number => {
+      const changes = [
+        changeOf("A", 6),
+        changeOf("B", 6),
+        changeOf("C", 6),
+        changeOf("C", 6, { segments: segments as never[] }),
+      ];
+      const streams = classifyChanges(object, changes, {
+        now: start,
+        momentsMsOf,
+        lastEntries: new Map(),
+        newestSnapshot: 0,
+      });
+      return planLogTrim([{ object, streams }], { maxBytes: 1, readsMessages: false, isLocked: false }).rewrites.length;
+    };
+    assert.deepEqual([rewritesWith([]), rewritesWith([{}])], [1, 0]);
   });
 
   it("stay if the stream's first backup may be newer than the listed snapshots", () => {
@@ -99,6 +121,47 @@ describe("trimming the log", () => {
     await scene.log(first, [changeOf("LOGS", 5)]);
     await forgetBackups(scene.repository, policy);
     assert.deepEqual(await scene.names("logs/"), [first]);
+    // A later snapshot without the stream shows that it was released.
+    for (const age of [8, 1]) await scene.snapshot(age);
+    assert.deepEqual(leftovers((await forgetBackups(scene.repository, policy)).log), []);
+    assert.deepEqual(scene.deleted(), [first]);
+  });
+
+  it("rewrites all objects in one run, but none under a policy for whole snapshots", async (context) => {
+    const { scene, trim } = await withLog(context, 5);
+    await forgetBackups(scene.repository, { last: 9, momentsMs: 0 });
+    assert.deepEqual(scene.deleted(), []);
+    const { bytes } = (await logExtent(scene.memory)) ?? assert.fail();
+    const { rewritten, rewrittenBytes } = await trim();
+    assert.deepEqual([rewritten, rewrittenBytes], [5, bytes]);
+  });
+
+  it("does not mistake a store error for damage, at any read", async (context) => {
+    const { scene, trim, changes } = await withLog(context, 0);
+    const merged = await scene.log(rangeLogName(first, 2, 4), changes);
+    for (const failingRead of [1, 2]) {
+      let reads = 0;
+      scene.onRequest = ({ name }) => {
+        if (name === merged && ++reads === failingRead) throw new RelightError("STORE_FAILED", name);
+      };
+      await assert.rejects(trim(), { code: "STORE_FAILED" });
+    }
+  });
+
+  it("keeps a generation that was unreadable only once", async (context) => {
+    const { scene, trim, changes } = await withLog(context, 0);
+    await scene.log(rangeLogName(first, 2, 4), changes);
+    const generation = await scene.log(rangeLogName(first, 2, 4, "000100000000"), []);
+    await scene.log(rangeLogName(smallLogName(4, 3), 4, 3), []);
+    scene.onRequest = ({ name }) => {
+      if (name !== generation) return;
+      scene.heal();
+      throw new RelightError("REPOSITORY_DAMAGED", name);
+    };
+    await trim();
+    assert.deepEqual(scene.deleted(), []);
+    await trim();
+    assert.deepEqual(scene.deleted(), [rangeLogName(first, 2, 4)]);
   });
 
   it("deletes nothing if the object cannot be read, or its replacement cannot be written", async (context) => {

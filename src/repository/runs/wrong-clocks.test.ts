@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
-import { isLong, testedCases, widens } from "../../../test/support/tested-versions.ts";
+import { isLong, testedCases } from "../../../test/support/tested-versions.ts";
 import { copySnapshots } from "../../maintenance/copy/copy-snapshots.ts";
 import { planRelease, releaseStream } from "../../maintenance/release/release-stream.ts";
 import { statesOf } from "../../source/choose-state.ts";
@@ -149,7 +149,7 @@ describe("a repository whose clock is wrong for a while", () => {
     assert.deepEqual(await counts(repository), [10, 20]);
   });
 
-  it("RP-58: a loss after a backup from the future can be restored, copied and released", widens, async () => {
+  it("RP-58: a loss after a backup from the future can be restored, copied and released", async () => {
     const { stream, repository, backUp } = await begin();
     const target = await story.init(new DiskStore(story.server.path(`${stream}-copy`)));
     await backUp();
@@ -171,7 +171,7 @@ describe("a repository whose clock is wrong for a while", () => {
     }
   });
 
-  it("reports, prune notes and leases from the future do not last until then", widens, async () => {
+  it("reports, prune notes and leases from the future do not last until then", async () => {
     const { store, repository } = await begin();
     await store.put(`packs/${"0".repeat(32)}`, new Uint8Array(1));
     for (const [number, offset] of [0, year, 0, -year].entries()) {
