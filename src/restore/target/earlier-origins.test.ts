@@ -31,5 +31,7 @@ it("a copy does not continue in a stream that may have other messages under the 
   assert.equal(await lastSequence({ fromAccount: "SHOP" }), undefined);
   assert.equal(await lastSequence({ account: "SHOP" }), undefined);
   assert.equal(await lastSequence({ action: "append" }), undefined);
+  assert.equal(await lastSequence({ action: "keys" }), undefined);
+  assert.equal(await lastSequence({ at: backedUpAt }), undefined);
   assert.equal(await lastSequence({ at: "2027-01-01T09:00:00Z" }), undefined);
 });

@@ -53,6 +53,37 @@ describe("resolveTarget", () => {
     assert.match(warnings.join(), /--cluster west/);
   });
 
+  it("takes the placement from --config, else from a live stream that stays, else from the backup", () => {
+    const placedIn = (cluster: string) => ({ name: "ORDERS", placement: { cluster } });
+    const stream = { config: placedIn("backup"), live: { config: placedIn("live") } as StreamInfo };
+    const clusterWith = (choices: Partial<Choices>) => resolve(stream, supercluster, choices).target.cluster;
+    assert.equal(clusterWith({ ifExists: "merge", config: placedIn("flag") }), "flag");
+    assert.equal(clusterWith({ ifExists: "merge" }), "live");
+    assert.equal(clusterWith({ ifExists: "skip" }), "live");
+    assert.equal(clusterWith({ ifExists: "replace" }), "backup");
+  });
+
+  it("reports the source if any known part of the address differs", () => {
+    for (const change of [{ site: "standby" }, { identity: "SHOP" }, { identity: "APP@edge" }])
+      assert.equal(resolve({}, { ...supercluster, ...change }).source?.account, "APP");
+    assert.equal(resolve({ name: "COPY" }).source?.stream, "ORDERS");
+    assert.equal(resolve({}, { ...supercluster, identity: "" }).source, undefined);
+    assert.equal(resolve({ backupCluster: undefined }).source, undefined);
+  });
+
+  it("pins a stream only among several clusters, and only to an available one", () => {
+    assert.equal(resolve({ backupCluster: "east" }, eastOnly).pinnedCluster, undefined);
+    assert.equal(resolve({ backupCluster: "north" }).pinnedCluster, undefined);
+  });
+
+  it("warns only about a stream that may leave a known home", () => {
+    const config = { name: "ORDERS", placement: { tags: ["ssd"] } };
+    assert.equal(resolve({ origin: undefined }, eastOnly).warnings.length, 1);
+    assert.deepEqual(resolve({ backupCluster: undefined }).warnings, []);
+    assert.deepEqual(resolve({ config, backupCluster: "east" }).warnings, []);
+    assert.deepEqual(resolve({ config }, eastOnly).warnings, []);
+  });
+
   it("names no cluster on a single server", () => {
     const single = { ...supercluster, defaultCluster: undefined, clusters: new Set<string>() };
     const { target, source, pinnedCluster, warnings } = resolve({}, single);
