@@ -40,7 +40,11 @@ export async function executeUpdate(
     for (const { name, action, config: consumer } of plan.consumers) {
       const request = { stream_name: stream, config: consumer };
       const send = (): Promise<unknown> => api.request(`CONSUMER.DURABLE.CREATE.${stream}.${name}`, request);
-      await retry(uncancelled(context), timings.replication, send, lacksReplicas).catch(ignoreTimeout);
+      await retry(uncancelled(context), timings.replication, send, lacksReplicas).catch(async (error: unknown) => {
+        ignoreTimeout(error);
+        // The plan counts on this consumer: without it, interest retention would delete its messages.
+        if (becomesInterest(before.config, config) && !(await hasConsumer(api, stream, name))) throw error;
+      });
       done.push(`consumer "${name}" (${action === "create" ? "created" : "edited"})`);
     }
     if (last) await api.updateStream(config).catch(ignoreTimeout);
@@ -56,6 +60,12 @@ export async function executeUpdate(
   return confirmUpdate(uncancelled(context), api, plan);
 }
 
+const becomesInterest = (before: StreamConfig, after: StreamConfig): boolean =>
+  after.retention === "interest" && !removesAcknowledged(before);
+
+const hasConsumer = async (api: JetStreamApi, stream: string, name: string): Promise<boolean> =>
+  (await api.consumers(stream)).consumers.some((consumer) => consumer.name === name);
+
 const isSame = (before: StreamConfig, after: StreamConfig): boolean =>
   differingFields(comparedStream(before), comparedStream(after)).length === 0;
 
@@ -64,7 +74,7 @@ const isSame = (before: StreamConfig, after: StreamConfig): boolean =>
  * without consumers deletes its messages, and the server refuses limits that a consumer still exceeds.
  */
 function configBeforeConsumers(before: StreamConfig, after: StreamConfig): StreamConfig {
-  const toInterest = after.retention === "interest" && !removesAcknowledged(before);
+  const toInterest = becomesInterest(before, after);
   const limits = (after.consumer_limits ?? {}) as Readonly<Record<string, number>>;
   const now = (before.consumer_limits ?? {}) as Readonly<Record<string, number>>;
   const tighter = Object.keys(limits).some(
