@@ -24,6 +24,7 @@ import { registerRepositoryBackup } from "./commands/repository-backup.ts";
 import { registerRepositoryCheck } from "./commands/repository-check.ts";
 import { registerCopy } from "./commands/repository-copy.ts";
 import { registerRepositoryDiff } from "./commands/repository-diff.ts";
+import { registerExportDirectory } from "./commands/repository-export.ts";
 import { registerRepositoryFind } from "./commands/repository-find.ts";
 import { registerHold, registerRelease } from "./commands/repository-hold.ts";
 import { registerImport } from "./commands/repository-import.ts";
@@ -33,7 +34,7 @@ import {
   registerRepositoryExport,
   registerRepositoryList,
 } from "./commands/repository-messages.ts";
-import { registerExportDirectory, registerRepositoryRestore } from "./commands/repository-restore.ts";
+import { registerRepositoryRestore } from "./commands/repository-restore.ts";
 import { registerShow, registerSnapshots } from "./commands/repository-snapshots.ts";
 import { registerRepositoryStats } from "./commands/repository-stats.ts";
 import { registerThaw } from "./commands/repository-thaw.ts";

@@ -48,6 +48,18 @@ export async function confirmMerge(plans: readonly RestorePlan[], signal: AbortS
   });
 }
 
+/** Asks before a restore of all accounts, unless `--yes` was passed. Throws USAGE without a terminal. */
+export async function confirmSiteRestore(
+  { yes }: { readonly yes?: boolean | undefined },
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (yes) return true;
+  if (process.stdin.isTTY) return await confirm([], signal);
+  throw new RelightError("USAGE", "restoring all accounts requires confirmation, but stdin is not a terminal", {
+    hint: `Nothing was changed. Pass ${Flag.yes} to skip the confirmation prompt.`,
+  });
+}
+
 /** What happens to the streams whose last copy goes with a server. */
 function givenUpLines(streams: readonly GivenUpStream[]): readonly string[] {
   const lines = streams.slice(0, shownStreams).map(({ account, stream, backup, lacks }) => {
