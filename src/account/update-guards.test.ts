@@ -5,7 +5,6 @@ import { sketchConsumer, sketchTime } from "../../test/support/sketch-consumer.t
 import { sketchStream } from "../../test/support/sketch-server.ts";
 import { SleeplessClock } from "../../test/support/test-clock.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig, StreamInfo } from "../jetstream/api-types.ts";
-import { parseServerVersion } from "../jetstream/server-version.ts";
 import { planStreamLosses } from "./plan-losses.ts";
 import { type UpdateStreamsOptions, updateStreams } from "./update-streams.ts";
 
@@ -244,7 +243,7 @@ describe("an update without confirmation", () => {
         live,
         { config: defaults, consumers: [] },
         { outlived: { messages, whole } },
-        parseServerVersion("2.12.0"),
+        fakeAccountSession().api.serverVersion,
       ).length;
     assert.deepEqual([count(0, true), count(0, false), count(1, true)], [0, 1, 1]);
   });

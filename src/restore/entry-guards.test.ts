@@ -15,17 +15,19 @@ import type { StreamInfo } from "../jetstream/api-types.ts";
 import { connectedAs } from "../jetstream/connected-as.ts";
 import { interimNames } from "../jetstream/restore-leftovers.ts";
 import { StreamLock } from "../jetstream/stream-lock.ts";
+import { writeSiteRecord } from "../repository/sites/site-records.ts";
 import { chooseSites } from "./choose/choose-sites.ts";
 import { accountTarget, RunRecord } from "./journal/run-record.ts";
 import type { Choices } from "./plan/choices.ts";
 import { observeTarget } from "./plan/observe-target.ts";
 import { restoreMissing, type WantedStream } from "./restore-missing.ts";
 import { restoreSources, withTimes } from "./restore-sources.ts";
-import { restoreAccount } from "./site/restore-account.ts";
+import { type AccountRequest, restoreAccount } from "./site/restore-account.ts";
+import { restoreAllAccounts } from "./site/restore-all-accounts.ts";
 
-describe("restoreSources", async () => {
-  const sources = await writeEmptyBackups(await emptyRepository(), { "APP/S": {}, "APP/T": {} });
+const sources = await writeEmptyBackups(await emptyRepository(), { "APP/S": {}, "APP/T": {} });
 
+describe("restoreSources", () => {
   it("refuses the wrong account, also in a dry run", async () => {
     for (const dryRun of [false, true]) {
       const request = { tool: "", sources, choices: { ifExists: "replace", dryRun } } as const;
@@ -69,7 +71,7 @@ it("withTimes keeps the bounds of the first run, and --until-time inclusive", ()
 });
 
 describe("restoreAccount onto a site that was not named", () => {
-  async function restore(server: FakeAccount, choices: Choices, { wasInterrupted = false } = {}) {
+  async function restore(server: FakeAccount, choices: Choices, { wasInterrupted = false, isShard = false } = {}) {
     const whole = await emptyRepository();
     await writeEmptyBackups(whole.ofSite(await recordSite(whole, 1, "prod")), { "APP/S": {} });
     await recordSite(whole, 2, "spare");
@@ -88,7 +90,8 @@ describe("restoreAccount onto a site that was not named", () => {
       if (kind === "starting") throw new RelightError("CANCELLED", "the site check has passed");
     };
     const request = { snapshot: "latest", streams: [], words, route, connected, options: { tool: "", choices } };
-    return await restoreAccount({ onEvent }, session, repository, request);
+    const shard = isShard ? { index: 0, count: 2, waitMs: 0, words: "latest" } : undefined;
+    return await restoreAccount({ onEvent }, session, repository, { ...request, shard } as AccountRequest);
   }
   const refused = { code: "SITE_MISMATCH" };
   const allowed = { message: "the site check has passed" };
@@ -96,6 +99,7 @@ describe("restoreAccount onto a site that was not named", () => {
 
   it("changes no existing stream, even if that does not respond", async () => {
     await assert.rejects(restore(withStream("S"), { ifExists: "merge" }), refused);
+    await assert.rejects(restore(withStream("S"), { ifExists: "merge" }, { isShard: true }), refused);
     await assert.rejects(restore({ missing: ["S"] }, { ifExists: "replace" }), refused);
     await assert.rejects(restore({ api: { streams: failingWith("TIMEOUT") } }, { ifExists: "replace" }), {
       code: "TIMEOUT",
@@ -112,6 +116,34 @@ describe("restoreAccount onto a site that was not named", () => {
   it("continues an interrupted merge, but not an interrupted replacement", async () => {
     await assert.rejects(restore(withStream("S"), { ifExists: "merge" }, { wasInterrupted: true }), allowed);
     await assert.rejects(restore(withStream("S"), { ifExists: "replace" }, { wasInterrupted: true }), refused);
+  });
+});
+
+it("restoreAllAccounts does not merge onto an unnamed site that has the stream in any account", async () => {
+  const siteWith = (streamsByAccount: Record<string, string[]>) => ({
+    servers: [],
+    operators: [],
+    accounts: Object.entries(streamsByAccount).map(([id, streams]) => ({
+      id,
+      name: id,
+      jwt: null,
+      domains: [{ domain: null, streams }],
+    })),
+  });
+  const whole = await emptyRepository();
+  const prod = whole.ofSite(await recordSite(whole, 1, "prod"));
+  await writeSiteRecord(prod, siteWith({ APP: ["A", "S"] }) as never, new Date(hoursAgo(2)));
+  await writeEmptyBackups(prod, { "APP/A": {}, "APP/S": {} });
+  await recordSite(whole, 2, "spare");
+  const session = fakeAccountSession({ server: "spare" });
+  const { repository, route } = await chooseSites({}, whole, session, {});
+  const access = { system: session.api.connection, survey: async () => siteWith({ APP: ["OTHER"], SHOP: ["S"] }) };
+  const words = { keyWith: () => "0123456789abcdef", times: {} };
+  const options = { tool: "", choices: { ifExists: "merge" } } as const;
+  const request = { snapshot: "latest", streams: [], words, route, options };
+  await assert.rejects(restoreAllAccounts({}, access as never, repository, request), {
+    code: "SITE_MISMATCH",
+    message: /^merging into S is not allowed/,
   });
 });
 

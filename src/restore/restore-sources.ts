@@ -14,29 +14,29 @@ import type { RestorePlan, StreamRestoreEvent } from "./plan/restore-plan.ts";
 import type { Addresses } from "./plan/stream-address.ts";
 import { type RestoreStreamsOptions, restoreWithoutWaiting, type StreamRestoreResult } from "./restore-streams.ts";
 
-/** It is known which run this is. `finished`: how many streams the earlier one has restored, if that is known. */
+/** Reports whether this run resumes an interrupted one. `finished`: how many streams that run restored, if known. */
 export interface RecordEvent {
   readonly kind: "recorded";
   readonly times: Times;
-  /** When the run began that this one continues; RFC 3339. */
+  /** The start time of the interrupted run; RFC 3339. */
   readonly continues: string | undefined;
   readonly finished?: number | undefined;
 }
 
 export type ProgressEvent =
   | { readonly kind: "progress"; readonly progress: JobProgress }
-  /** The repository could not be written. The restore goes on. */
+  /** The repository could not be written. The restore continues. */
   | { readonly kind: "unrecorded"; readonly warning: string };
 
-/** What a restore into one account tells. */
+/** The events of a restore into one account. */
 export type RestoreEvent =
   | RecordEvent
   | ProgressEvent
-  /** `isJob`: several streams are restored, so the progress of all says more than that of each. */
+  /** `isJob`: several streams are restored, so total progress should be shown instead of progress per stream. */
   | { readonly kind: "starting"; readonly isJob: boolean; readonly streams: number }
   /** Where the streams go. It precedes their plans and results. */
   | { readonly kind: "targets"; readonly targets: readonly Addresses[] }
-  /** A merge is about to ask whether it may carry these out. */
+  /** A merge is about to ask for confirmation of these plans. */
   | { readonly kind: "asking"; readonly plans: readonly RestorePlan[] }
   | { readonly kind: "stream"; readonly event: StreamRestoreEvent }
   | { readonly kind: "result"; readonly result: StreamRestoreResult };
@@ -46,15 +46,16 @@ export interface SourcesRequest
     RestoreStreamsOptions,
     "signal" | "clock" | "onEvent" | "onProgress" | "onResult" | "onUnrecorded" | "onTargets"
   > {
-  /** What the patterns of `choices.first` call the account of the streams. */
+  /** The account of the streams, for matching the patterns of `--first`. */
   readonly account?: string | undefined;
   /** How many streams the whole restore has, if other calls or shards restore some of them. */
   readonly total?: number | undefined;
 }
 
 /**
- * Restores as `restoreWithoutWaiting` does, and tells everything as events. The event of a result waits for its workers.
- * The caller ends with {@link awaitWorkersOf}. Throws USAGE, and what a restore throws.
+ * Adapts `restoreWithoutWaiting` for commands: it applies `--first`, and turns the callbacks into events. The result
+ * event of a stream is delayed until its workers have been checked, so the caller must finish with {@link
+ * awaitWorkersOf}. Throws USAGE, and what a restore throws.
  */
 export async function restoreSources(
   { signal, onEvent = () => {} }: EventContext<RestoreEvent>,
@@ -65,17 +66,16 @@ export async function restoreSources(
   const { first = [], dryRun } = choices;
   const streams = [...new Set(sources.map(({ stream }) => stream))].map((stream) => ({ account, stream }));
   // A merge takes several sources of one stream.
-  const count = total ?? (choices.ifExists === "merge" ? streams : sources).length;
-  for (const flag of ["config", "as"] as const) {
-    if (choices[flag] !== undefined && count !== 1)
-      throw new RelightError("USAGE", `--${flag} requires exactly one stream, but ${count} are selected`);
-  }
-  const placeOf = withFirst(first, total === undefined ? streams : undefined);
+  const selectedCount = choices.ifExists === "merge" ? streams.length : sources.length;
+  checkSingleStreamFlags(choices, total ?? selectedCount);
+  // A shard cannot validate the patterns, because they may match the streams of another shard.
+  const allStreams = total === undefined ? streams : undefined;
+  const priorityFromFlag = withFirst(first, allStreams);
   onEvent({ kind: "starting", isJob: streams.length > 1 && !dryRun, streams: streams.length });
   return await restoreWithoutWaiting(session, {
     ...options,
     signal,
-    priority: (source) => placeOf({ account, stream: source.stream }) ?? options.priority?.(source) ?? 0,
+    priority: (source) => priorityFromFlag({ account, stream: source.stream }) ?? options.priority?.(source) ?? 0,
     agree: async (plans) => {
       onEvent({ kind: "asking", plans });
       return (await agree?.(plans)) ?? true;
@@ -83,9 +83,16 @@ export async function restoreSources(
     onEvent: (event) => onEvent({ kind: "stream", event }),
     onTargets: (targets) => onEvent({ kind: "targets", targets }),
     onProgress: (progress) => onEvent({ kind: "progress", progress }),
-    onResult: (opened) => whenWorkersSeen(opened, (result) => onEvent({ kind: "result", result })),
+    onResult: (preliminary) => whenWorkersSeen(preliminary, (result) => onEvent({ kind: "result", result })),
     onUnrecorded: (warning) => onEvent({ kind: "unrecorded", warning }),
   });
+}
+
+function checkSingleStreamFlags(choices: Choices, streamCount: number): void {
+  for (const flag of ["config", "as"] as const) {
+    if (choices[flag] !== undefined && streamCount !== 1)
+      throw new RelightError("USAGE", `--${flag} requires exactly one stream, but ${streamCount} are selected`);
+  }
 }
 
 /** Completes the results of {@link restoreSources}. */
@@ -104,9 +111,10 @@ export async function restoreDirectories(
   const target = async () => accountTarget(await connectedAs(session.api));
   const opened = await openRecord(context, { words, target }, session);
   await using record = opened.record;
-  // Without a time that moves, the note of a single stream says all.
-  const isNoted = request.sources.length <= 1 && Object.keys(words.times).length === 0 && record.earlier.length === 0;
-  const journal = isNoted ? undefined : opened.journal;
+  // A single stream can be resumed from its pending-restore note alone, unless a time such as "2h" must be pinned.
+  const hasRelativeTimes = Object.keys(words.times).length > 0;
+  const needsJournal = request.sources.length > 1 || hasRelativeTimes || record.earlier.length > 0;
+  const journal = needsJournal ? opened.journal : undefined;
   const results = await restoreSources(context, session, {
     ...request,
     choices: withTimes(request.choices, record.times),
@@ -117,8 +125,8 @@ export async function restoreDirectories(
 }
 
 /**
- * Finds what earlier runs of a command have left, and decides whether this one continues them. With a session, the run
- * notes its streams. Without one it is that of a site, whose streams are judged by their backups.
+ * Looks for interrupted runs of the same command, and resumes one if the server still has a stream that it restored. A
+ * site restore passes no session and gets no journal, because it compares streams with their backups instead.
  */
 export async function openRecord(
   context: EventContext<RecordEvent>,
@@ -134,16 +142,15 @@ export async function openRecord(
   return { record, journal };
 }
 
-/** The choices, with the start and the end that relative times had in an earlier run or for another shard. Pure. */
-export function withTimes<Chosen extends Pick<Choices, "cut" | "start">>(given: Chosen, times: Times): Chosen {
-  const { after, before, untilTime } = times;
-  const since = parseRfc3339(after ?? "");
-  const choices = since === undefined ? given : { ...given, start: { ...given.start, time: since } };
-  const { cut } = choices;
-  const last = parseRfc3339(untilTime ?? "");
-  // `--until-time` is inclusive, and `before` is not.
-  const time = last === undefined ? parseRfc3339(before ?? "") : last + 1n;
-  return time === undefined ? choices : { ...choices, cut: { ...cut, select: { ...cut?.select, before: time } } };
+/** Pins relative times such as "2h" to the values that they had in the first run or the first shard. Pure. */
+export function withTimes<Chosen extends Pick<Choices, "cut" | "start">>(choices: Chosen, times: Times): Chosen {
+  const { start, cut } = choices;
+  const startTime = parseRfc3339(times.after ?? "");
+  const inclusiveEnd = parseRfc3339(times.untilTime ?? "");
+  const exclusiveEnd = inclusiveEnd === undefined ? parseRfc3339(times.before ?? "") : inclusiveEnd + 1n;
+  const withStart = startTime === undefined ? choices : { ...choices, start: { ...start, time: startTime } };
+  if (exclusiveEnd === undefined) return withStart;
+  return { ...withStart, cut: { ...cut, select: { ...cut?.select, before: exclusiveEnd } } };
 }
 
 export const restoreErrors = (results: readonly StreamRestoreResult[]): RelightError[] =>

@@ -8,7 +8,7 @@ import { findLeftovers } from "./create/find-leftovers.ts";
 import { planRestores } from "./create/plan-restores.ts";
 import { refuseNotLoaded } from "./create/refuse-not-loaded.ts";
 import { awaitWorkers, whenWorkersSeen } from "./job/await-workers.ts";
-import { RestoreJob } from "./job/restore-job.ts";
+import { type Ground, RestoreJob, type Work } from "./job/restore-job.ts";
 import type { StreamRestoreResult } from "./job/restore-result.ts";
 import type { RunOptions } from "./job/run-options.ts";
 import { PendingRestores } from "./journal/pending/pending-restores.ts";
@@ -25,75 +25,113 @@ import { checkTargetAccounts } from "./target/observe-targets.ts";
 export type { StreamRestoreResult };
 
 export interface RestoreStreamsOptions extends RunOptions {
-  /** They are closed when their streams are done. A merge takes several of one stream, oldest first. */
+  /** Each is closed when its stream is done. A merge takes several backups of one stream, oldest first. */
   readonly sources: readonly BackupSource[];
 }
 
 /**
- * Restores streams. All are planned first, from their descriptions. Each is verified before its server creates it, and
- * is usable from then on. Each has its own result; a failure does not stop the others, a cancellation does. It ends
- * when the workers of swapped streams are back.
+ * Restores streams into one account. All streams are planned first, from their metadata. Each backup is verified
+ * before the server creates its stream, and the stream is usable from then on. A failure affects only its own stream,
+ * but a cancellation stops all of them. Returns once the workers (the client applications that consume a replaced or
+ * merged stream) have resumed.
  *
- * Throws USAGE, ACCOUNT_MISMATCH, LOCKED, CANCELLED, and the errors of the repository, before any stream is touched.
+ * Throws USAGE, ACCOUNT_MISMATCH, LOCKED, CANCELLED and repository errors, before any stream is changed.
  */
 export async function restoreStreams(session: Session, options: RestoreStreamsOptions): Promise<StreamRestoreResult[]> {
-  const onResult = (result: StreamRestoreResult): void => whenWorkersSeen(result, (seen) => options.onResult?.(seen));
+  const onResult = (result: StreamRestoreResult): void =>
+    whenWorkersSeen(result, (completed) => options.onResult?.(completed));
   return await awaitWorkers(options, await restoreWithoutWaiting(session, { ...options, onResult }));
 }
 
 /**
- * {@link restoreStreams} for a caller that has more to do. That one keeps the session open, and ends with `awaitWorkers`.
- * Until then the results say nothing about workers, nor do those that `onResult` gets.
+ * The entry point of every restore. Unlike {@link restoreStreams}, it does not wait for workers: the caller must keep
+ * the session open and call `awaitWorkers`, which adds their state to the results.
  */
 export async function restoreWithoutWaiting(
   session: Session,
-  given: RestoreStreamsOptions,
+  request: RestoreStreamsOptions,
 ): Promise<StreamRestoreResult[]> {
-  const options = inTargetSite(given);
-  const { sources, choices, shared = {}, agree } = options;
-  await using opened = new ResourceStack();
-  opened.defer(async () => void (await Promise.all(sources.map((source) => source.close()))));
-  const job = opened.use(new RestoreJob(session, options));
-  await checkTargetAccounts(job, sources);
-  // Before the notes are read: those of a restore that still runs are no sign of a kill.
+  const options = inTargetSite(request);
+  await using resources = new ResourceStack();
+  resources.defer(() => closeAll(options.sources));
+  const job = resources.use(new RestoreJob(session, options));
+
+  await checkTargetAccounts(job, options.sources);
+  // Lock before reading any journal. Otherwise a running restore would look like an interrupted one.
   const names = namesOnServer(options);
   await job.lock?.take(names);
-  const pending = shared.pending ?? (await PendingRestores.open(session.api));
-  if (!choices.dryRun) await job.journal?.settle(session);
-  // Before the streams are looked at: against a later backup, they would seem to have gone back.
-  const backups = choices.dryRun ? undefined : await readKnownBackups(job, sources);
-  const seen = shared.target ?? (await observeTarget(session));
-  const otherAccounts = opened.use(new SessionsByIdentity(job.context, options.logins));
-  const located = { sources, observed: seen, elsewhere: shared.elsewhere, otherAccounts };
-  const { resolved, elsewhere } = await locateStreams(job, located);
-  job.externalCopies = elsewhere?.copies ?? [];
-  options.onTargets?.([...resolved.values()]);
-  const target = { ...(choices.dryRun ? seen : await attachLeftSources(session.api, seen)), resolved };
-  job.review = backups && new LossCheck(job, backups, target);
-  const started = await withStarts(sources, target, { ...choices, signal: options.signal });
-  opened.defer(async () => void (await Promise.all(started.map((source) => source.close()))));
-  const allowed = await refuseNotLoaded(job, { sources: started, pending, target });
-  const ground = { sources: await settleMqtt(job, { sources: allowed, pending, target }), pending, target, elsewhere };
 
-  const works =
-    choices.ifExists === "merge"
-      ? await planMerges(job, ground)
-      : [await planRestores(job, { ...ground, target: await findLeftovers(job, ground, names) })];
-  const asked = works.flatMap((work) => work.asked);
-  if (asked.length > 0 && agree && !(await agree(asked)))
-    throw new RelightError("CANCELLED", "cancelled, nothing was changed");
-  for (const work of works) await job.run(withMqttCheck(job, target.clustered, work));
+  const planInput = await readPlanInput(job, options, resources);
+  const plannedWork = await planWork(job, planInput, names);
+  await requireConfirmation(plannedWork, options);
+  for (const work of plannedWork) await job.run(withMqttCheck(job, planInput.target.clustered, work));
   return job.reportedResults;
 }
 
-/** Sources read their own site. All that a restore keeps is about the servers, and so belongs to theirs. */
+/** Reads the journals and the account, and drops the sources that must not be restored. The names must be locked. */
+async function readPlanInput(
+  job: RestoreJob,
+  options: RestoreStreamsOptions,
+  resources: ResourceStack,
+): Promise<Ground> {
+  const { session } = job;
+  const { sources, choices, shared = {} } = options;
+  const pending = shared.pending ?? (await PendingRestores.open(session.api));
+  if (!choices.dryRun) await job.journal?.settle(session);
+
+  // Read the backups before the streams. Compared with a later backup, a stream would seem to have lost messages.
+  const knownBackups = choices.dryRun ? undefined : await readKnownBackups(job, sources);
+  const observed = shared.target ?? (await observeTarget(session));
+
+  const otherAccounts = resources.use(new SessionsByIdentity(job.context, options.logins));
+  const { resolved, elsewhere } = await locateStreams(job, {
+    sources,
+    observed,
+    elsewhere: shared.elsewhere,
+    otherAccounts,
+  });
+  job.externalCopies = elsewhere?.copies ?? [];
+  options.onTargets?.([...resolved.values()]);
+
+  // An interrupted restore may have left streams detached from their sources.
+  const repaired = choices.dryRun ? observed : await attachLeftSources(session.api, observed);
+  const target = { ...repaired, resolved };
+  job.review = knownBackups && new LossCheck(job, knownBackups, target);
+
+  const trimmedSources = await withStarts(sources, target, { ...choices, signal: options.signal });
+  resources.defer(() => closeAll(trimmedSources));
+  const allowedSources = await refuseNotLoaded(job, { sources: trimmedSources, pending, target });
+  const sourcesToPlan = await settleMqtt(job, { sources: allowedSources, pending, target });
+  return { sources: sourcesToPlan, pending, target, elsewhere };
+}
+
+async function planWork(job: RestoreJob, planInput: Ground, names: readonly string[]): Promise<readonly Work[]> {
+  if (job.choices.ifExists === "merge") return await planMerges(job, planInput);
+  const target = await findLeftovers(job, planInput, names);
+  return [await planRestores(job, { ...planInput, target })];
+}
+
+async function requireConfirmation(plannedWork: readonly Work[], { agree }: RunOptions): Promise<void> {
+  const plansToConfirm = plannedWork.flatMap((work) => work.asked);
+  if (plansToConfirm.length === 0 || !agree) return;
+  if (!(await agree(plansToConfirm))) throw new RelightError("CANCELLED", "cancelled, nothing was changed");
+}
+
+async function closeAll(sources: readonly BackupSource[]): Promise<void> {
+  await Promise.all(sources.map((source) => source.close()));
+}
+
+/**
+ * In a restore across sites, the sources still read the site of the backups. Records and safety snapshots describe the
+ * target servers, so they are written to the target site.
+ */
 function inTargetSite(options: RestoreStreamsOptions): RestoreStreamsOptions {
   const { repository } = options;
   if (!repository || repository.target === repository) return options;
   return { ...options, repository: repository.target, fromSite: repository.site?.id };
 }
 
-/** The names that the streams get, as far as they are known before the plan. */
+/** The names of the restored streams. A side-by-side restore chooses its names later, in the plan. */
 function namesOnServer({ sources, choices: { as, config, ifExists } }: RestoreStreamsOptions): readonly string[] {
   if (as !== undefined) return [as];
   if (ifExists === "side-by-side") return [];

@@ -21,42 +21,42 @@ import type { Choices } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { settleSubjects } from "../plan/settle-subjects.ts";
 import { fetchLeaderInfo } from "../swap/leader-info.ts";
-import { type Accident, inTimeOrder, isLaterLimit, toldAccident } from "./accident.ts";
+import { type Accident, type FoundAccident, inTimeOrder, isLaterLimit, toldAccident } from "./accident.ts";
 import { chooseConsumer } from "./choose-consumer.ts";
 import type { ConsumerAccident } from "./consumer-accident.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
 import { warnOfMixedRuns } from "./mixed-runs.ts";
 import type { UnprovenRemoval } from "./queue-purges.ts";
 
-/** What somebody wants back from a repository, in one account. */
+/** What to restore from a repository into one account. */
 export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks">, Pick<StreamSelection, "onExpired"> {
-  /** `restore` creates or replaces streams. `undo` is the merge of one stream that ends its last loss. */
+  /** `restore` creates or replaces streams. `undo` is a merge that reverts the latest loss of one stream. */
   readonly purpose: "restore" | "merge" | "undo";
   /** Names such as "ORDERS" or "APP/ORDERS", or patterns. Empty: all streams. */
   readonly streams: readonly string[];
-  /** Decides between accounts that have these names. Default in {@link chooseBackups}: that of the session. */
+  /** Disambiguates stream names that exist in several accounts. {@link chooseBackups} defaults to the session's. */
   readonly account?: string | undefined;
-  /** An undo of a bucket: patterns of the keys or objects that are meant. */
+  /** For the undo of a bucket: patterns of the keys or objects to revert. */
   readonly keys?: readonly string[] | undefined;
-  /** An undo only puts this consumer back. `at` is then the time of its position. */
+  /** Limits an undo to this consumer. `at` is then the time of the position to return to. */
   readonly consumer?: string | undefined;
 }
 
-/** What the repository alone says about a request. */
+/** The selection that follows from the repository alone, without asking a server. */
 export interface SelectedBackups {
-  /** Each stream at the moment of the request. */
+  /** The state of each stream at the requested point in time. */
   readonly states: readonly StreamState[];
   /** Streams that "all streams" leaves out, because the account no longer had them. */
   readonly gone?: readonly StreamEntry[] | undefined;
 }
 
-/** The backups that a request means. It is plain data. */
+/** The backups to restore for a request, as plain data. */
 export interface ChosenBackups {
   readonly request: BackupRequest;
   readonly selected: SelectedBackups;
-  /** What is read. A merge may have several states of a stream, oldest first. */
+  /** The states to read. A merge may have several of one stream, oldest first. */
   readonly states: readonly StreamState[];
-  /** What an undo has found, the last one first. It undoes only that one. */
+  /** The losses that an undo has found, newest first. It reverts only the first. */
   readonly accidents: readonly Accident[];
   /** Set if an undo has found no accident in a queue, and cannot rule out a purge. */
   readonly unproven?: UnprovenRemoval | undefined;
@@ -65,34 +65,31 @@ export interface ChosenBackups {
 }
 
 /**
- * Chooses the backups for a restore, a merge or an undo. The command, the page and the library all ask here, and pass
- * {@link optionsToRestore} on to `restoreStreams`. It changes nothing.
+ * Chooses the backups for a restore, a merge or an undo, without changing anything. The CLI, the web UI and the
+ * library all call this, and pass {@link optionsToRestore} on to `restoreStreams`.
  *
- * `given`: a selection that was made earlier, or a shard's part of it. Throws what {@link selectBackups} throws, and the
- * errors of the API.
+ * `preselected`: an earlier selection, or a shard's part of it. Throws what {@link selectBackups} and the API throw.
  */
 export async function chooseBackups(
   repository: Repository,
   session: Session,
   request: BackupRequest,
-  given?: SelectedBackups,
+  preselected?: SelectedBackups,
 ): Promise<ChosenBackups> {
   const selected =
-    given ??
+    preselected ??
     (await selectBackups(repository, { ...request, account: request.account ?? (await accountName(session.api)) }));
   const { states } = selected;
-  const plain: ChosenBackups = { request, selected, states, accidents: [], choices: {} };
-  if (request.purpose === "undo") return await chooseForUndo(repository, session, plain);
-  if (request.purpose === "restore") return plain;
-  return {
-    ...plain,
-    states: await (isLatestMerge(request) ? withLosses : withLeftByRepair)(repository, session, states),
-  };
+  const base: ChosenBackups = { request, selected, states, accidents: [], choices: {} };
+  if (request.purpose === "undo") return await chooseForUndo(repository, session, base);
+  if (request.purpose === "restore") return base;
+  if (isLatestMerge(request)) return { ...base, states: await withLosses(repository, session, states) };
+  return { ...base, states: await withLeftByRepair(repository, session, states) };
 }
 
 /**
- * What a merge of the selected states reads in a whole site. It sends no request. `isLatest`: nobody has named a
- * snapshot or a time. Throws the repository's read errors.
+ * The states that a site-wide merge reads. It sends no request to a server. `isLatest`: no snapshot or time was
+ * specified. Throws the repository's read errors.
  */
 export const statesToMerge = (
   repository: Repository,
@@ -112,7 +109,7 @@ export async function selectBackups(repository: Repository, request: BackupReque
   const { purpose, snapshot, at, latestAt, streams, account } = request;
   const withGone = isLatestMerge(request) || (await isEmptied(repository, request));
   let gone: readonly StreamEntry[] = [];
-  const found = await selectStreams(repository, {
+  const matches = await selectStreams(repository, {
     snapshot,
     at: request.consumer === undefined ? at : undefined,
     latestAt,
@@ -127,15 +124,16 @@ export async function selectBackups(repository: Repository, request: BackupReque
       gone = entries;
     },
   });
-  if (purpose === "undo" && found.length > 1) {
+  if (purpose === "undo" && matches.length > 1) {
     throw new RelightError("USAGE", `${streams.join(" ")} matches more than one stream`, {
       hint: hintWith`To recover several streams, run: ${suggested`relight restore ${at?.toISOString() ?? "latest"} ${streams} --if-exists merge`}`,
     });
   }
-  if (!withGone || found.every(({ entry }) => entry.vanishedAt === null))
-    return { states: await warnOfMixedRuns(repository, found), gone };
+  const includesDeletedStreams = withGone && matches.some(({ entry }) => entry.vanishedAt !== null);
+  if (!includesDeletedStreams) return { states: await warnOfMixedRuns(repository, matches), gone };
+  // Another stream may have taken over the subjects of a deleted one, and both cannot be restored.
   const isDeleted = ({ vanishedAt }: StreamEntry): boolean => vanishedAt !== null && streams.length === 0;
-  const { states, superseded } = await settleSubjects(repository, found, isDeleted);
+  const { states, superseded } = await settleSubjects(repository, matches, isDeleted);
   return { states: await warnOfMixedRuns(repository, states), gone: superseded.map(({ entry }) => entry) };
 }
 
@@ -149,56 +147,71 @@ const backupCommands: Readonly<Record<BackupRequest["purpose"], BackupCommand>> 
 /** Whether all streams of an account are wanted, and its last backup has found none, as on a server with a new disk. */
 async function isEmptied(repository: Repository, request: BackupRequest): Promise<boolean> {
   const { purpose, snapshot, at, latestAt, streams, account } = request;
-  if (purpose !== "restore" || snapshot !== "latest" || at !== undefined || streams.length > 0) return false;
+  const restoresAllLatest = purpose === "restore" && snapshot === "latest" && at === undefined && streams.length === 0;
+  if (!restoresAllLatest) return false;
   const selection = { snapshot, latestAt, streams, withGone: true, withSafety: false };
   const { states, expired } = await matchStreams(repository, selection);
-  const all = [...states, ...expired.map((entry) => ({ entry }))];
-  const own = all.filter(({ entry }) => entry.account === account);
-  return (own.length > 0 ? own : all).every(({ entry }) => entry.vanishedAt !== null);
+  const allEntries = [...states.map(({ entry }) => entry), ...expired];
+  const accountEntries = allEntries.filter((entry) => entry.account === account);
+  const relevant = accountEntries.length > 0 ? accountEntries : allEntries;
+  return relevant.every(({ vanishedAt }) => vanishedAt !== null);
 }
 
 const isLatestMerge = ({ purpose, snapshot, at }: BackupRequest): boolean =>
   purpose === "merge" && snapshot === "latest" && at === undefined;
 
-async function chooseForUndo(repository: Repository, session: Session, plain: ChosenBackups): Promise<ChosenBackups> {
-  const { at: to, keys, consumer: name } = plain.request;
-  if (name !== undefined) {
-    const { entry } = plain.states[0] as StreamState;
-    const { undo, accident } = await chooseConsumer(repository, session, entry, { name, at: to });
-    return { ...plain, consumerAccident: accident, choices: { consumer: undo, endsLoss: false } };
+/** An undo resets one consumer, returns to a point in time, or reverts the latest loss. */
+async function chooseForUndo(repository: Repository, session: Session, base: ChosenBackups): Promise<ChosenBackups> {
+  const { at, keys, consumer } = base.request;
+  const { entry } = base.states[0] as StreamState;
+  if (consumer !== undefined) {
+    const { undo, accident } = await chooseConsumer(repository, session, entry, { name: consumer, at });
+    return { ...base, consumerAccident: accident, choices: { consumer: undo, endsLoss: false } };
   }
-  const bucket = { to, keys };
-  if (to) {
-    const states = await withLeftByRepair(repository, session, plain.states);
-    const accidents = await findPossibleLoadFailure(repository, session, (plain.states[0] as StreamState).entry);
-    return { ...plain, states, accidents, choices: { bucket, evenIfConsumed: true, endsLoss: false } };
+  if (at) {
+    const states = await withLeftByRepair(repository, session, base.states);
+    const accidents = await findPossibleLoadFailure(repository, session, entry);
+    return { ...base, states, accidents, choices: { bucket: { to: at, keys }, evenIfConsumed: true, endsLoss: false } };
   }
-  const newest = plain.states[0] as StreamState;
+  return await chooseForLatestLoss(repository, session, base);
+}
+
+async function chooseForLatestLoss(
+  repository: Repository,
+  session: Session,
+  base: ChosenBackups,
+): Promise<ChosenBackups> {
+  const newest = base.states[0] as StreamState;
   const finder = await Accidents.open(repository, session);
-  const { accidents: found, unproven } = await finder.inspect(newest.entry);
-  const [last] = found;
-  const beforeLowerLimit = found.find((one) => isLaterLimit(one, found))?.backup;
-  // No alarm keeps an unrecorded purge open, so the summary has to mention it.
-  const otherPurge = found.slice(1).find(({ states: [first] }) => first?.isBeforeLoss);
-  const unclear = otherPurge && { backup: otherPurge.backup };
-  // States do not show every loss, so the messages have the last word.
-  const states =
-    last?.states.map((one) => ({ ...one, isBeforeLoss: true, beforeLowerLimit, unclear })) ??
-    (await finder.latestStates(newest)).map((state) => (unproven ? { ...state, unclear: unproven } : state));
-  // Of a key, the newest entry counts, also if it is a deletion after the loss.
-  const isNewestWanted =
+  const { accidents, unproven } = await finder.inspect(newest.entry);
+  const [latestLoss] = accidents;
+  // Counters do not reveal every loss. If none was found, the merge still compares the messages of the latest backup.
+  const states = latestLoss
+    ? statesBeforeLoss(latestLoss, accidents)
+    : (await finder.latestStates(newest)).map((state) => (unproven ? { ...state, unclear: unproven } : state));
+  // The newest revision of a key wins, even if it is a deletion after the loss.
+  const needsNewestBackup =
     isBucketName(newest.entry.stream) && states.every(({ entry }) => entry.takenAt < newest.entry.takenAt);
   return {
-    ...plain,
-    states: isNewestWanted ? [...states, newest] : states,
-    accidents: found.map(toldAccident),
+    ...base,
+    states: needsNewestBackup ? [...states, newest] : states,
+    accidents: accidents.map(toldAccident),
     unproven,
     choices: {
-      bucket,
-      endsLoss: last !== undefined,
-      limits: last?.limits,
+      bucket: { to: undefined, keys: base.request.keys },
+      endsLoss: latestLoss !== undefined,
+      limits: latestLoss?.limits,
     },
   };
+}
+
+/** The states that revert `loss`, annotated with the other accidents that the undo leaves open. */
+function statesBeforeLoss(loss: FoundAccident, accidents: readonly FoundAccident[]): readonly StreamState[] {
+  const beforeLowerLimit = accidents.find((accident) => isLaterLimit(accident, accidents))?.backup;
+  // No alarm keeps an unrecorded purge open, so the summary has to mention it.
+  const otherPurge = accidents.slice(1).find(({ states }) => states[0]?.isBeforeLoss);
+  const unclear = otherPurge && { backup: otherPurge.backup };
+  return loss.states.map((state) => ({ ...state, isBeforeLoss: true, beforeLowerLimit, unclear }));
 }
 
 /** An undo to a time needs no accident, but it would also overwrite the files of a stream that failed to load. */
@@ -208,12 +221,15 @@ async function findPossibleLoadFailure(
   entry: StreamEntry,
 ): Promise<readonly Accident[]> {
   if (await fetchLeaderInfo(session, entry.stream)) return [];
-  const last = (await newestEntries(repository)).get(keyOf(entry)) ?? entry;
-  const found = await (await Accidents.open(repository, session)).of(last);
-  return found.filter(({ mayHaveFailedToLoad }) => mayHaveFailedToLoad).map(toldAccident);
+  const lastBackup = (await newestEntries(repository)).get(keyOf(entry)) ?? entry;
+  const accidents = await (await Accidents.open(repository, session)).of(lastBackup);
+  return accidents.filter(({ mayHaveFailedToLoad }) => mayHaveFailedToLoad).map(toldAccident);
 }
 
-/** A merge of one moment also finishes a killed merge. Only that one may have saved the messages of a deleted stream. */
+/**
+ * Adds the backups of an interrupted merge to a point-in-time merge. They may hold the only copy of the messages of a
+ * deleted stream.
+ */
 async function withLeftByRepair(
   repository: Repository,
   session: Session,
@@ -223,13 +239,13 @@ async function withLeftByRepair(
   const { repaired } = finder;
   if (repaired.size === 0) return states;
   const newest = await newestEntries(repository);
-  const all = await Array.fromAsync(states, async (state) => {
+  const statesPerStream = await Array.fromAsync(states, async (state) => {
     const key = keyOf(state.entry);
-    // A live bucket goes back to the moment, and takes no later value.
-    const last = repaired.has(key) && !isBucketName(state.entry.stream) ? newest.get(key) : undefined;
-    return last ? inTimeOrder([...(await finder.leftByRepair(last)), state]) : [state];
+    // A bucket is reverted to the point in time, so it must not get later values.
+    const lastBackup = repaired.has(key) && !isBucketName(state.entry.stream) ? newest.get(key) : undefined;
+    return lastBackup ? inTimeOrder([...(await finder.leftByRepair(lastBackup)), state]) : [state];
   });
-  return all.flat();
+  return statesPerStream.flat();
 }
 
 export type ChosenOptions = Pick<RunOptions, "repository" | "priority"> & { readonly sources: readonly BackupSource[] };
@@ -253,13 +269,13 @@ export async function optionsToRestore(
 }
 
 /**
- * The limits that let none of the lost messages come back, so that the request is refused. Empty if something comes
- * back, or if an undo has found no loss: limits remove old messages all the time. Pure.
+ * The stream limits that would immediately remove every restored message, so that the request is refused. Empty if an
+ * undo has found no loss, because limits routinely remove old messages. Pure.
  */
 export function limitsWithoutRoom(
   { request, accidents }: ChosenBackups,
   { action, merge }: RestorePlan,
 ): readonly RemovedAgain["limit"][] {
-  const isLossMeant = request.purpose !== "undo" || request.at !== undefined || accidents.length > 0;
-  return isLossMeant && action === "skip" ? (merge?.removedAgain.map(({ limit }) => limit) ?? []) : [];
+  const expectsMessages = request.purpose !== "undo" || request.at !== undefined || accidents.length > 0;
+  return expectsMessages && action === "skip" ? (merge?.removedAgain.map(({ limit }) => limit) ?? []) : [];
 }

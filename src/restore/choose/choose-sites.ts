@@ -26,120 +26,155 @@ import { nameList, shortNameList, timeText } from "../../text/text.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import type { IfExists } from "../plan/restore-plan.ts";
 
+// A site is one NATS installation, and a repository can hold several. A restore has a source site, whose backups it
+// reads, and a target site, which is the connected servers. A claim is an unresolved conflict: other servers look like
+// a known site, and are backed up separately until the operator decides. See docs/design/sites.md.
+
 export interface SitesRequest extends Omit<SiteChoice, "addresses"> {
-  /** Set if the backups' site is settled. */
+  /** Set if the source site has already been chosen. */
   readonly from?: Pick<KnownSite, "number"> | undefined;
-  /** What a person calls the servers. */
+  /** The target site's name, from `--to-site`. */
   readonly toSite?: string | undefined;
   readonly dryRun?: boolean | undefined;
 }
 
-/** A site that a restore has passed over, although its backups are newer. Times are RFC 3339. */
+/** A site that was not chosen, although its backups are newer. Times are RFC 3339. */
 export interface NewerSite {
   readonly site: string;
   readonly lastBackup: string;
-  /** That of the site which the restore has chosen. Empty if it has none. */
+  /** The last backup of the chosen site. Empty if it has none. */
   readonly chosenBackup: string;
 }
 
-/** Where the data of a restore is from, and where it goes. */
+/** The source and target sites of a restore. */
 export interface Route {
   readonly from: string;
   readonly to: string;
   /** "cluster east at 10.0.0.1:4222". */
   readonly servers: string;
   readonly isAcross: boolean;
-  /** The repository knows no other site, so nobody needs to hear of sites. */
+  /** The repository has no other site, so the output need not mention sites. */
   readonly isOnlySite: boolean;
-  /** The site that the servers were before they became `to`. A restore that began then keeps that name in its record. */
+  /** The previous site of the target servers. A restore that began before the move has that name in its record. */
   readonly formerly: string | undefined;
   /** The sites that were skipped only because the servers have backups of their own. */
   readonly others: readonly string[];
   /** Newest first. Empty if a name or an id has chosen the site. */
   readonly newerSites: readonly NewerSite[];
-  /** Nothing speaks against the servers' having replaced the backups' site. */
+  /** The target servers may have permanently replaced the source site. */
   readonly mayBeMove: boolean;
-  /** A person has named both, so the restore may change streams of the other site. */
+  /** The operator has named both sites, which allows changes to live streams across sites. */
   readonly areNamed: boolean;
-  /** A snapshot that the site's servers made as another site before it moved to them, if it is newer than the site's. */
+  /** A newer snapshot of the source site's servers, from when they still belonged to another site. */
   readonly newer: { readonly site: string; readonly id: string } | undefined;
-  /** The open claims to the backups' site. */
+  /** The open claims that involve the source site. */
   readonly questions: readonly OpenQuestion[];
-  /** Set if one of them leaves open whose messages the site's backups have, or which site the servers are. */
+  /** A claim that makes the origin of the backups, or the identity of the target, uncertain. */
   readonly doubt: OpenQuestion | undefined;
 }
 
 export interface ChosenSites {
-  /** It shows the backups' site. Its `target` shows that of the servers. */
+  /** A view of the source site. Its `target` is a view of the target site. */
   readonly repository: Repository;
   /** Undefined if the repository is empty. */
   readonly route: Route | undefined;
 }
 
 /**
- * Chooses whose backups a restore takes: the named site's, the only one's, or those of the servers' own site. It notes
- * the servers, so that their first backup is not taken for one of that site. Throws SITE_UNCLEAR, SITE_NOT_FOUND,
- * SITE_UNDECIDED, and what `identifySite` throws.
+ * Chooses the source site: the named one, the only one, or else the servers' own. It also records the target servers,
+ * so that their first backup is not mistaken for a backup of the source site.
+ *
+ * Throws SITE_UNCLEAR, SITE_NOT_FOUND, SITE_UNDECIDED, and what `identifySite` throws.
  */
 export async function chooseSites(
   context: Context,
   repository: Repository,
   servers: AccountSource,
-  { toSite, dryRun, from: settled, ...choice }: SitesRequest,
+  { toSite, dryRun, from: preselected, ...choice }: SitesRequest,
 ): Promise<ChosenSites> {
-  const known = await readSites(repository);
-  const same = known.find(({ number }) => number === settled?.number);
-  const open = same ? [same] : await pickSites(repository, choice, known);
-  const going = await withStreams(
-    repository,
-    open.filter((site) => !site.ended && (open.length === 1 || !findSiteClaim(known, site))),
-  );
-  let [from] = (going.length > 0 ? going : open) as [KnownSite];
-  if (from.version === 0 && from.stays.length === 0) return { repository: repository.ofSite(from), route: undefined };
-  // A command may have been suggested before another site moved onto its servers.
-  const successor = known.some((one) => one.name === toSite && !one.ended)
-    ? undefined
-    : known.findLast((one) => one.name === toSite)?.successor;
-  const name = known.find(({ id }) => id === successor)?.name ?? toSite;
-  const identify = (request: SiteRequest): Promise<FoundSite> =>
-    identifySite(context, repository, servers, { ...request, name, purpose: "restore" });
-  if (going.length > 1) from = ownOrOnly(going, await identify({ dryRun: true }));
-  const request = { preferred: from.number, restoredFrom: from.number, dryRun: dryRun || !!repository.store.asOf };
-  // A restore needs no more than to read the repository.
-  const found =
-    (await identify(request).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"))) ??
-    (await identify({ ...request, dryRun: true }));
-  const { site: to, sites } = found;
-  const isById = choice.snapshot !== undefined && isSnapshotId(choice.snapshot);
-  const rival = openQuestions(sites, from).find(({ other, hasRunAllAlong }) => other?.id === from.id && hasRunAllAlong);
-  if (rival && !isById) throw await unclearLatest(repository, rival, from);
-  const isAcross = to.number !== from.number;
-  if (!isAcross) from = { ...to, setAside: from.setAside };
-  const others = going.filter(({ number }) => number !== from.number).map((site) => site.name);
-  const mayBeMove = isAcross && !to.isNamed && (await mayHaveMoved(repository, from, found));
-  const areNamed = name !== undefined && choice.site !== undefined;
-  const questions = openQuestions(sites, from).filter(({ kind }) => kind === "claim");
-  // A claimant's own backups are of its own servers only.
-  const doubt = isAcross
-    ? findSiteClaim(sites, to)
-    : questions.find(({ other, displacedAt }) => other?.id === to.id && displacedAt);
-  const newer = isById ? undefined : await newerOfPredecessor(repository, sites, from);
-  const newerSites = isById ? [] : await sitesNewerThan(repository, from, open);
-  const formerly = sites.findLast(({ successor }) => successor === to.id)?.name;
-  const route = {
-    from: from.name,
-    to: to.name,
-    servers: serversText(found.servers),
+  const storedSites = await readSites(repository);
+  const preselectedSite = storedSites.find(({ number }) => number === preselected?.number);
+  const candidates = preselectedSite ? [preselectedSite] : await pickSites(repository, choice, storedSites);
+  const activeSites = await activeCandidates(repository, candidates, storedSites);
+  let source = (activeSites[0] ?? candidates[0]) as KnownSite;
+  const isRepositoryEmpty = source.version === 0 && source.stays.length === 0;
+  if (isRepositoryEmpty) return { repository: repository.ofSite(source), route: undefined };
+
+  const targetName = currentSiteName(storedSites, toSite);
+  const identify: Identify = (request) =>
+    identifySite(context, repository, servers, { ...request, name: targetName, purpose: "restore" });
+  if (activeSites.length > 1) source = chooseAmongSeveral(activeSites, await identify({ dryRun: true }));
+  const identified = await recordTarget(identify, source, dryRun || Boolean(repository.store.asOf));
+  const { site: target, sites } = identified;
+
+  const hasSnapshotId = choice.snapshot !== undefined && isSnapshotId(choice.snapshot);
+  if (!hasSnapshotId) await requireUnambiguousHistory(repository, sites, source);
+
+  const isAcross = target.number !== source.number;
+  // `target` is the up-to-date record of the same site. Keep the view of set-aside snapshots that an ID has chosen.
+  if (!isAcross) source = { ...target, setAside: source.setAside };
+  const claims = openQuestions(sites, source).filter(({ kind }) => kind === "claim");
+  // Only the claimed site can have backups from both sets of servers. The claimant has only its own.
+  const mixedHistoryClaim = claims.find(({ other, displacedAt }) => other?.id === target.id && displacedAt);
+  const route: Route = {
+    from: source.name,
+    to: target.name,
+    servers: serversText(identified.servers),
     isAcross,
-    isOnlySite: !isAcross && known.length <= 1,
-    formerly,
-    others,
-    newerSites,
+    isOnlySite: !isAcross && storedSites.length <= 1,
+    formerly: sites.findLast(({ successor }) => successor === target.id)?.name,
+    others: activeSites.filter(({ number }) => number !== source.number).map(({ name }) => name),
+    mayBeMove: isAcross && !target.isNamed && (await mayHaveMoved(repository, source, identified)),
+    areNamed: targetName !== undefined && choice.site !== undefined,
+    newer: hasSnapshotId ? undefined : await newerOfPredecessor(repository, sites, source),
+    newerSites: hasSnapshotId ? [] : await sitesNewerThan(repository, source, candidates),
+    questions: claims,
+    doubt: isAcross ? findSiteClaim(sites, target) : mixedHistoryClaim,
   };
-  return { repository: repository.ofSite(from, to), route: { ...route, mayBeMove, areNamed, newer, questions, doubt } };
+  return { repository: repository.ofSite(source, target), route };
 }
 
-/** After a disaster, the servers' own site may be an old rehearsal on the same host. Only a person can tell. */
+type Identify = (request: SiteRequest) => Promise<FoundSite>;
+
+/** Drops the sites that have ended. If there is a choice, it also drops claimants and sites without streams. */
+async function activeCandidates(
+  repository: Repository,
+  candidates: readonly KnownSite[],
+  allSites: readonly KnownSite[],
+): Promise<readonly KnownSite[]> {
+  const active = candidates.filter((site) => !site.ended);
+  if (candidates.length === 1) return active;
+  const undisputed = active.filter((site) => !findSiteClaim(allSites, site));
+  return await withStreams(repository, undisputed);
+}
+
+/** A suggested command may name a site whose servers another site has since taken over. */
+function currentSiteName(sites: readonly KnownSite[], name: string | undefined): string | undefined {
+  const namesakes = sites.filter((site) => site.name === name);
+  if (namesakes.some((site) => !site.ended)) return name;
+  const successorId = namesakes.at(-1)?.successor;
+  return sites.find(({ id }) => id === successorId)?.name ?? name;
+}
+
+/** Recording the target is best effort, because a restore must work with read-only access to the repository. */
+async function recordTarget(identify: Identify, source: KnownSite, dryRun: boolean): Promise<FoundSite> {
+  const request = { preferred: source.number, restoredFrom: source.number, dryRun };
+  const recorded = await identify(request).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
+  return recorded ?? (await identify({ ...request, dryRun: true }));
+}
+
+async function requireUnambiguousHistory(
+  repository: Repository,
+  sites: readonly KnownSite[],
+  source: KnownSite,
+): Promise<void> {
+  const rivalClaim = openQuestions(sites, source).find(
+    ({ other, hasRunAllAlong }) => other?.id === source.id && hasRunAllAlong,
+  );
+  if (rivalClaim) throw await unclearLatest(repository, rivalClaim, source);
+}
+
+/** After a disaster, the servers' own site may be an old drill on the same host, so the operator gets a warning. */
 async function sitesNewerThan(
   repository: Repository,
   chosen: KnownSite,
@@ -167,42 +202,43 @@ async function lastBackupTime(repository: Repository): Promise<string> {
   return newestTime([...entries.values()].map(({ takenAt }) => takenAt));
 }
 
+const newestSnapshot = async (repository: Repository, site: KnownSite) =>
+  (await repository.ofSite(site).snapshots({ newest: true })).at(-1);
+
 async function newerOfPredecessor(
   repository: Repository,
   sites: readonly KnownSite[],
   site: KnownSite,
 ): Promise<Route["newer"]> {
-  const newestOf = async (one: KnownSite) => (await repository.ofSite(one).snapshots({ newest: true })).at(-1);
   for (const former of sites.filter(({ successor, ended }) => successor === site.id && ended === "moved-in")) {
-    const theirs = await newestOf(former);
-    const own = await newestOf(site);
-    if (theirs && (!own || own.time < theirs.time)) return { site: former.name, id: theirs.id };
+    const formerSnapshot = await newestSnapshot(repository, former);
+    const currentSnapshot = await newestSnapshot(repository, site);
+    if (formerSnapshot && (!currentSnapshot || currentSnapshot.time < formerSnapshot.time))
+      return { site: former.name, id: formerSnapshot.id };
   }
   return undefined;
 }
 
-/** Throws SITE_UNCLEAR. */
-function ownOrOnly(going: readonly KnownSite[], { site, servers }: FoundSite): KnownSite {
-  // A rehearsal's host is where production goes in a real disaster.
+/** Chooses the servers' own site, the site that they claim to be, or the only one in use. Throws SITE_UNCLEAR. */
+function chooseAmongSeveral(candidates: readonly KnownSite[], { site, servers }: FoundSite): KnownSite {
+  // A drill's host may receive production in a real disaster, so its own backups are not a safe default.
   if (site.isDormant)
-    throw unclearSite(`${serversText(servers)} belongs to site ${site.name}, which is no longer in use`, going);
-  const [only, second] = going.filter(({ isDormant }) => !isDormant);
-  const claimed = site.question?.kind === "claim" ? site.question.site : undefined;
-  const chosen =
-    going.find(({ id, number }) => number === site.number || id === claimed) ?? (second ? undefined : only);
-  if (chosen) return chosen;
-  const names = nameList(going.map(({ name }) => name));
-  throw unclearSite(`${serversText(servers)} does not match any site in the repository (${names})`, going);
+    throw unclearSite(`${serversText(servers)} belongs to site ${site.name}, which is no longer in use`, candidates);
+  const claimedId = site.question?.kind === "claim" ? site.question.site : undefined;
+  const matchingSite = candidates.find(({ id, number }) => number === site.number || id === claimedId);
+  if (matchingSite) return matchingSite;
+  const [firstInUse, secondInUse] = candidates.filter(({ isDormant }) => !isDormant);
+  if (firstInUse && !secondInUse) return firstInUse;
+  const names = nameList(candidates.map(({ name }) => name));
+  throw unclearSite(`${serversText(servers)} does not match any site in the repository (${names})`, candidates);
 }
 
-/** Both sets of servers have run side by side, and each has had the site's `latest`. */
+/** Two sets of servers were backed up as this site while both were running, so `latest` is ambiguous. */
 async function unclearLatest(repository: Repository, claim: OpenQuestion, site: KnownSite): Promise<RelightError> {
-  const [first, second] = await Array.fromAsync(
-    [site, claim.asker],
-    async (one) => (await repository.ofSite(one).snapshots({ newest: true })).at(-1)?.id ?? "none",
-  );
+  const siteLatest = (await newestSnapshot(repository, site))?.id ?? "none";
+  const claimantLatest = (await newestSnapshot(repository, claim.asker))?.id ?? "none";
   const { message, context } = undecided(claim, "restoring `latest` or a point in time");
-  const hint = hintWith`Specify a snapshot ID. The latest snapshots are ${first ?? ""} (site ${site.name}) and ${second ?? ""} (site ${claim.asker.name}). ${questionHint(claim)}`;
+  const hint = hintWith`Specify a snapshot ID. The latest snapshots are ${siteLatest} (site ${site.name}) and ${claimantLatest} (site ${claim.asker.name}). ${questionHint(claim)}`;
   return new RelightError("SITE_UNDECIDED", message, { context, hint });
 }
 
@@ -213,17 +249,20 @@ async function withStreams(repository: Repository, sites: readonly KnownSite[]):
   return sites.filter((_, at) => entries[at]?.size);
 }
 
-/** Whether a restore must leave the streams alone that the servers have. Pure. */
-export const isGuarded = (route: Route | undefined): route is Route =>
-  route !== undefined && (route.isAcross ? !route.areNamed : route.doubt !== undefined);
+/** Whether existing streams must not be changed, because the backups may belong to other servers. Pure. */
+export function isGuarded(route: Route | undefined): route is Route {
+  if (route === undefined) return false;
+  return route.isAcross ? !route.areNamed : route.doubt !== undefined;
+}
 
-/** Throws what {@link acrossSites} returns if a restore would change live streams with another site's backups, and nobody has said so. */
+/** Throws the error of {@link acrossSites} if a restore on a guarded route would change existing streams. */
 export async function refuseAcrossSites(
   route: Route | undefined,
   ifExists: IfExists,
   existing: () => Promise<readonly string[]>,
 ): Promise<void> {
-  if (!isGuarded(route) || (ifExists !== "merge" && ifExists !== "replace")) return;
+  const changesStreams = ifExists === "merge" || ifExists === "replace";
+  if (!isGuarded(route) || !changesStreams) return;
   const names = await existing();
   if (names.length > 0)
     throw acrossSites(route, `${ifExists === "merge" ? "merging into" : "replacing"} ${shortNameList(names)}`);
@@ -242,8 +281,8 @@ export function acrossSites({ from, to, servers, mayBeMove, doubt }: Route, what
 
 /** A sentence without its full stop. Pure. */
 export function newerSiteText(from: string, { site, lastBackup, chosenBackup }: NewerSite): string {
-  const own = chosenBackup ? `last backup ${timeText(chosenBackup)}` : "no backups";
-  return `using site ${from} (${own}), because no site was specified. Site ${site} has a newer backup from ${timeText(lastBackup)}`;
+  const lastBackupText = chosenBackup ? `last backup ${timeText(chosenBackup)}` : "no backups";
+  return `using site ${from} (${lastBackupText}), because no site was specified. Site ${site} has a newer backup from ${timeText(lastBackup)}`;
 }
 
 /** Pure. */

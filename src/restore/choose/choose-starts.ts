@@ -16,13 +16,16 @@ import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
 import { readRecords } from "../plan/read-records.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 
+// With --tail, --first-seq or --after, a restore skips the older messages of a stream. This file finds the first
+// sequence to restore, called the start. The tail is everything from there on. See docs/design/tails.md.
+
 export interface StartRequest extends Pick<Context, "signal"> {
   readonly choice: StartChoice;
-  /** The name of a stream that copies this one. */
+  /** Finds a stream that mirrors or sources the given one. */
   readonly copyOf: CopyFinder;
-  /** A person has named only one stream. */
+  /** The operator has selected exactly one stream. */
   readonly isAlone?: boolean | undefined;
-  /** No message is read, so a time means the start of its segment. */
+  /** Do not read messages. A time is then rounded down to the start of its segment. */
   readonly isEstimate?: boolean | undefined;
 }
 
@@ -34,14 +37,16 @@ export type CopyFinder = (origin: { readonly account: string; readonly stream: s
  */
 export async function findCopies(repository: Repository, live: readonly StreamConfig[] = []): Promise<CopyFinder> {
   const states = Array.from((await latestEntries(repository)).values(), (entry) => ({ entry }));
-  const namesIn = (config: StreamConfig, account?: string): (readonly [string, string])[] =>
+  const originCopyPairs = (config: StreamConfig, account?: string): (readonly [string, string])[] =>
     configuredOrigins(config).map(({ name, external }) => [
       external || account === undefined ? name : keyOf({ account, stream: name }),
       config.name,
     ]);
-  const stored = await readRecords(repository, states, ({ config }, { entry }) => namesIn(config, entry.account));
-  const copies = new Map([...live.flatMap((config) => namesIn(config)), ...[...stored.values()].flat()]);
-  return (origin) => copies.get(keyOf(origin)) ?? copies.get(origin.stream);
+  const stored = await readRecords(repository, states, ({ config }, { entry }) =>
+    originCopyPairs(config, entry.account),
+  );
+  const copyByOrigin = new Map([...live.flatMap((config) => originCopyPairs(config)), ...[...stored.values()].flat()]);
+  return (origin) => copyByOrigin.get(keyOf(origin)) ?? copyByOrigin.get(origin.stream);
 }
 
 /**
@@ -53,44 +58,53 @@ export async function chooseStarts(
   states: readonly StreamState[],
   request: StartRequest,
 ): Promise<readonly StreamState[]> {
-  const choose = async (own: readonly StreamState[]): Promise<readonly StreamState[]> =>
-    (await withStart(repository, own, request).catch(ignoreUnlessCancelled)) ?? own;
+  const choose = async (backups: readonly StreamState[]): Promise<readonly StreamState[]> =>
+    (await withStart(repository, backups, request).catch(ignoreUnlessCancelled)) ?? backups;
   const byStream = Map.groupBy(states, ({ entry }) => keyOf(entry));
   return (await Array.fromAsync(readAhead([...byStream.values()], 8, choose))).flat();
 }
 
-/** The same for sources, with the smallest streams first: no tail is to wait for a large stream that comes back whole. */
+/** {@link chooseStarts} for sources. It sorts them by size, so that no tail waits for a large full restore. */
 export async function withStarts(
   sources: readonly BackupSource[],
   { streams: onServer }: RestoreTarget,
   { start: choice, isOfMany, signal }: Choices & Context,
 ): Promise<readonly BackupSource[]> {
-  const stored = sources.filter((one) => one instanceof RepositorySource);
-  const [any] = stored;
-  if (!any || !choice) return sources;
-  const { repository } = any;
-  const given = stored.map(({ state }) => state);
-  const choose = async (): Promise<readonly StreamState[]> => {
-    const copyOf = await findCopies(
-      repository,
-      onServer.map(({ config }) => config),
-    );
-    const isAlone = !isOfMany && stored.every(({ stream }) => stream === any.stream);
-    return await chooseStarts(repository, given, { choice, copyOf, isAlone, signal });
-  };
-  // A site's plan has chosen them already.
-  const states = given.some(({ start }) => start) ? given : await choose();
-  const sizes = await readRecords(repository, states, ({ state, live: all }, { start }) =>
-    Math.round((state.bytes * all.above((start?.firstSequence || 1) - 1).count) / Math.max(1, all.count)),
-  );
-  const sizeOf = (own: readonly StreamState[]): number => own.reduce((sum, one) => sum + (sizes.get(one) ?? 0), 0);
-  const streams = [...Map.groupBy(states, ({ entry }) => keyOf(entry)).values()];
-  return streams.sort((a, b) => sizeOf(a) - sizeOf(b)).flatMap((own) => own.map((state) => any.ofState(state)));
+  const repositorySources = sources.filter((source) => source instanceof RepositorySource);
+  const [firstSource] = repositorySources;
+  if (!firstSource || !choice) return sources;
+  const { repository } = firstSource;
+  let states: readonly StreamState[] = repositorySources.map(({ state }) => state);
+  const isChosenBySitePlan = states.some(({ start }) => start);
+  if (!isChosenBySitePlan) {
+    const liveConfigs = onServer.map(({ config }) => config);
+    const copyOf = await findCopies(repository, liveConfigs);
+    const isAlone = !isOfMany && repositorySources.every(({ stream }) => stream === firstSource.stream);
+    states = await chooseStarts(repository, states, { choice, copyOf, isAlone, signal });
+  }
+  return (await smallestStreamFirst(repository, states)).map((state) => firstSource.ofState(state));
+}
+
+async function smallestStreamFirst(repository: Repository, states: readonly StreamState[]): Promise<StreamState[]> {
+  const sizes = await readRecords(repository, states, estimateTailBytes);
+  const totalBytes = (backups: readonly StreamState[]): number =>
+    backups.reduce((sum, state) => sum + (sizes.get(state) ?? 0), 0);
+  const backupsPerStream = [...Map.groupBy(states, ({ entry }) => keyOf(entry)).values()];
+  return backupsPerStream.sort((a, b) => totalBytes(a) - totalBytes(b)).flat();
+}
+
+function estimateTailBytes(
+  { state, live: sequences }: Pick<StreamRecord, "state" | "live">,
+  { start }: StreamState,
+): number {
+  const tailMessages = sequences.above((start?.firstSequence || 1) - 1).count;
+  return Math.round((state.bytes * tailMessages) / Math.max(1, sequences.count));
 }
 
 /**
- * A merge may read several backups of a stream. Only the oldest one is cut: a gap in a later one would pass for messages
- * that its consumers never had. So older backups that have nothing for the tail are left out.
+ * Sets the start for the backups of one stream, of which a merge may read several. Only the oldest may be trimmed: a
+ * gap in a later one would look like messages that its consumers never received. Old backups that contribute nothing
+ * to the tail are therefore dropped first.
  */
 async function withStart(
   repository: Repository,
@@ -100,18 +114,24 @@ async function withStart(
   if (!oldest) return [];
   const record = await repository.readRecord(oldest.entry.record);
   const start = await startOf(repository, oldest, record, request);
-  const next = later[0] && start.firstSequence > 0 && (await repository.readRecord(later[0].entry.record));
-  const isNeedless = next && (isBack(oldest, start) || hasTail(next, record, start));
-  return isNeedless ? await withStart(repository, later, request) : [{ ...oldest, start }, ...later];
+  const [next] = later;
+  if (next && start.firstSequence > 0) {
+    const nextRecord = await repository.readRecord(next.entry.record);
+    const isRedundant = isTailRestored(oldest, start) || containsTail(nextRecord, record, start);
+    if (isRedundant) return await withStart(repository, later, request);
+  }
+  return [{ ...oldest, start }, ...later];
 }
 
-/** Whether an earlier restore has brought back all from this start on. Pure. */
-const isBack = ({ restoredParts = [] }: StreamState, start: StreamStart): boolean =>
+/** Whether an earlier restore has already recovered every message from this start on. Pure. */
+const isTailRestored = ({ restoredParts = [] }: StreamState, start: StreamStart): boolean =>
   restoredParts.some(({ firstSequence = 1, subjects, lastSequence, before }) => {
-    return firstSequence <= start.firstSequence && (subjects ?? lastSequence ?? before) === undefined;
+    const hasOtherFilter = (subjects ?? lastSequence ?? before) !== undefined;
+    return firstSequence <= start.firstSequence && !hasOtherFilter;
   });
 
-const hasTail = (later: StreamRecord, earlier: StreamRecord, { firstSequence }: StreamStart): boolean =>
+/** Whether the later backup still has every message in the tail of the earlier one. Pure. */
+const containsTail = (later: StreamRecord, earlier: StreamRecord, { firstSequence }: StreamStart): boolean =>
   !isOtherBranch(earlier, later) && earlier.live.above(firstSequence - 1).difference(later.live).count === 0;
 
 async function startOf(
@@ -120,32 +140,39 @@ async function startOf(
   record: StreamRecord,
   { choice, copyOf, isAlone = false, isEstimate, signal }: StartRequest,
 ): Promise<StreamStart> {
-  const whole = wholeStart({ ...record, copy: copyOf(state.entry), isAlone }, choice);
-  if (whole) return whole;
+  const fullRestore = wholeStart({ ...record, copy: copyOf(state.entry), isAlone }, choice);
+  if (fullRestore) return fullRestore;
   const history = await openHistory(new RepositorySource(repository, state), signal);
   const { sequences: live, description } = history;
   const needs = consumerNeeds(record);
-  /** Reads a segment, unless the answer is `enough` or later. Damage there only makes the start earlier. */
-  const sequenceAt = async (time: bigint, enough = Number.POSITIVE_INFINITY): Promise<number> => {
-    const lowest = (description.lastBefore?.(time) ?? 0) + 1;
-    if (isEstimate || lowest >= Math.min(enough, live.last + 1)) return lowest;
+  /**
+   * The first sequence at or after `time`. Falls back to the start of its segment, which only restores more, if that
+   * is damaged or lies beyond `upperBound`.
+   */
+  const sequenceAt = async (time: bigint, upperBound = Number.POSITIVE_INFINITY): Promise<number> => {
+    const segmentStart = (description.lastBefore?.(time) ?? 0) + 1;
+    if (isEstimate || segmentStart >= Math.min(upperBound, live.last + 1)) return segmentStart;
     try {
       return (await firstSince(history, time))?.sequence ?? live.last + 1;
     } catch (error) {
-      if (isDamage(error)) return lowest;
+      if (isDamage(error)) return segmentStart;
       throw error;
     }
   };
   const window = choice.tail ? await sequenceAt(windowStart(record, state), needs[0]?.sequence) : undefined;
   const since = choice.time === undefined ? undefined : await sequenceAt(choice.time);
-  // As in an edit, a message has to match both.
-  const chosen = (choice.sequence ?? since) === undefined ? undefined : Math.max(choice.sequence ?? 1, since ?? 1);
+  // With both --first-seq and --after, a message has to match both.
+  const hasExplicitStart = choice.sequence !== undefined || since !== undefined;
+  const chosen = hasExplicitStart ? Math.max(choice.sequence ?? 1, since ?? 1) : undefined;
   return decideStart({ needs, window, chosen, first: live.first, last: live.last });
 }
 
-/** Counted back from the backup, by the server's clock, so that every shard and every run finds the same start. Pure. */
+/**
+ * The start of the duplicate window. It is measured from the backup, by the server's clock, so that every shard and
+ * every rerun gets the same result. Pure.
+ */
 function windowStart({ config, takenAt, serverTime = takenAt }: StreamRecord, { entry, until }: StreamState): bigint {
-  const aheadMs = Date.parse(serverTime) - Date.parse(takenAt);
-  const endMs = until?.getTime() ?? Date.parse(entry.takenAt) + aheadMs;
+  const clockSkewMs = Date.parse(serverTime) - Date.parse(takenAt);
+  const endMs = until?.getTime() ?? Date.parse(entry.takenAt) + clockSkewMs;
   return BigInt(endMs) * 1_000_000n - BigInt(Math.round(Number(config.duplicate_window ?? 0)));
 }

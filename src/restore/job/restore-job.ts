@@ -29,27 +29,30 @@ import { inOrder, runTasks, type Task } from "./schedule.ts";
 /** What a job does to one stream. */
 export interface StreamTask extends Task {
   readonly plan: RestorePlan;
-  /** What counts for the progress of the whole job. */
+  /** Supplies the stream's size for the total progress. */
   readonly prepared?: PreparedRestore | undefined;
   /** Set if a killed run has left the stream blocked or missing: when that run began, in RFC 3339. */
   readonly awaySince?: string | undefined;
-  /** Undefined: the stream gets no result. What it throws becomes its result. */
+  /** Returns the stream's result, if it has one. An error becomes a failed result. */
   run(): Promise<StreamRestoreResult | undefined>;
 }
 
 /** Planned work on some streams of a job. Planning has changed nothing. */
 export interface Work {
-  /** The plans that a person has to agree to. */
+  /** The plans that need the operator's confirmation. */
   readonly asked: readonly RestorePlan[];
-  /** How many tasks of weight 1 run at once, unless the user says so. */
+  /** The default concurrency, in tasks of weight 1. */
   readonly capacity: number;
-  /** Does what must come before the first stream is touched. */
+  /** Runs after the confirmation, before any stream is changed. */
   begin(): Promise<readonly StreamTask[]>;
-  /** Called once `begin` was, also if that has failed. */
+  /** Cleans up, even if `begin` has failed. */
   end(): Promise<void>;
 }
 
-/** What the streams of one call of `restoreStreams` share, whatever is done to them. */
+/**
+ * One call of `restoreStreams`. It owns the resources that its streams share (lock, connections and log), runs the
+ * planned {@link Work}, checks the dependents of each changed stream, and collects the results.
+ */
 export class RestoreJob implements AsyncDisposable {
   readonly session: Session;
   readonly choices: Choices;
@@ -60,13 +63,13 @@ export class RestoreJob implements AsyncDisposable {
   readonly restored: Map<string, number>;
   /** Other calls write into the same log. */
   readonly sharesLog: boolean;
-  /** It passes the events of streams on, and adds them up. */
+  /** Forwards the events of streams, and feeds them into the total progress. */
   readonly context: EventContext<StreamRestoreEvent>;
   readonly log: RestoreLog;
   /** Undefined in a dry run. */
   readonly lock: StreamLock | undefined;
   readonly connections: Connections | undefined;
-  /** Where safety backups go that are directories. */
+  /** The location of safety backups that are written as directories. */
   readonly place: SafetyPlace;
   readonly results: StreamRestoreResult[] = [];
   /** Set before any work runs, unless this is a dry run. */
@@ -76,7 +79,7 @@ export class RestoreJob implements AsyncDisposable {
   /** By the monotonic clock. */
   readonly openedAt: number;
   readonly #opened = new ResourceStack();
-  /** Counts streams. V8 would let the heap of thousands grow to several times what it holds. */
+  /** Triggers a garbage collection every 100 streams. V8 would let the heap grow to several times its live size. */
   readonly #garbage = new GarbageNudge({ everyBytes: 100 });
   readonly #copyPatience: CopyPatience = { leftMs: 3_000 };
   readonly #reports = new Map<string, LossReport | undefined>();
@@ -106,16 +109,17 @@ export class RestoreJob implements AsyncDisposable {
     this.mergeSafety = shared.mergeSafety;
   }
 
-  settle(given: StreamRestoreResult): void {
-    const result = "error" in given ? { ...given, error: withStoppedStreams(given.error) } : given;
+  /** Reports the final result of a stream. */
+  settle(outcome: StreamRestoreResult): void {
+    const result = "error" in outcome ? { ...outcome, error: withStoppedStreams(outcome.error) } : outcome;
     this.results.push(result);
     this.options.onResult?.(result);
     this.#garbage.used(1);
   }
 
   /**
-   * Call it when a stream is complete, or is left as it is. It finds out what is still missing, and records that with
-   * `restored`, if that is given.
+   * Call it when a stream is complete or skipped. It checks which lost messages are still missing. With `restored`, it
+   * also records the restore and that comparison in the repository.
    */
   async conclude(ended: EndedStream, restored?: LoggedStream): Promise<void> {
     const { report, compared } = (await this.review?.of(ended, restored !== undefined)) ?? {};
@@ -126,7 +130,8 @@ export class RestoreJob implements AsyncDisposable {
   /** The results, each with the report of its stream. */
   get reportedResults(): StreamRestoreResult[] {
     return this.results.map((result) => {
-      const lossReport = result.status === "failed" && !result.done ? undefined : this.#reports.get(result.stream);
+      const failedCompletely = result.status === "failed" && !result.done;
+      const lossReport = failedCompletely ? undefined : this.#reports.get(result.stream);
       return lossReport ? { ...result, lossReport } : result;
     });
   }
@@ -136,31 +141,26 @@ export class RestoreJob implements AsyncDisposable {
   }
 
   /**
-   * The streams of the account when the work has begun, which has those too that came while the plan was shown. Undefined
-   * if they cannot be listed.
+   * Lists the account's streams once per {@link Work}, so it includes those created during the confirmation. Undefined
+   * if the listing fails.
    */
   streamsNow(): Promise<readonly StreamInfo[] | undefined> {
     this.#listing ??= this.session.api.streams().then(({ streams }) => streams, ignoring());
     return this.#listing;
   }
 
-  /** Carries the work out. Throws what its `begin` and `end` throw. */
+  /** Executes the work. Throws what its `begin` and `end` throw. */
   async run(work: Work): Promise<void> {
     const { dryRun, parallel = work.capacity } = this.choices;
     try {
       const tasks = await work.begin();
-      const before = this.results.length;
+      const earlierResultCount = this.results.length;
       this.#listing = undefined;
-      const sizes = tasks.flatMap(({ prepared, plan: { stream, action } }) =>
-        prepared && action !== "skip" && action !== "refuse" ? [[stream, prepared.backup.storedBytes] as const] : [],
-      );
-      this.#meter = new JobMeter(sizes, this.options.onProgress);
-      const changed = new Set(tasks.map(({ plan }) => plan.stream));
-      await runTasks(tasks, { capacity: dryRun ? 1 : parallel, work: (task) => this.#runTask(task, changed) });
-      const places = new Map(inOrder(tasks).map(({ plan }, at) => [plan.stream, at]));
-      const placeOf = ({ stream }: StreamRestoreResult): number => places.get(stream) ?? 0;
-      for (const result of this.results.splice(before).sort((a, b) => placeOf(a) - placeOf(b)))
-        this.results.push(result);
+      this.#meter = new JobMeter(transferSizes(tasks), this.options.onProgress);
+      const streamsInJob = new Set(tasks.map(({ plan }) => plan.stream));
+      await runTasks(tasks, { capacity: dryRun ? 1 : parallel, work: (task) => this.#runTask(task, streamsInJob) });
+      const newResults = this.results.splice(earlierResultCount);
+      for (const result of inTaskOrder(newResults, tasks)) this.results.push(result);
     } finally {
       await work.end();
     }
@@ -170,13 +170,15 @@ export class RestoreJob implements AsyncDisposable {
     return this.#opened.disposeAsync();
   }
 
-  async #runTask({ plan, run, awaySince }: StreamTask, changed: ReadonlySet<string>): Promise<void> {
+  async #runTask({ plan, run, awaySince }: StreamTask, streamsInJob: ReadonlySet<string>): Promise<void> {
     try {
-      const before = await this.#surroundingsOf(plan, changed);
+      const dependents = await this.#readDependents(plan, streamsInJob);
       const result = await run().catch(async (error: unknown) => {
-        throw before && isRelightError(error, "NO_ROOM_LEFT") ? await this.#withFaults(error, plan, before) : error;
+        if (dependents && isRelightError(error, "NO_ROOM_LEFT")) throw await this.#withFaults(error, plan, dependents);
+        throw error;
       });
-      if (result) this.settle(result.status === "restored" ? await this.#checked(result, before, awaySince) : result);
+      if (result?.status === "restored") this.settle(await this.#withDependentFindings(result, dependents, awaySince));
+      else if (result) this.settle(result);
     } catch (error) {
       this.fail(plan.stream, error, plan);
     }
@@ -184,46 +186,69 @@ export class RestoreJob implements AsyncDisposable {
   }
 
   /** Undefined unless the plan changes a live stream. A copy that the job restores too has a result of its own. */
-  async #surroundingsOf(
+  async #readDependents(
     { stream, action }: RestorePlan,
-    changed: ReadonlySet<string>,
+    streamsInJob: ReadonlySet<string>,
   ): Promise<Dependents | undefined> {
-    if (this.choices.dryRun || (action !== "merge" && action !== "replace")) return undefined;
+    const changesLiveStream = action === "merge" || action === "replace";
+    if (this.choices.dryRun || !changesLiveStream) return undefined;
     const streams = await this.streamsNow();
     const { api } = this.session;
     const live =
       streams?.find(({ config }) => config.name === stream) ?? (await api.findStream(stream).catch(ignoring()));
-    const others = streams?.filter(({ config }) => !changed.has(config.name));
+    const others = streams?.filter(({ config }) => !streamsInJob.has(config.name));
     return live && (await recordDependents(api, live, others));
   }
 
-  /** An append that has stopped halfway has still published messages. */
-  async #withFaults(error: RelightError, plan: RestorePlan, before: Dependents): Promise<RelightError> {
+  /** An append that fails halfway has already published messages, so its dependents need a check too. */
+  async #withFaults(error: RelightError, plan: RestorePlan, dependents: Dependents): Promise<RelightError> {
     const { api } = this.session;
     const info = await api.findStream(plan.stream).catch(ignoring());
     if (!info) return error;
-    const { faults } = await checkDependents(this.context, api, before, { plan, info, patience: this.#copyPatience });
+    const { faults } = await checkDependents(this.context, api, dependents, {
+      plan,
+      info,
+      patience: this.#copyPatience,
+    });
     return withFaults(error, faults);
   }
 
-  async #checked(result: Restored, before: Dependents | undefined, awaySince: string | undefined): Promise<Restored> {
-    if (!before && !awaySince) return result;
+  async #withDependentFindings(
+    result: Restored,
+    dependents: Dependents | undefined,
+    awaySince: string | undefined,
+  ): Promise<Restored> {
+    if (!dependents && !awaySince) return result;
     const { context, session } = this;
     const { done } = result;
     const after = { ...done, plan: result.plan, patience: this.#copyPatience };
-    const found = joinFindings([
+    const findings = joinFindings([
       done.outcome,
       awaySince ? await checkSendersSince(context, session.api, done.info, Date.parse(awaySince)) : {},
-      before ? await checkDependents(context, session.api, before, after) : {},
-      before ? await checkExternalMirrors(session.api, done.info, this.externalCopies) : {},
+      dependents ? await checkDependents(context, session.api, dependents, after) : {},
+      dependents ? await checkExternalMirrors(session.api, done.info, this.externalCopies) : {},
     ]);
-    return { ...result, done: { ...done, outcome: { ...done.outcome, ...found } } };
+    return { ...result, done: { ...done, outcome: { ...done.outcome, ...findings } } };
   }
+}
+
+function transferSizes(tasks: readonly StreamTask[]): (readonly [stream: string, bytes: number])[] {
+  return tasks.flatMap(({ prepared, plan }) => {
+    if (!prepared || plan.action === "skip" || plan.action === "refuse") return [];
+    return [[plan.stream, prepared.backup.storedBytes] as const];
+  });
+}
+
+/** Concurrent tasks finish in any order, but the report should be deterministic. */
+function inTaskOrder(results: readonly StreamRestoreResult[], tasks: readonly StreamTask[]): StreamRestoreResult[] {
+  const ranks = new Map(inOrder(tasks).map(({ plan }, rank) => [plan.stream, rank]));
+  const rankOf = ({ stream }: StreamRestoreResult): number => ranks.get(stream) ?? 0;
+  return results.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
 type Restored = Extract<StreamRestoreResult, { readonly status: "restored" }>;
 
-/** The account, and what killed restores have noted of it, once the job holds its streams. */
+/** The input of planning, read under the lock: the backups, the account, and the notes of interrupted restores. */
 export interface Ground {
   readonly sources: readonly BackupSource[];
   readonly target: RestoreTarget;

@@ -11,25 +11,30 @@ import { ResourceStack } from "../../system/resource-stack.ts";
 export interface LogOptions extends Pick<Context, "clock"> {
   /** Where restores are recorded. Undefined: nowhere. */
   readonly repository?: Repository | undefined;
-  /** The same, for a restore that must keep nothing else there. */
+  /** Used instead of `repository` by a restore that must store only its record, such as that of a directory. */
   readonly recordIn?: Repository | undefined;
-  /** The id of the site that the backups are from, if that is another one. */
+  /** The id of the source site, in a restore across sites. */
   readonly fromSite?: string | undefined;
-  /** Gets one warning if the repository cannot be written. The restore goes on. */
+  /** Gets one warning if the repository cannot be written. The restore continues. */
   readonly onUnrecorded?: ((warning: string) => void) | undefined;
 }
 
 export interface LoggedStream extends Omit<RestoredStream, "account" | "site"> {
-  /** The account that `backups` are of, if it may be another one. */
+  /** The account that `backups` were taken from. Default: the target account. */
   readonly backupsOf?: string | undefined;
-  /** The `takenAt` of safety snapshots that it brought back whole. They are always of the restored account. */
+  /** The `takenAt` of the safety snapshots that were fully restored. They always belong to the target account. */
   readonly saved?: readonly string[] | undefined;
 }
 
-/** Streams that are complete within this time share a report, so that 1,000 streams need only a few. */
-const gatherMs = 3_000;
+/** Records are batched for this long, so that 1,000 streams need only a few writes. */
+const batchMs = 3_000;
 
-/** Tells the repository what one run restores. No method throws. Disposing it writes what is left. */
+/**
+ * Records a restore in the repository, so that backups do not mistake it for data loss. A temporary notice announces
+ * the streams before they change, and a permanent record says which backups were restored.
+ *
+ * Writing is best effort: a failure causes one warning. Disposal flushes the records and withdraws the notices.
+ */
 export class RestoreLog implements AsyncDisposable {
   readonly #session: Session;
   readonly #options: LogOptions;
@@ -50,7 +55,8 @@ export class RestoreLog implements AsyncDisposable {
     this.#session = session;
     this.#startedAt = clockOf(options).monotonic();
     const { repository = options.recordIn } = options;
-    const fromSite = repository?.target === repository ? options.fromSite : repository?.site?.id;
+    const isAcrossSites = repository?.target !== repository;
+    const fromSite = isAcrossSites ? repository?.site?.id : options.fromSite;
     this.#options = { ...options, repository: repository?.target, fromSite };
   }
 
@@ -66,10 +72,10 @@ export class RestoreLog implements AsyncDisposable {
     if (streams.length === 0) return;
     const isFirst = !this.#hasAnnounced;
     this.#hasAnnounced = true;
-    await this.#write(async (repository, place) => {
+    await this.#write(async (repository, target) => {
       // If this fails, the notices expire.
-      if (isFirst) await withdrawKilled(repository, { ...place, streams }).catch(ignoring());
-      notices.use(await announceRestore(repository, { ...place, streams }, this.#options));
+      if (isFirst) await withdrawKilled(repository, { ...target, streams }).catch(ignoring());
+      notices.use(await announceRestore(repository, { ...target, streams }, this.#options));
     });
   }
 
@@ -89,10 +95,10 @@ export class RestoreLog implements AsyncDisposable {
     if (!this.#options.repository) return;
     this.#waiting.push(restored);
     this.#durationMs = Math.round(clockOf(this.#options).monotonic() - this.#startedAt);
-    this.#stopTimer ??= clockOf(this.#options).after(gatherMs, () => this.#flush());
+    this.#stopTimer ??= clockOf(this.#options).after(batchMs, () => this.#flush());
   }
 
-  /** Waits until all that was added is written. Returns whether a repository has all of it. */
+  /** Flushes the records. Returns whether all of them are stored in a repository. */
   async settled(): Promise<boolean> {
     this.#flush();
     await this.#writing;
@@ -107,40 +113,25 @@ export class RestoreLog implements AsyncDisposable {
   #flush(): void {
     this.#stopTimer?.();
     this.#stopTimer = undefined;
-    this.#writing = this.#writing.then(async () => {
-      const streams = this.#waiting.splice(0);
-      if (streams.length === 0) return;
-      // Backups must wait until the record is written. Otherwise one can miss it, and the loss stays open.
-      const unknown = streams.filter(({ stream, action }) => action !== "create" && !this.#announced.has(stream));
-      await using notices = new ResourceStack();
-      await this.#announce(
-        unknown.map(({ stream }) => stream),
-        notices,
-      );
-      await this.#write((repository, place) =>
-        recordRestore(
-          repository,
-          streams.map(({ backupsOf = place.account, saved = [], ...one }) => {
-            const { fromSite: id } = this.#options;
-            const backups = backupsOf === place.account ? one.backups : [];
-            return {
-              ...one,
-              ...place,
-              backups: [...(id === undefined ? backups : []), ...saved],
-              compared: id === undefined ? one.compared : undefined,
-              fromAccount: backupsOf === place.account ? undefined : backupsOf,
-              fromSite: id === undefined ? undefined : { id, backups, compared: one.compared },
-            };
-          }),
-          { durationMs: this.#durationMs },
-        ),
-      );
+    this.#writing = this.#writing.then(() => this.#writeBatch());
+  }
+
+  async #writeBatch(): Promise<void> {
+    const streams = this.#waiting.splice(0);
+    if (streams.length === 0) return;
+    // A notice prevents a race: a concurrent backup could miss the record, and the loss would stay open.
+    const unannounced = streams
+      .filter(({ stream, action }) => action !== "create" && !this.#announced.has(stream))
+      .map(({ stream }) => stream);
+    await using notices = new ResourceStack();
+    await this.#announce(unannounced, notices);
+    await this.#write((repository, target) => {
+      const records = streams.map((stream) => toRecord(stream, target, this.#options.fromSite));
+      return recordRestore(repository, records, { durationMs: this.#durationMs });
     });
   }
 
-  async #write(
-    write: (repository: Repository, place: { account: string; site: readonly string[] }) => Promise<void>,
-  ): Promise<void> {
+  async #write(write: (repository: Repository, target: RecordTarget) => Promise<void>): Promise<void> {
     const { repository, onUnrecorded } = this.#options;
     if (!repository) return;
     const { api } = this.#session;
@@ -157,4 +148,20 @@ export class RestoreLog implements AsyncDisposable {
       this.#hasWarned = true;
     }
   }
+}
+
+interface RecordTarget {
+  readonly account: string;
+  readonly site: readonly string[];
+}
+
+/** `backups` closes losses of the target stream, so it must not list backups of another account or site. */
+function toRecord(logged: LoggedStream, target: RecordTarget, sourceSite: string | undefined): RestoredStream {
+  const { backupsOf: sourceAccount = target.account, saved = [], ...restored } = logged;
+  const isSameAccount = sourceAccount === target.account;
+  const backups = isSameAccount ? restored.backups : [];
+  const record = { ...restored, ...target, fromAccount: isSameAccount ? undefined : sourceAccount };
+  if (sourceSite === undefined) return { ...record, backups: [...backups, ...saved], fromSite: undefined };
+  const fromSite = { id: sourceSite, backups, compared: restored.compared };
+  return { ...record, backups: saved, compared: undefined, fromSite };
 }

@@ -25,8 +25,8 @@ export async function observeTarget(
 }
 
 /**
- * The same, but without limits and other streams if the user may not read them. The server still checks them itself.
- * Throws JETSTREAM_UNAVAILABLE, TIMEOUT.
+ * Like {@link observeTarget}, but assumes an empty, unlimited account if the user may not read it. The server still
+ * enforces its limits. Throws JETSTREAM_UNAVAILABLE, TIMEOUT.
  */
 export async function observeAllowed(session: Session): Promise<RestoreTarget> {
   try {
@@ -51,12 +51,12 @@ const answerMs = 2_000;
 
 async function askOneByOne(api: JetStreamApi): Promise<Pick<RestoreTarget, "streams" | "missing">> {
   const names = (): Promise<string[]> => api.streamNames();
-  const one = (name: string): Promise<StreamInfo> =>
+  const readInfo = (name: string): Promise<StreamInfo> =>
     api.request(`STREAM.INFO.${name}`, undefined, { timeoutMs: answerMs });
-  const answers = [...(await askEach({ names, one }, await names()))];
+  const answers = [...(await askEach({ names, one: readInfo }, await names()))];
   return {
     streams: answers.flatMap(([, answer]) => (answer instanceof Error ? [] : [answer])),
-    // Only their names are known, and those are taken.
+    // These streams did not respond, but their names are still taken.
     missing: answers.flatMap(([name, answer]) => (answer instanceof Error ? [name] : [])),
   };
 }

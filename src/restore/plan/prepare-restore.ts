@@ -29,10 +29,14 @@ import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "
 import { maxBytesMeanwhile } from "./share-quota.ts";
 import { pinToHomeCluster, withAddresses } from "./stream-address.ts";
 
+// A restore is planned twice. `prepareRestore` estimates the content from the backup's metadata, which is enough to show
+// a plan. `withContent` plans again once the messages have been read. An edit is a transformation of the backup on its
+// way to the server, such as a filter or a rename.
+
 /**
- * The `max_bytes` that a stream has until its messages are there, if that is not its own. A server needs room for
- * `max_bytes` and the archive together. In a cluster no request shows whether it has that, so a stream that takes the
- * place of a deleted one does not risk it. Pure.
+ * A temporary `max_bytes` for the duration of the transfer, if one is needed. A server requires space for `max_bytes`
+ * plus the archive. A cluster does not report whether it has that, so the limit is lifted if the live stream has
+ * already been deleted and a rejection would leave it missing. Pure.
  */
 export function firstMaxBytes(
   { config, route }: RestorePlan,
@@ -76,7 +80,7 @@ export interface Content extends Pick<RestoreSource, "facts" | "expired" | "ackn
   readonly changes?: readonly string[];
   readonly warnings?: readonly string[];
   readonly setBack?: EditReport["setBack"];
-  /** What a v2 archive begins with. */
+  /** The header of a v2 archive. */
   readonly edited?: EditedStream | undefined;
 }
 
@@ -93,7 +97,7 @@ export interface PreparedRestore extends RestoreBasis {
 /** Messages get older during the restore. */
 const ageMarginNs = 60_000_000_000n;
 
-/** Messages that are older, in ns since 1970, would be removed by the server. Undefined: none. */
+/** The time before which `max_age` would remove messages, in ns since 1970. Undefined if there is no `max_age`. */
 export function expiredBefore({
   backup,
   options,
@@ -136,7 +140,7 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
     options,
   );
   const { tail } = backup;
-  const told = {
+  const annotated = {
     ...planned,
     ...(tail && { tail: planTail(tail, target.clustered) }),
     ...withRedeliveries(planned, backup, content),
@@ -148,14 +152,25 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
       ...planned.warnings,
     ],
   };
-  const plan = withAddresses(withLiveImpact(told, basis, content), target.resolved?.get(told.stream));
-  const first = { firstMaxBytes: firstMaxBytes(plan, facts, target, plan.action === "replace") };
-  const sent = endingAt(asSent(content, plan), facts.streamLastSequence);
-  const prepared = { source, backup, target, options, edit, live, content, facts: sent, plan, ...first };
+  const plan = withAddresses(withLiveImpact(annotated, basis, content), target.resolved?.get(annotated.stream));
+  const maxBytes = firstMaxBytes(plan, facts, target, plan.action === "replace");
+  const sentFacts = endingAt(asSent(content, plan), facts.streamLastSequence);
+  const prepared = {
+    source,
+    backup,
+    target,
+    options,
+    edit,
+    live,
+    content,
+    facts: sentFacts,
+    plan,
+    firstMaxBytes: maxBytes,
+  };
   return basis.closing ? closed(prepared, basis.closing) : prepared;
 }
 
-/** A merge has its own bounds. */
+/** Estimates the redeliveries to restored consumers. A merge computes its own. */
 function withRedeliveries(
   { action, route, expected }: RestorePlan,
   backup: BackupDescription,
@@ -178,10 +193,13 @@ export const inHomeCluster = ({ plan, target }: PreparedRestore, config: StreamC
   pinToHomeCluster(config, target.resolved?.get(plan.stream)?.pinnedCluster);
 
 /** Whether the server creates the stream with all its messages, or not at all. Pure. */
-export const isAtomic = ({ plan: { route, format }, target, firstMaxBytes: first }: PreparedRestore): boolean =>
-  !target.clustered && first === undefined && (route === "as-v1" || (route === "as-is" && format === "v1"));
+export function isAtomic(prepared: PreparedRestore): boolean {
+  const { route, format } = prepared.plan;
+  const isSentAsV1 = route === "as-v1" || (route === "as-is" && format === "v1");
+  return isSentAsV1 && !prepared.target.clustered && prepared.firstMaxBytes === undefined;
+}
 
-/** The same restore of a stream that no publisher reaches. That holds also if it is planned again. Pure. */
+/** Restores the stream without its subjects, which fences off publishers. This survives replanning. Pure. */
 export function closed(prepared: PreparedRestore, closing: Closing): PreparedRestore {
   const { plan } = prepared;
   // 2.10 restores a missing max_consumers as 0, which no update can change.
@@ -195,14 +213,18 @@ export function closed(prepared: PreparedRestore, closing: Closing): PreparedRes
 export const reopened = (prepared: PreparedRestore): PreparedRestore =>
   withContent({ ...prepared, closing: undefined }, prepared.content);
 
-/** New messages must come after this sequence. A mirror fetches the messages that had its sequences again. Pure. */
+/**
+ * The sequence after which new messages must be numbered, so that existing copies do not skip them. A mirror needs no
+ * such gap, because it fetches those sequences from its origin again. Pure.
+ */
 export function continuesAfter({ live, backup, edit, options, target }: RestoreBasis): number {
   const { name, mirror } = options.config ?? edit?.config ?? backup.config;
   const gap = mqttGap(name, target.version);
-  const seen = mirror ? 0 : highestSeen(live.copies, live.existing);
-  return gap > 0 ? Math.max(seen, backup.facts.streamLastSequence + gap) : seen;
+  const highestCopied = mirror ? 0 : highestSeen(live.copies, live.existing);
+  return gap > 0 ? Math.max(highestCopied, backup.facts.streamLastSequence + gap) : highestCopied;
 }
 
+/** Raises the last sequence of the stream to `last`, which leaves a gap after its messages. */
 function endingAt(facts: ArchiveFacts, last: number): ArchiveFacts {
   if (last <= facts.streamLastSequence) return facts;
   const gap = facts.messages > 0 ? last - facts.lastSequence : 0;
@@ -226,9 +248,9 @@ function plannedEdit(
   }
   const intoMemory =
     facts.format === "v1" && (options.storage ?? options.config?.storage ?? config.storage) === "memory";
-  const cuts = Object.keys(options.cut ?? {}).length > 0;
-  const isAhead = archive !== undefined && facts.format === "v2" && consumersAhead(facts).length > 0;
-  if (!cuts && !renamesBucket && !intoMemory && !isAhead) return undefined;
+  const hasFilter = Object.keys(options.cut ?? {}).length > 0;
+  const hasConsumersAhead = archive !== undefined && facts.format === "v2" && consumersAhead(facts).length > 0;
+  if (!hasFilter && !renamesBucket && !intoMemory && !hasConsumersAhead) return undefined;
   const rename = renamesBucket ? name : undefined;
   return planEdit(
     { config, format: "v2" },
@@ -236,34 +258,35 @@ function plannedEdit(
   );
 }
 
+/** Predicts the content after the edit, without reading messages. */
 function estimate(basis: RestoreBasis): Content {
-  const { config, facts, live: all, lastBefore } = basis.backup;
+  const { config, facts, live: allSequences, lastBefore } = basis.backup;
   const { select = {}, subjectRules = [] } = basis.edit?.spec ?? {};
-  const { firstSequence = 1, lastSequence = Number.POSITIVE_INFINITY, ...byContent } = select;
-  // An end must not be inside an atomic batch, which only the messages show.
+  const { firstSequence = 1, lastSequence = Number.POSITIVE_INFINITY, ...contentFilters } = select;
+  // A cut must not split an atomic batch, and only the messages show where batches end.
   const needsMessages =
-    Object.values(byContent).some((value) => value !== undefined) ||
+    Object.values(contentFilters).some((value) => value !== undefined) ||
     (config.allow_atomic === true && select.lastSequence !== undefined);
-  if (!all || needsMessages) return { facts, expired: 0, basis: basis.edit ? "rough" : "described" };
+  if (!allSequences || needsMessages) return { facts, expired: 0, basis: basis.edit ? "rough" : "described" };
   const last = Math.min(facts.streamLastSequence, lastSequence);
-  const live = basis.edit ? all.above(firstSequence - 1).upTo(last) : all;
-  const said = {
+  const live = basis.edit ? allSequences.above(firstSequence - 1).upTo(last) : allSequences;
+  const estimatedState = {
     last_seq: last,
     first_ts: facts.firstTime,
     last_ts: facts.lastTime,
-    bytes: Math.round((facts.decodedBytes * live.count) / Math.max(1, all.count)),
+    bytes: Math.round((facts.decodedBytes * live.count) / Math.max(1, allSequences.count)),
   };
   const subjects = new SubjectMap(subjectRules);
-  const consumers = facts.consumers.flatMap((one): ConsumerFacts | [] => {
-    const renamed = renameConsumerFilters({ name: one.name, config: one.config }, (text) =>
+  const consumers = facts.consumers.flatMap((consumer): ConsumerFacts | [] => {
+    const renamed = renameConsumerFilters({ name: consumer.name, config: consumer.config }, (text) =>
       subjects.renameFilter(text),
     );
-    return renamed ? { ...one, config: renamed.config } : [];
+    return renamed ? { ...consumer, config: renamed.config } : [];
   });
-  const before = expiredBefore(basis);
+  const expiryTime = expiredBefore(basis);
   return {
-    facts: withoutConsumersAhead(factsOfSequences(live, said, consumers)),
-    expired: before === undefined ? 0 : live.countUpTo(lastBefore?.(before) ?? 0),
+    facts: withoutConsumersAhead(factsOfSequences(live, estimatedState, consumers)),
+    expired: expiryTime === undefined ? 0 : live.countUpTo(lastBefore?.(expiryTime) ?? 0),
     warnings: config.allow_msg_ttl === true ? ["messages with an expired per-message TTL will be dropped"] : [],
     basis: "described",
     kept: live,
@@ -286,22 +309,24 @@ function editChanges({ backup, edit }: RestoreBasis, { facts, changes }: Content
   ];
 }
 
+/** The facts with the consumers as the server will get them: edited, and never ahead of the stream. */
 function asSent({ facts, setBack = [] }: Content, { consumerEdit }: RestorePlan): ArchiveFacts {
-  const within = withoutConsumersAhead(facts);
-  const from = new Map(setBack.map((one) => [one.name, one.from]));
-  for (const { name, state } of consumersAhead(facts)) if (state) from.set(name, state.delivered.stream_seq);
-  const consumers = within.consumers.map((consumer) => {
+  const clamped = withoutConsumersAhead(facts);
+  const originalPositions = new Map(setBack.map((consumer) => [consumer.name, consumer.from]));
+  for (const { name, state } of consumersAhead(facts))
+    if (state) originalPositions.set(name, state.delivered.stream_seq);
+  const consumers = clamped.consumers.map((consumer) => {
     const { fields = {}, keepsStart } = consumerEdit.change.find(({ name }) => name === consumer.name) ?? {};
     const { state } = consumer;
-    const begun = keepsStart && state && { ...state.delivered, consumer_seq: 1 };
+    const startPosition = keepsStart && state && { ...state.delivered, consumer_seq: 1 };
     return {
       ...consumer,
-      ...(from.has(consumer.name) ? { setBackFrom: from.get(consumer.name) } : {}),
-      ...(begun && { state: { ...state, delivered: begun, ack_floor: begun } }),
+      ...(originalPositions.has(consumer.name) ? { setBackFrom: originalPositions.get(consumer.name) } : {}),
+      ...(startPosition && { state: { ...state, delivered: startPosition, ack_floor: startPosition } }),
       config: withFields(consumer.config, fields),
     };
   });
-  return { ...within, consumers };
+  return { ...clamped, consumers };
 }
 
 /** The error for a plan that refuses the restore. */
@@ -309,7 +334,7 @@ export function refusal({ plan }: PreparedRestore): RelightError {
   const reasons = plan.refusals.map((reason) => reason.text);
   const exists = plan.refusals.find((reason) => reason.code === "exists");
   if (exists) {
-    // The error code is about the existing stream: that must be settled first.
+    // The existing stream determines the error code, because the operator must resolve that first.
     const others = reasons.filter((text) => text !== exists.text);
     return new RelightError("STREAM_EXISTS", [exists.text, ...others].join("; and "), {
       context: { stream: plan.stream, refusals: plan.refusals.map(withCure) },

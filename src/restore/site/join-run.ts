@@ -19,7 +19,7 @@ import type { PlannedPart, SizedState } from "./shards/plan-parts.ts";
 import type { RestoreShard, ShardEnd } from "./shards/restore-shard.ts";
 import type { PlanRequest, SharedPlan } from "./shards/shared-plan.ts";
 
-/** What a command asks of a repository, for one account or for all. */
+/** A request to restore from a repository, into one account or a whole site. */
 export interface RunRequest {
   /** "latest", a part of an id, or a time. */
   readonly snapshot: string;
@@ -27,7 +27,7 @@ export interface RunRequest {
   /** Names or patterns. Empty: all. */
   readonly streams: readonly string[];
   readonly words: RunWords;
-  /** Between sites that are not both named, a run changes no stream that it has not created. */
+  /** Unless both sites are named, a restore across sites changes only the streams that it has created. */
   readonly route?: Route | undefined;
   readonly options: { readonly choices: Choices };
   /** Damaged messages are left out. */
@@ -37,11 +37,11 @@ export interface RunRequest {
 }
 
 export interface ShardRequest extends Shard, Pick<PlanRequest<unknown>, "words" | "id"> {
-  /** How long the shard of an origin may give no sign of life. */
+  /** How long to wait for an origin whose shard sends no heartbeat. */
   readonly waitMs: number;
 }
 
-/** A shard has found the plan of all. `continues`: it has run before. */
+/** A shard has joined the shared plan. `continues`: it resumes an earlier attempt. */
 export interface JoinEvent {
   readonly kind: "joined";
   readonly shard: Shard;
@@ -56,30 +56,30 @@ interface Timed {
   readonly times: Times;
 }
 
-/** The backups that a command means. `facts`: what was found out with them, and the times that were used. */
+/** The selected backups. `facts`: the resolved times, and other results of the selection that shards must share. */
 export interface Chosen<Facts> {
   readonly states: readonly StreamState[];
   readonly facts: Facts;
 }
 
-/** How one account and a whole site differ. */
+/** The parts that differ between a restore of one account and a restore of a site. */
 export interface RunKind<Facts> extends Pick<PlanRequest<Facts>, "site" | "findStream"> {
-  /** The names of the live streams that these backups would meet. */
+  /** The existing streams that a restore of these backups would collide with. */
   readonly existing: (states: readonly StreamState[]) => Promise<readonly string[]>;
   /** Set for one account. */
   readonly session?: Session | undefined;
   readonly target: RunTarget;
-  /** `times`: those that are settled already. */
+  /** Selects the backups. `times`: those that an earlier run has already resolved. */
   choose(times: Times): Promise<Chosen<Facts>>;
   /** Adds what shards need to split the streams. The facts are stored as JSON. */
   share(chosen: Chosen<Facts>): Promise<{ readonly streams: readonly SizedState[]; readonly facts: Facts }>;
 }
 
-/** This process's part of a restore. Without shards it is the whole, and a record takes the place of their plan. */
+/** This process's part of a restore. It has either a `shard`, or a `record` and all streams. */
 export interface JoinedRun<Facts> extends AsyncDisposable {
   readonly facts: Facts;
   readonly part: readonly PlannedPart[];
-  /** When the run began that this one continues; RFC 3339. */
+  /** The start time of the interrupted run that this one resumes; RFC 3339. */
   readonly continues: string | undefined;
   /** Only for one account. */
   readonly journal: StreamJournal | undefined;
@@ -90,8 +90,10 @@ export interface JoinedRun<Facts> extends AsyncDisposable {
 }
 
 /**
- * Chooses the backups, as an interrupted run of the same command or another shard has done. Throws what `kind` and
- * `RestoreShard.join` throw.
+ * Starts a restore, or joins one that an interrupted run or another shard has started. All of them must select the
+ * same backups, although "latest" and "2h" change their meaning over time, so the first one stores the resolved times.
+ *
+ * Throws what `kind` and `RestoreShard.join` throw.
  */
 export async function joinRun<Facts extends Timed>(
   context: EventContext<RunEvent>,
@@ -99,39 +101,62 @@ export async function joinRun<Facts extends Timed>(
   request: RunRequest,
   kind: RunKind<Facts>,
 ): Promise<JoinedRun<Facts>> {
+  const { shard } = request;
+  if (shard) return await joinAsShard(context, repository, { ...request, shard }, kind);
+  return await joinUnsharded(context, repository, request, kind);
+}
+
+/** Selects the backups, and refuses to change another site's streams with them. */
+async function chooseAndCheck<Facts>(
+  request: RunRequest,
+  kind: RunKind<Facts>,
+  times: Times,
+  { resumesMerge = false } = {},
+): Promise<Chosen<Facts>> {
+  const at = times.at ?? (request.at ?? timeIn(request.snapshot))?.toISOString();
+  const chosen = await kind.choose({ ...times, at });
+  // An interrupted merge has passed this check, and would now fail it because of the streams that it has created.
+  if (!resumesMerge)
+    await refuseAcrossSites(request.route, request.options.choices.ifExists, () => kind.existing(chosen.states));
+  return chosen;
+}
+
+async function joinUnsharded<Facts extends Timed>(
+  context: EventContext<RunEvent>,
+  repository: Repository,
+  request: RunRequest,
+  kind: RunKind<Facts>,
+): Promise<JoinedRun<Facts>> {
+  const { ifExists, dryRun } = request.options.choices;
+  const recordRequest = { words: request.words, repository, target: async () => kind.target };
+  const { record, journal } = await openRecord(context, recordRequest, kind.session);
+  const resumesMerge = ifExists === "merge" && record.earlier.length > 0;
+  const { states, facts } = await chooseAndCheck(request, kind, record.times, { resumesMerge });
+  record.times = facts.times;
+  const noShardDependencies = { bytes: 0, origins: [], awaits: [], isAwaited: false };
+  return {
+    facts,
+    part: states.map((state) => ({ ...noShardDependencies, key: keyOf(state.entry), state })),
+    continues: record.continues,
+    journal,
+    record,
+    end: async (errors) => {
+      if (!dryRun) await record.end(errors);
+      return undefined;
+    },
+    [Symbol.asyncDispose]: () => record[Symbol.asyncDispose](),
+  };
+}
+
+async function joinAsShard<Facts extends Timed>(
+  context: EventContext<RunEvent>,
+  repository: Repository,
+  request: RunRequest & { readonly shard: ShardRequest },
+  kind: RunKind<Facts>,
+): Promise<JoinedRun<Facts>> {
   const { words, shard } = request;
   const { ifExists, dryRun } = request.options.choices;
   const { session } = kind;
-  const choose = async (times: Times, goesOn = false): Promise<Chosen<Facts>> => {
-    const chosen = await kind.choose({
-      ...times,
-      at: times.at ?? (request.at ?? timeIn(request.snapshot))?.toISOString(),
-    });
-    if (!goesOn) await refuseAcrossSites(request.route, ifExists, () => kind.existing(chosen.states));
-    return chosen;
-  };
-  if (!shard) {
-    const { record, journal } = await openRecord(
-      context,
-      { words, repository, target: async () => kind.target },
-      session,
-    );
-    const { states, facts } = await choose(record.times, ifExists === "merge" && record.earlier.length > 0);
-    record.times = facts.times;
-    const alone = { bytes: 0, origins: [], awaits: [], isAwaited: false };
-    return {
-      facts,
-      part: states.map((state) => ({ ...alone, key: keyOf(state.entry), state })),
-      continues: record.continues,
-      journal,
-      record,
-      end: async (errors) => {
-        if (!dryRun) await record.end(errors);
-        return undefined;
-      },
-      [Symbol.asyncDispose]: () => record[Symbol.asyncDispose](),
-    };
-  }
   const { RestoreShard } = await import("./shards/restore-shard.ts");
   const { index, count, ...shared } = shard;
   await using stack = new ResourceStack();
@@ -144,13 +169,13 @@ export async function joinRun<Facts extends Timed>(
       inherits: ifExists === "fail",
       keepsTogether: ifExists !== "fail" && ifExists !== "skip",
       findStream: kind.findStream,
-      select: async () => await kind.share(await choose(words.times)),
+      select: async () => await kind.share(await chooseAndCheck(request, kind, words.times)),
     }),
   );
   const { plan, part, continues } = joined;
   context.onEvent?.({ kind: "joined", shard: { index, count }, plan, part, continues });
   const journal = session && (await joined.journalFor(session.api));
-  const kept = stack.move();
+  const resources = stack.move();
   return {
     facts: plan.facts,
     part,
@@ -158,14 +183,14 @@ export async function joinRun<Facts extends Timed>(
     journal,
     shard: joined,
     end: (errors) => joined.end(errors),
-    [Symbol.asyncDispose]: () => kept.disposeAsync(),
+    [Symbol.asyncDispose]: () => resources.disposeAsync(),
   };
 }
 
 export const dateOf = (time: string | undefined): Date | undefined => (time === undefined ? undefined : new Date(time));
 
-/** The shards of the backups that did not run before the chosen moment. Throws the store's errors. */
-export async function lateAt(
+/** The backup shards that were overdue at the chosen point in time. Throws the store's errors. */
+export async function findLateBackupShards(
   repository: Repository,
   { snapshot }: RunRequest,
   { at, latestAt }: Times,

@@ -7,6 +7,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamState } from "../../source/choose-state.ts";
 import type { ExpiredEvent } from "../../source/expired-streams.ts";
 import { findLatestTime } from "../../source/latest-time.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
@@ -26,7 +27,16 @@ import {
   withTimes,
 } from "../restore-sources.ts";
 import type { StreamRestoreResult } from "../restore-streams.ts";
-import { type Chosen, dateOf, joinRun, lateAt, mayLackStreams, type RunEvent, type RunRequest } from "./join-run.ts";
+import {
+  type Chosen,
+  dateOf,
+  findLateBackupShards,
+  type JoinedRun,
+  joinRun,
+  mayLackStreams,
+  type RunEvent,
+  type RunRequest,
+} from "./join-run.ts";
 import { openLossReports } from "./open-loss-reports.ts";
 import { planSiteSteps } from "./plan-steps.ts";
 import { type PlannedPart, sizeStates } from "./shards/plan-parts.ts";
@@ -44,17 +54,17 @@ export type AccountEvent =
   | ExpiredEvent
   /** These streams are left out, because the account no longer had them. */
   | { readonly kind: "gone"; readonly streams: readonly { readonly stream: string }[] }
-  /** A copy has waited in vain for its origin in another shard. It gets no other result. */
+  /** A mirror or source has failed, because another shard did not restore its origin. It gets no other result. */
   | { readonly kind: "given-up"; readonly result: StreamRestoreResult; readonly error: RelightError };
 
 export interface RestoredAccount {
   readonly results: readonly StreamRestoreResult[];
-  /** What `salvage` has left out. */
+  /** The damaged messages that `--salvage` has skipped. */
   readonly lost: readonly LostMessages[];
   readonly late: readonly LateShard[];
   /** The streams that were left out, because their backups have expired. */
   readonly expired: readonly StreamName[];
-  /** The backups that were restored lack something. */
+  /** The restored backups are known to be incomplete. */
   readonly isPartial: boolean;
   readonly route: RunRequest["route"];
   readonly shard: ShardEnd | undefined;
@@ -62,7 +72,7 @@ export interface RestoredAccount {
   readonly lossReport?: LossReport | undefined;
 }
 
-/** What all shards agree on besides the streams. */
+/** The results of the selection that all shards share, besides the streams. */
 interface AccountFacts {
   readonly times: Times;
   readonly gone: readonly { readonly stream: string }[];
@@ -70,8 +80,8 @@ interface AccountFacts {
 }
 
 /**
- * Restores streams from a repository into one account, or a shard's part of them. The same call finishes a run that was
- * killed, from any host. Throws what `joinRun`, `selectBackups` and `restoreSources` throw.
+ * Restores streams from a repository into one account, or a shard's part of them. Repeating the call, on any host,
+ * resumes an interrupted run. Throws what `joinRun`, `selectBackups` and `restoreSources` throw.
  */
 export async function restoreAccount(
   context: EventContext<AccountEvent>,
@@ -80,92 +90,137 @@ export async function restoreAccount(
   request: AccountRequest,
 ): Promise<RestoredAccount> {
   const { api } = session;
-  const begun = new Date(clockOf(context).now());
+  const startedAt = new Date(clockOf(context).now());
   await using run = await joinRun(context, repository, request, {
     session,
     target: accountTarget(request.connected),
     site: siteOf(api),
     findStream: ({ name }) => api.findStream(name),
-    existing: async (states) => {
-      const { streams, missing } = await api.streams();
-      const live = new Set([...streams.map(({ config }) => config.name), ...missing]);
-      const { as, config } = request.options.choices;
-      return states.map(({ entry }) => as ?? config?.name ?? entry.stream).filter((name) => live.has(name));
-    },
+    existing: (states) => existingNames(session, request, states),
     choose: (times) => choose(repository, request, times),
     share: async ({ states, facts }) => ({ streams: await sizeStates(repository, states), facts }),
   });
-  const { facts, shard, journal } = run;
-  // Also in a merge that joins the plan of another restore, and would have brought them back by itself.
-  if (facts.gone.length > 0) context.onEvent?.({ kind: "gone", streams: facts.gone });
-  const { expired = [] } = facts;
+  const { gone, expired = [], times } = run.facts;
+  // This also applies to a merge, which would include deleted streams if it had not joined another restore's plan.
+  if (gone.length > 0) context.onEvent?.({ kind: "gone", streams: gone });
   if (expired.length > 0) context.onEvent?.({ kind: "expired", streams: expired });
-  const late = await lateAt(repository, request, facts.times);
+  const late = await findLateBackupShards(repository, request, times);
+
   const account = run.part[0]?.state.entry.account ?? "";
-  const results: StreamRestoreResult[] = [];
-  const lost: LostMessages[] = [];
-  const restored = new Map<string, number>();
-  const reported = new Set<string>();
-  const tellShards = (result: StreamRestoreResult): void => {
-    if (!reported.has(result.stream)) shard?.report(keyOf({ account, stream: result.stream }), result);
-    reported.add(result.stream);
-  };
-  const onEvent = (event: AccountEvent): void => {
-    if (event.kind === "given-up") results.push(event.result);
-    context.onEvent?.(event);
-    if (event.kind === "result") tellShards(event.result);
-  };
-  const restore = async (streams: ReadonlySet<PlannedPart>): Promise<void> => {
-    const states = [...streams].map(({ state }) => state);
-    const chosen = await chooseBackups(repository, session, backupRequest(request, facts.times), { states });
-    const own = await restoreSources({ ...context, onEvent }, session, {
-      ...request.options,
-      ...(await optionsToRestore(repository, chosen, request.salvage ? (one) => lost.push(one) : undefined)),
-      choices: withTimes({ ...request.options.choices, ...chosen.choices }, facts.times),
-      shared: { ...request.options.shared, journal, restored },
-      account,
-      total: shard?.plan.streams,
-    });
-    for (const result of own) results.push(result);
-    // Other shards do not wait for workers.
-    for (const result of own) tellShards(result);
-  };
-  await runTasks(stepsOf(run.part, request.options.choices.dryRun), {
-    capacity: 1,
-    waitFor: ({ streams }) =>
-      shard && !request.options.choices.dryRun ? awaitOrigins({ onEvent }, shard, streams, restored) : undefined,
-    work: async ({ streams }) => (streams.size > 0 ? await restore(streams) : undefined),
-  });
-  const isPartial = lost.length > 0 || expired.length > 0 || mayLackStreams(request, late);
-  const end = await run.end(restoreErrors(results));
-  const report = lossReportOf(results);
-  const gone = report ? facts.gone.map(({ stream }) => keyOf({ account, stream })) : [];
-  const unsaved = report ? await unsavedReports(session, repository, request, account, begun) : [];
-  const lossReport = report && joinReports([report, ...(await openLossReports(repository, gone)).values(), ...unsaved]);
+  const restore = { session, repository, request, run, account, startedAt };
+  const { results, lost } = await restorePart(context, restore);
+  const shardEnd = await run.end(restoreErrors(results));
+  const lossReport = await buildLossReport(restore, results);
   return {
     results: await awaitWorkersOf(context, results),
     lost,
     late,
     expired,
-    isPartial,
+    isPartial: lost.length > 0 || expired.length > 0 || mayLackStreams(request, late),
     route: request.route,
-    shard: end,
+    shard: shardEnd,
     lossReport,
   };
 }
 
-/** A restore of all streams reports the lost streams that have no backup. With shards, only the first shard does. */
-async function unsavedReports(
+interface AccountRestore {
+  readonly session: Session;
+  readonly repository: Repository;
+  readonly request: AccountRequest;
+  readonly run: JoinedRun<AccountFacts>;
+  /** The account of the backups. */
+  readonly account: string;
+  readonly startedAt: Date;
+}
+
+/** The target names that are taken, including those of streams that do not respond. */
+async function existingNames(
   { api }: Session,
-  repository: Repository,
-  { snapshot, streams, at, shard }: AccountRequest,
-  account: string,
-  begun: Date,
-): Promise<readonly LossReport[]> {
-  if (snapshot !== "latest" || at !== undefined || streams.length > 0 || shard?.index) return [];
+  request: AccountRequest,
+  states: readonly StreamState[],
+): Promise<string[]> {
+  const { streams, missing } = await api.streams();
+  const takenNames = new Set([...streams.map(({ config }) => config.name), ...missing]);
+  const { as, config } = request.options.choices;
+  const targetNames = states.map(({ entry }) => as ?? config?.name ?? entry.stream);
+  return targetNames.filter((name) => takenNames.has(name));
+}
+
+/** Restores the streams of this process, and reports each result to the other shards once. */
+async function restorePart(
+  context: EventContext<AccountEvent>,
+  { session, repository, request, run, account }: AccountRestore,
+): Promise<Pick<RestoredAccount, "results" | "lost">> {
+  const { facts, shard, journal } = run;
+  const { options } = request;
+  const { dryRun } = options.choices;
+  const results: StreamRestoreResult[] = [];
+  const lost: LostMessages[] = [];
+  const onLost = request.salvage ? (messages: LostMessages) => lost.push(messages) : undefined;
+  const restoredOrigins = new Map<string, number>();
+  const reportedStreams = new Set<string>();
+
+  const reportToShards = (result: StreamRestoreResult): void => {
+    if (!reportedStreams.has(result.stream)) shard?.report(keyOf({ account, stream: result.stream }), result);
+    reportedStreams.add(result.stream);
+  };
+  const onEvent = (event: AccountEvent): void => {
+    if (event.kind === "given-up") results.push(event.result);
+    context.onEvent?.(event);
+    if (event.kind === "result") reportToShards(event.result);
+  };
+  const restoreStep = async (streams: ReadonlySet<PlannedPart>): Promise<void> => {
+    if (streams.size === 0) return;
+    const states = [...streams].map(({ state }) => state);
+    const chosen = await chooseBackups(repository, session, backupRequest(request, facts.times), { states });
+    const stepResults = await restoreSources({ ...context, onEvent }, session, {
+      ...options,
+      ...(await optionsToRestore(repository, chosen, onLost)),
+      choices: withTimes({ ...options.choices, ...chosen.choices }, facts.times),
+      shared: { ...options.shared, journal, restored: restoredOrigins },
+      account,
+      total: shard?.plan.streams,
+    });
+    for (const result of stepResults) {
+      results.push(result);
+      // The result event may still be waiting for the stream's workers, which must not delay other shards.
+      reportToShards(result);
+    }
+  };
+
+  await runTasks(stepsOf(run.part, dryRun), {
+    capacity: 1,
+    waitFor: ({ streams }) =>
+      shard && !dryRun ? awaitOrigins({ onEvent }, shard, streams, restoredOrigins) : undefined,
+    work: ({ streams }) => restoreStep(streams),
+  });
+  return { results, lost };
+}
+
+/** Combines the reports of the restored streams with those of deleted streams and streams without a backup. */
+async function buildLossReport(
+  restore: AccountRestore,
+  results: readonly StreamRestoreResult[],
+): Promise<LossReport | undefined> {
+  const { repository, run, account } = restore;
+  const restoredReport = lossReportOf(results);
+  if (!restoredReport) return undefined;
+  const unsaved = await unsavedReports(restore);
+  const goneKeys = run.facts.gone.map(({ stream }) => keyOf({ account, stream }));
+  const goneReports = await openLossReports(repository, goneKeys);
+  return joinReports([restoredReport, ...goneReports.values(), ...unsaved]);
+}
+
+/** A restore of all streams reports the lost streams that have no backup. With shards, only the first shard does. */
+async function unsavedReports(restore: AccountRestore): Promise<readonly LossReport[]> {
+  const { session, repository, request, account, startedAt } = restore;
+  const restoresAllLatest = request.snapshot === "latest" && request.at === undefined && request.streams.length === 0;
+  const isFirstShard = !request.shard?.index;
+  if (!restoresAllLatest || !isFirstShard) return [];
   const reports: LossReport[] = [];
-  for (const stream of await unfinishedFirstBackups(repository, account, begun)) {
-    if (!(await api.findStream(stream).catch(ignoring()))) reports.push(unsavedReport(stream, begun.toISOString()));
+  for (const stream of await unfinishedFirstBackups(repository, account, startedAt)) {
+    const live = await session.api.findStream(stream).catch(ignoring());
+    if (!live) reports.push(unsavedReport(stream, startedAt.toISOString()));
   }
   return reports;
 }
@@ -176,9 +231,9 @@ function backupRequest(request: AccountRequest, { at, latestAt }: Times): Backup
   return { purpose, snapshot, streams, at: dateOf(at), latestAt: dateOf(latestAt), account: accountNameOf(connected) };
 }
 
-/** Backups go on meanwhile, and take the streams that are not back yet for deleted. So "latest" gets a time too. */
-async function choose(repository: Repository, request: AccountRequest, given: Times): Promise<Chosen<AccountFacts>> {
-  const times = { ...given, latestAt: given.latestAt ?? (await findLatestTime(repository))?.toISOString() };
+/** Pins "latest" to a time, because concurrent backups record the streams that are not restored yet as deleted. */
+async function choose(repository: Repository, request: AccountRequest, pinned: Times): Promise<Chosen<AccountFacts>> {
+  const times = { ...pinned, latestAt: pinned.latestAt ?? (await findLatestTime(repository))?.toISOString() };
   let expired: readonly StreamName[] | undefined;
   const { states, gone = [] } = await selectBackups(repository, {
     ...backupRequest(request, times),
@@ -189,9 +244,9 @@ async function choose(repository: Repository, request: AccountRequest, given: Ti
   return { states, facts: { times, gone: gone.map(({ stream }) => ({ stream })), expired } };
 }
 
-/** First the streams that need no other shard, and then the copies that do. A copy is planned when its origin is there. */
+/** Splits the streams into sequential steps: first those that need no other shard, then the copies that do. */
 function stepsOf(part: readonly PlannedPart[], dryRun: boolean | undefined) {
-  const byKey = new Map(part.map((one) => [one.key, one]));
+  const byKey = new Map(part.map((stream) => [stream.key, stream]));
   const ordered = part.map(({ key, origins, awaits }) => {
     return { key, account: "", origins, priority: 0, waits: awaits.length > 0 && !dryRun };
   });
@@ -202,7 +257,10 @@ function stepsOf(part: readonly PlannedPart[], dryRun: boolean | undefined) {
   }));
 }
 
-/** Removes the copies from `streams` that wait in vain, and their own copies. Adds the origins to `restored`. */
+/**
+ * Waits for the origins that other shards restore, and adds their last sequences to `restored`. If an origin fails,
+ * its direct and indirect copies fail too, and are removed from `streams`.
+ */
 async function awaitOrigins(
   { onEvent }: EventContext<AccountEvent>,
   { origins }: RestoreShard<unknown>,
@@ -212,8 +270,8 @@ async function awaitOrigins(
   const failures = new Map<string, RelightError>();
   for (const copy of streams) {
     try {
-      const [inherited] = copy.origins.flatMap((key) => failures.get(key) ?? []);
-      if (inherited) throw inherited;
+      const [originFailure] = copy.origins.flatMap((key) => failures.get(key) ?? []);
+      if (originFailure) throw originFailure;
       for (const origin of copy.awaits) {
         const { key, lastSequence } = await origins.wait(origin);
         if (lastSequence !== undefined) restored.set(key.slice(key.lastIndexOf("/") + 1), lastSequence);

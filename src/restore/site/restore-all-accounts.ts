@@ -17,7 +17,14 @@ import { withFirst } from "../job/priority-streams.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { type ProgressEvent, withTimes } from "../restore-sources.ts";
 import { chooseSite, type SiteFacts, shareSite } from "./choose-site-backup.ts";
-import { type JoinedRun, joinRun, lateAt, mayLackStreams, type RunEvent, type RunRequest } from "./join-run.ts";
+import {
+  findLateBackupShards,
+  type JoinedRun,
+  joinRun,
+  mayLackStreams,
+  type RunEvent,
+  type RunRequest,
+} from "./join-run.ts";
 import { type RestoreSiteOptions, restoreSite, type SiteStreamResult } from "./restore-site.ts";
 import { isComplete, type RestoredSite, siteErrors } from "./restored-site.ts";
 import { lackingBackups, type SiteBackup } from "./select-site.ts";
@@ -39,7 +46,7 @@ export type SiteEvent =
   | RunEvent
   | ProgressEvent
   | ExpiredEvent
-  /** `lostAt`: "latest" stops before the backups since then, which found the site empty. `lost`: see `SiteBackup`. */
+  /** `lostAt`: backups since this time found the site empty, so "latest" ignores them. `lost`: see `SiteBackup`. */
   | { readonly kind: "chosen"; readonly lostAt: string | undefined; readonly lost: readonly string[] }
   | { readonly kind: "plan"; readonly plan: SitePlan; readonly leftOut: readonly Remainder[] }
   | { readonly kind: "warning"; readonly warning: string }
@@ -47,16 +54,16 @@ export type SiteEvent =
   | { readonly kind: "site-result"; readonly result: SiteStreamResult };
 
 export interface RestoredAccounts extends RestoredSite {
-  /** What `salvage` has left out. */
+  /** The damaged messages that `--salvage` has skipped. */
   readonly lost: readonly LostMessages[];
   readonly late: readonly LateShard[];
   /** The streams that were left out, because their backups have expired. */
   readonly expired: readonly StreamName[];
-  /** The backups that were restored lack something. */
+  /** The restored backups are known to be incomplete. */
   readonly isPartial: boolean;
   readonly route: RunRequest["route"];
   readonly shard: ShardEnd | undefined;
-  /** Since the plan was agreed to. */
+  /** The duration since the plan was confirmed. */
   readonly seconds: number;
 }
 
@@ -64,8 +71,10 @@ export interface RestoredAccounts extends RestoredSite {
 const maxWarnings = 2;
 
 /**
- * Restores a site from a repository, or a shard's part of it. The same call finishes a run that was killed, from any
- * host. Throws what `joinRun`, `selectSite` and `restoreSite` throw.
+ * Restores a site from a repository, or a shard's part of it. This selects the backups and keeps the record of the
+ * run, and {@link restoreSite} does the work. Repeating the call, on any host, resumes an interrupted run.
+ *
+ * Throws what `joinRun`, `selectSite` and `restoreSite` throw.
  */
 export async function restoreAllAccounts(
   context: EventContext<SiteEvent>,
@@ -80,35 +89,23 @@ export async function restoreAllAccounts(
     target: { site },
     site,
     findStream: streamFinder(context, access),
-    // The accounts may be mapped to others, so any stream of such a name counts.
-    existing: async (states) => {
-      const live = new Set([...streamsOfSite(await access.survey(signal)).values()].flat());
-      return [...new Set(states.map(({ entry }) => entry.stream))].filter((name) => live.has(name));
-    },
+    existing: (states) => existingNames(context, access, states),
     choose: (times) => chooseSite(repository, request, times),
     share: (chosen) => shareSite(repository, chosen),
   });
   const choices = withTimes(request.options.choices, run.facts.times);
-  const backup = await backupOf({ signal }, { access, repository }, run, choices);
-  const late = await lateAt(repository, request, run.facts.times);
+  const backup = await assembleBackup({ signal }, { access, repository }, run, choices);
+  const late = await findLateBackupShards(repository, request, run.facts.times);
   onEvent({ kind: "chosen", lostAt: run.facts.times.lostAt, lost: backup.lost ?? [] });
   const { expired = [] } = backup;
   if (expired.length > 0) onEvent({ kind: "expired", streams: expired });
-  const entries = backup.states.map(({ entry }) => entry);
-  const names = (await readAccountNames(repository)).among(entries);
-  const placeOf = withFirst(request.options.choices.first ?? [], run.shard ? undefined : entries, (one) =>
-    names.streamsOf([one]),
-  );
-  const priorityOf = await readPriorities(repository);
+
+  const priority = await readStreamPriority(repository, backup, { first: choices.first, isShard: Boolean(run.shard) });
   const part = run.shard && new SiteShard(run.shard);
   const lost: LostMessages[] = [];
-  const warnings = new Set<string>();
-  const warn = (warning: string): void => {
-    if (!warnings.has(warning) && warnings.size < maxWarnings) onEvent({ kind: "unrecorded", warning });
-    warnings.add(warning);
-  };
+  const warn = limitWarnings((warning) => onEvent({ kind: "unrecorded", warning }));
   const workers = new SiteWorkers((result) => onEvent({ kind: "site-result", result }));
-  let began = clock.monotonic();
+  let confirmedAt = clock.monotonic();
   const restored = await restoreSite(access, {
     ...request.options,
     choices,
@@ -118,17 +115,17 @@ export async function restoreAllAccounts(
     signal,
     clock,
     continues: run.continues,
-    priority: (entry) => placeOf(entry) ?? priorityOf(entry),
+    priority,
     agree: async (plan) => {
       if ((await request.options.agree?.(plan)) === false) return false;
       if (run.record && !(await run.record.begin()))
         warn("cannot write to the repository, so other hosts will not know that this restore has started");
-      began = clock.monotonic();
+      confirmedAt = clock.monotonic();
       return true;
     },
     onUnrecorded: warn,
     onWarning: (warning) => onEvent({ kind: "warning", warning }),
-    onLost: request.salvage ? (one) => void lost.push(one) : undefined,
+    onLost: request.salvage ? (messages) => void lost.push(messages) : undefined,
     onPlan: (plan, leftOut) => onEvent({ kind: "plan", plan, leftOut }),
     onProgress: (progress) => onEvent({ kind: "progress", progress }),
     onResult: (result) => {
@@ -137,19 +134,20 @@ export async function restoreAllAccounts(
     },
   });
   part?.reportMerged();
-  // A run that has changed nothing does not end the interrupted one.
+
+  // A run that has changed nothing must keep the record of the interrupted one.
   const shard = restored.isCarriedOut || run.shard ? await run.end(errorsAtEnd(restored, request)) : undefined;
   const isPartial =
     lost.length > 0 ||
     expired.length > 0 ||
     mayLackStreams(request, late) ||
     (await lackingBackups(repository, backup)).length > 0;
-  const seconds = (clock.monotonic() - began) / 1_000;
-  const tell = (event: StreamRestoreEvent): void => {
+  const seconds = (clock.monotonic() - confirmedAt) / 1_000;
+  const forwardNotice = (event: StreamRestoreEvent): void => {
     if (event.kind === "notice") onEvent({ kind: "notice", text: `${event.stream}: ${event.text}` });
   };
   return {
-    ...(await workers.end({ signal, onEvent: tell }, restored)),
+    ...(await workers.end({ signal, onEvent: forwardNotice }, restored)),
     lost,
     late,
     expired,
@@ -160,19 +158,53 @@ export async function restoreAllAccounts(
   };
 }
 
-async function backupOf(
+/** Accounts may be mapped to others, so a stream with the same name in any account counts. */
+async function existingNames({ signal }: Context, access: SiteAccess, states: SiteBackup["states"]): Promise<string[]> {
+  const streamsByAccount = streamsOfSite(await access.survey(signal));
+  const takenNames = new Set([...streamsByAccount.values()].flat());
+  const restoredNames = new Set(states.map(({ entry }) => entry.stream));
+  return [...restoredNames].filter((name) => takenNames.has(name));
+}
+
+/** `--first` overrides the priorities that are stored in the repository. */
+async function readStreamPriority(
+  repository: Repository,
+  backup: SiteBackup,
+  { first = [], isShard }: { readonly first: SiteChoices["first"]; readonly isShard: boolean },
+): Promise<NonNullable<RestoreSiteOptions["priority"]>> {
+  const entries = backup.states.map(({ entry }) => entry);
+  const accountNames = (await readAccountNames(repository)).among(entries);
+  // A shard cannot validate the patterns, because they may match the streams of another shard.
+  const allStreams = isShard ? undefined : entries;
+  const priorityFromFlag = withFirst(first, allStreams, (pattern) => accountNames.streamsOf([pattern]));
+  const storedPriority = await readPriorities(repository);
+  return (entry) => priorityFromFlag(entry) ?? storedPriority(entry);
+}
+
+/** Passes on only the first few distinct warnings. */
+function limitWarnings(emit: (warning: string) => void): (warning: string) => void {
+  const warnings = new Set<string>();
+  return (warning) => {
+    if (!warnings.has(warning) && warnings.size < maxWarnings) emit(warning);
+    warnings.add(warning);
+  };
+}
+
+/** The backups that this process reads. A merge adds those before open losses, and `--tail` trims them. */
+async function assembleBackup(
   context: Context,
   { access, repository }: { readonly access: SiteAccess; readonly repository: Repository },
   { facts, part, shard }: JoinedRun<SiteFacts>,
   { ifExists, start: choice }: SiteChoices,
 ): Promise<SiteBackup> {
-  const own = part.map(({ state }) => state);
+  const assignedStates = part.map(({ state }) => state);
   const api = new JetStreamApi(access.system);
-  const whole = ifExists === "merge" ? await statesToMerge(repository, { api }, own, facts.isLatest) : own;
+  const untrimmed =
+    ifExists === "merge" ? await statesToMerge(repository, { api }, assignedStates, facts.isLatest) : assignedStates;
   const states = choice
-    ? await chooseStarts(repository, whole, { ...context, choice, copyOf: await findCopies(repository) })
-    : whole;
-  // An origin continues after what the backups of its copies have seen, so it needs those of other shards too.
+    ? await chooseStarts(repository, untrimmed, { ...context, choice, copyOf: await findCopies(repository) })
+    : untrimmed;
+  // An origin must resume above every sequence that its copies have stored, so it needs other shards' backups too.
   const related = (await shard?.related()) ?? [];
   return {
     ...facts.backup,
@@ -181,7 +213,7 @@ async function backupOf(
   };
 }
 
-/** A cancellation, a lack of room, or a difference in the comparison is the error of no stream. */
+/** Adds an error for failures that belong to no stream: a cancellation, a lack of capacity, or a failed comparison. */
 function errorsAtEnd(restored: RestoredSite, { options }: AllAccountsRequest): readonly RelightError[] {
   if (isComplete(restored, options.choices.whatFits ?? false)) return [];
   const code = restored.isCarriedOut && !restored.comparison ? "CANCELLED" : "RESTORE_REFUSED";

@@ -22,26 +22,27 @@ import { Tally } from "./tally.ts";
 export type { RestoreSiteOptions, SiteStreamResult };
 
 /**
- * Small steps share the streams that are under way, each of which holds some memory. A step with many streams or a large
- * one runs alone, as fast as the engine goes.
+ * A step restores some streams of one account. Small steps run concurrently, with few streams each to bound memory. A
+ * step with many streams or a large one runs alone, at the default concurrency.
  */
 const small = { steps: 3, streamsEach: 3, maxStreams: 32 };
 const largeBytes = 8 * 1024 * 1024;
 
 /**
- * Brings a site back: its accounts, then origins, then their copies. An account or a stream that fails does not stop the
- * others. The same call finishes a run that was killed, from any host.
+ * Restores a site: first the account JWTs, then the streams, with origins before their mirrors and sources. A failed
+ * account or stream does not stop the others. Repeating the call, on any host, resumes an interrupted run.
  *
- * Throws USAGE, CANCELLED if nobody agrees, and the errors of the system account and the repository.
+ * Throws USAGE, CANCELLED if the plan is declined, and the errors of the system account and the repository.
  */
 export async function restoreSite(access: SiteAccess, options: RestoreSiteOptions): Promise<RestoredSite> {
   const run = new SiteRun(access, options);
-  const begun = timestamp(options);
+  const startedAt = timestamp(options);
   const planned = await planSite(run);
   const { plan } = planned;
   const leftOut = listLeftOut(planned);
   options.onPlan?.(plan, leftOut);
-  if (run.choices.dryRun || (!plan.fits && !run.choices.whatFits)) {
+  const lacksCapacity = !plan.fits && !run.choices.whatFits;
+  if (run.choices.dryRun || lacksCapacity) {
     return {
       plan,
       isCarriedOut: false,
@@ -55,38 +56,48 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
   }
   if (isChanging(plan) && options.agree && !(await options.agree(plan)))
     throw new RelightError("CANCELLED", "cancelled, nothing was changed");
+
   const { pushed, failures } = await pushAccounts(run, plan);
   const tally = new Tally(plan, options);
-  for (const { key, account, action, refusals } of plan.streams) {
-    const error = action === "refuse" ? errorOf(refusals) : failures.get(splitIdentity(account).account);
-    const stream = planned.streams.get(key) as SiteStream;
-    if (error) tally.settle(stream, failedOutcome(error));
-    else if (action === "skip") tally.settle(stream, { status: "skipped", messages: 0, notes: [] });
-  }
+  settleUnrestorable(planned, failures, tally);
   await restoreSteps(run, planned, tally);
-  const there = plan.accounts.filter(({ target }) => !failures.has(target));
-  const isThere = (origin: SiteStream): boolean => tally.outcomeOf(origin)?.status !== "failed";
-  const end = {
+
+  const availableAccounts = plan.accounts.filter(({ target }) => !failures.has(target));
+  const isAvailable = (origin: SiteStream): boolean => tally.outcomeOf(origin)?.status !== "failed";
+  const outcome = {
     failedAccounts: plan.accounts.flatMap(({ target, name }) =>
       failures.has(target) ? [{ name, error: failures.get(target) as RelightError }] : [],
     ),
     results: [...tally.results.values()],
-    comparison: options.signal?.aborted ? undefined : await compareSite(run, there, tally.compared, isThere),
+    comparison: options.signal?.aborted
+      ? undefined
+      : await compareSite(run, availableAccounts, tally.compared, isAvailable),
   };
-  // The run that was killed may have pushed them.
-  const kept = options.continues === undefined ? [] : there.filter((one) => hasStoredJwt(run, planned, one));
-  const toPushAgain = [...new Set([...pushed, ...kept.map(({ name }) => name)])];
-  const remainders = listRemainders(planned, end);
-  const lossReport = await readSiteLosses(run, planned, tally, begun);
-  return { plan, isCarriedOut: true, pushed, toPushAgain, ...end, remainders, lossReport };
+  // The interrupted run may have pushed these JWTs from the backup.
+  const pushedEarlier =
+    options.continues === undefined ? [] : availableAccounts.filter((account) => hasStoredJwt(run, planned, account));
+  const toPushAgain = [...new Set([...pushed, ...pushedEarlier.map(({ name }) => name)])];
+  const remainders = listRemainders(planned, outcome);
+  const lossReport = await readSiteLosses(run, planned, tally, startedAt);
+  return { plan, isCarriedOut: true, pushed, toPushAgain, ...outcome, remainders, lossReport };
+}
+
+/** Reports the streams that the plan refuses or skips, and those whose account could not be restored. */
+function settleUnrestorable(planned: PlannedSite, failures: ReadonlyMap<string, RelightError>, tally: Tally): void {
+  for (const { key, account, action, refusals } of planned.plan.streams) {
+    const error = action === "refuse" ? refusalError(refusals) : failures.get(splitIdentity(account).account);
+    const stream = planned.streams.get(key) as SiteStream;
+    if (error) tally.settle(stream, failedOutcome(error));
+    else if (action === "skip") tally.settle(stream, { status: "skipped", messages: 0, notes: [] });
+  }
 }
 
 const hasStoredJwt = (run: SiteRun, { survey }: PlannedSite, { id, target, action }: PlannedAccount): boolean =>
   action === "keep" && id === target && id !== survey.systemAccount && run.hasResolvers && run.jwts.has(id);
 
-function errorOf(refusals: readonly Refusal[]): RelightError {
-  const code = refusals.some((one) => one.code === "exists") ? "STREAM_EXISTS" : "RESTORE_REFUSED";
-  const text = refusals.map((one) => one.text).join("; ");
+function refusalError(refusals: readonly Refusal[]): RelightError {
+  const code = refusals.some((refusal) => refusal.code === "exists") ? "STREAM_EXISTS" : "RESTORE_REFUSED";
+  const text = refusals.map((refusal) => refusal.text).join("; ");
   const hint = refusals.map(({ hint }) => hint).join(" ");
   return new RelightError(code, text, { context: { refusals: refusals.map(withCure) }, hint });
 }
@@ -102,7 +113,7 @@ async function pushAccounts(
   for (const { target, name, action, refusal } of plan.accounts) {
     const jwt = run.jwts.get(target);
     try {
-      if (action === "refuse" && refusal) throw errorOf([refusal]);
+      if (action === "refuse" && refusal) throw refusalError([refusal]);
       const isNeeded = action === "push" || (resolvers?.lacking(target).length ?? 0) > 0;
       if (jwt && isNeeded && (await resolvers?.push(target, jwt))) pushed.push(name);
     } catch (error) {
@@ -113,47 +124,55 @@ async function pushAccounts(
   return { pushed, failures };
 }
 
-/** Restores the streams that have no result yet, step by step. */
-async function restoreSteps(run: SiteRun, { plan, streams }: PlannedSite, tally: Tally): Promise<void> {
-  const { signal, part } = run.options;
+/** Turns each step into a task for the streams that have no result yet. */
+function stepTasks(run: SiteRun, { plan, streams }: PlannedSite, tally: Tally) {
   const { parallel } = run.choices;
-  const sizes = new Map(plan.streams.map((one) => [one.key, isSent(one) ? one.bytes : 0]));
-  const garbage = new GarbageNudge({ everyBytes: 10 });
-  const tasks = plan.steps.map((step, index) => {
-    const all = step.streams.map((key) => streams.get(key) as SiteStream);
-    const own = all.filter((one) => !tally.outcomeOf(one));
-    const isLarge = own.length > small.maxStreams || own.some(({ key }) => (sizes.get(key) ?? 0) > largeBytes);
-    const isAlone = isLarge || parallel !== undefined;
-    const priorities = all.map((one) => run.priorityOf(one));
+  const transferBytes = new Map(plan.streams.map((stream) => [stream.key, isSent(stream) ? stream.bytes : 0]));
+  return plan.steps.map((step, index) => {
+    const stepStreams = step.streams.map((key) => streams.get(key) as SiteStream);
+    const pending = stepStreams.filter((stream) => !tally.outcomeOf(stream));
+    const hasLargeStream = pending.some(({ key }) => (transferBytes.get(key) ?? 0) > largeBytes);
+    const runsAlone = hasLargeStream || pending.length > small.maxStreams || parallel !== undefined;
+    const priorities = stepStreams.map((stream) => run.priorityOf(stream));
     return {
       key: String(index),
       after: step.after.map(String),
       // A server may crash if two restores of one account overlap.
       account: step.account,
-      priority: priorities.reduce((one, other) => Math.max(one, other), Number.MIN_SAFE_INTEGER),
-      weight: isAlone ? small.steps : 1,
-      streams: own,
-      parallel: isAlone ? parallel : small.streamsEach,
+      priority: priorities.reduce((highest, priority) => Math.max(highest, priority), Number.MIN_SAFE_INTEGER),
+      weight: runsAlone ? small.steps : 1,
+      streams: pending,
+      parallel: runsAlone ? parallel : small.streamsEach,
     };
   });
-  const fail = (own: readonly SiteStream[], error: unknown): void => {
-    for (const one of own) if (!tally.outcomeOf(one)) tally.settle(one, failedOutcome(known(error, signal)));
+}
+
+async function restoreSteps(run: SiteRun, planned: PlannedSite, tally: Tally): Promise<void> {
+  const { signal } = run.options;
+  // It counts streams instead of bytes.
+  const garbage = new GarbageNudge({ everyBytes: 10 });
+  const isPending = (stream: SiteStream): boolean => !tally.outcomeOf(stream);
+  const fail = (streams: readonly SiteStream[], error: unknown): void => {
+    for (const stream of streams) if (isPending(stream)) tally.settle(stream, failedOutcome(known(error, signal)));
   };
-  await runTasks(tasks, {
+  await runTasks(stepTasks(run, planned, tally), {
     capacity: small.steps,
-    waitFor: ({ streams: own }) => {
-      const links = own.flatMap(({ origins }) => origins).filter(({ origin }) => origin.isMeant && !run.isOwn(origin));
-      if (links.length === 0) return undefined;
-      const wait = async (): Promise<void> => {
-        for (const { origin } of links) await part?.before?.(origin.key);
-      };
-      return wait().catch((error: unknown) => fail(own, error));
-    },
-    work: async (task) => {
-      const own = task.streams.filter((one) => !tally.outcomeOf(one));
-      if (signal?.aborted) fail(own, signal.reason);
-      else if (own.length > 0) await runStep(run, { streams: own, parallel: task.parallel }, tally);
-      garbage.used(own.length);
+    waitFor: ({ streams }) => awaitOtherShards(run, streams)?.catch((error: unknown) => fail(streams, error)),
+    work: async ({ streams, parallel }) => {
+      const pending = streams.filter(isPending);
+      if (signal?.aborted) fail(pending, signal.reason);
+      else if (pending.length > 0) await runStep(run, { streams: pending, parallel }, tally);
+      garbage.used(pending.length);
     },
   });
+}
+
+/** Waits for the origins that other shards restore. Undefined if there are none. */
+function awaitOtherShards(run: SiteRun, streams: readonly SiteStream[]): Promise<void> | undefined {
+  const links = streams.flatMap(({ origins }) => origins).filter(({ origin }) => origin.isMeant && !run.isOwn(origin));
+  if (links.length === 0) return undefined;
+  const wait = async (): Promise<void> => {
+    for (const { origin } of links) await run.options.part?.before?.(origin.key);
+  };
+  return wait();
 }

@@ -6,6 +6,7 @@ import { ResourceStack } from "../../system/resource-stack.ts";
 import { pause } from "../../system/until.ts";
 import { watchOf } from "../job/await-workers.ts";
 import { hasFaults, known } from "../job/restore-result.ts";
+import type { RunOptions } from "../job/run-options.ts";
 import { foldedRemarks } from "../merge/report/many-merges.ts";
 import { notesWithFaults } from "../plan/fault.ts";
 import type { LossReport } from "../plan/loss-report.ts";
@@ -29,7 +30,7 @@ interface StepWork {
   readonly parallel: number | undefined;
 }
 
-/** What a step needs to know of the others, and what it tells. */
+/** How a step reads the results of other steps, and reports its own. */
 export interface StepContext {
   outcomeOf(stream: SiteStream): StreamOutcome | undefined;
   settle(stream: SiteStream, outcome: StreamOutcome): void;
@@ -37,7 +38,7 @@ export interface StepContext {
   onEvent(stream: SiteStream, event: StreamRestoreEvent): void;
 }
 
-/** How often a stream is tried: in a first run, and after a kill. */
+/** The number of attempts per stream, in a first run and in one that resumes an interrupted run. */
 const tries = { first: 2, continued: 6 };
 
 export const failedOutcome = (error: RelightError): StreamOutcome => ({
@@ -47,41 +48,49 @@ export const failedOutcome = (error: RelightError): StreamOutcome => ({
   error,
 });
 
-/** Restores streams of one account, and settles each of them. What fails in a way that may pass is tried again. */
+/**
+ * Runs one step of a site restore: some streams of one account. Each gets a result, and transient errors are retried.
+ */
 export async function runStep(run: SiteRun, { streams, parallel }: StepWork, context: StepContext): Promise<void> {
   const { signal, continues } = run.options;
-  let waiting = streams;
-  for (let attempt = 1; waiting.length > 0; attempt++) {
-    const isLast = attempt === (continues === undefined ? tries.first : tries.continued);
-    const again = new Set<SiteStream>();
-    const watches: Promise<unknown>[] = [];
-    const settle = (stream: SiteStream, outcome: StreamOutcome): void => {
+  const maxAttempts = continues === undefined ? tries.first : tries.continued;
+  let pending = streams;
+  for (let attempt = 1; pending.length > 0; attempt++) {
+    const toRetry = new Set<SiteStream>();
+    const workerWatches: Promise<unknown>[] = [];
+    const settleOrRetry = (stream: SiteStream, outcome: StreamOutcome): void => {
       const watch = watchOf(outcome.detail);
-      if (watch) watches.push(watch.findings);
-      if (!isLast && mayPass(outcome.error)) again.add(stream);
+      if (watch) workerWatches.push(watch.findings);
+      if (attempt < maxAttempts && mayPass(outcome.error)) toRetry.add(stream);
       else context.settle(stream, outcome);
     };
-    let isOpen = false;
+    let hasConnected = false;
     try {
       if (attempt > 1) await pause(run.options, timings.cutOffRestoreUnseen.withinMs);
       const session = await run.openWhenReady(streams[0]?.account ?? "", streams);
-      await using opened = new ResourceStack();
-      opened.defer(async () => {
-        const closing = Promise.all(watches).then(() => session[Symbol.asyncDispose]());
-        // The watches need the session, and the next step must not wait for them.
-        if (watches.length > 0) closing.catch(() => {});
-        else await closing;
-      });
-      isOpen = true;
+      await using resources = new ResourceStack();
+      resources.defer(() => closeAfterWatches(session, workerWatches));
+      hasConnected = true;
       if (attempt > 1) await run.readRecords();
-      await restoreOnce(run, session, { streams: waiting, parallel }, { ...context, settle });
+      await restoreOnce(run, session, { streams: pending, parallel }, { ...context, settle: settleOrRetry });
     } catch (error) {
-      const open = waiting.filter((one) => !again.has(one) && !context.outcomeOf(one));
-      // Opening has waited already.
-      for (const one of open) (isOpen ? settle : context.settle)(one, failedOutcome(known(error, signal)));
+      const unsettled = pending.filter((stream) => !toRetry.has(stream) && !context.outcomeOf(stream));
+      // `openWhenReady` has its own retries, so a failure to connect is final.
+      const settle = hasConnected ? settleOrRetry : context.settle;
+      for (const stream of unsettled) settle(stream, failedOutcome(known(error, signal)));
     }
-    waiting = [...again];
+    pending = [...toRetry];
   }
+}
+
+/** Watches of workers need the session but must not delay the next step, so it then closes in the background. */
+async function closeAfterWatches(
+  session: Session & AsyncDisposable,
+  watches: readonly Promise<unknown>[],
+): Promise<void> {
+  const closing = Promise.all(watches).then(() => session[Symbol.asyncDispose]());
+  if (watches.length > 0) closing.catch(() => {});
+  else await closing;
 }
 
 function restoreOnce(
@@ -90,18 +99,18 @@ function restoreOnce(
   { streams, parallel }: StepWork,
   context: StepContext,
 ): Promise<void> {
-  const { signal, clock, repository, isRecorded = true, tool, onUnrecorded, continues } = run.options;
+  const { signal, clock, continues } = run.options;
   const account = streams[0]?.account ?? "";
-  const wanted = streams.map((one): WantedStream & { readonly one: SiteStream } => ({
-    ...run.backedUp(session, one),
-    one,
-    sources: () => one.states.map((state) => run.sourceOf(state)),
+  const wanted = streams.map((siteStream): WantedStream & { readonly siteStream: SiteStream } => ({
+    ...run.backedUp(session, siteStream),
+    siteStream,
+    sources: () => siteStream.states.map((state) => run.sourceOf(state)),
     isRecorded: ({ created }) =>
-      run.restoresOf(one).some(({ after }) => Date.parse(after.created) === Date.parse(created)),
+      run.restoresOf(siteStream).some(({ after }) => Date.parse(after.created) === Date.parse(created)),
     admit: (action, target) =>
-      action === "merge" ? requireOrigins(run, one, target, context) : requireSameOrigins(one, context),
-    settle: (result) => context.settle(one, result.status === "failed" ? failedOutcome(result.error) : result),
-    report: (lossReport) => context.report(one, lossReport),
+      action === "merge" ? requireOrigins(run, siteStream, target, context) : requireSameOrigins(siteStream, context),
+    settle: (result) => context.settle(siteStream, result.status === "failed" ? failedOutcome(result.error) : result),
+    report: (lossReport) => context.report(siteStream, lossReport),
   }));
   return restoreMissing(session, {
     signal,
@@ -110,57 +119,72 @@ function restoreOnce(
     choices: { ...run.choices, parallel },
     isContinued: continues !== undefined,
     observe: (isFirst) => (isFirst ? run.observeSettled(session, account, streams) : run.observe(session, account)),
-    optionsOf: async (some, action) => {
-      const byName = new Map(some.map(({ one }) => [one.stream, one]));
-      const own = [...byName.values()];
-      await using opening = new ResourceStack();
-      const elsewhere = opening.use(new OtherAccounts(run, own, (one) => context.outcomeOf(one) !== undefined));
-      await elsewhere.look(action === "merge");
-      opening.move();
-      return {
-        tool,
-        signal,
-        clock,
-        onUnrecorded,
-        // The session was opened by the name of the account that the site's plan has chosen.
-        accountChoice: "flag",
-        repository: action === "merge" || isRecorded ? repository : undefined,
-        shared: { elsewhere, restored: restoredOrigins(own, context) },
-        agree: async (plans) => {
-          const remarks = plans.flatMap((plan) =>
-            streamPlanWarnings(plan).map((text) => ({ stream: byName.get(plan.stream)?.name ?? plan.stream, text })),
-          );
-          for (const warning of foldedRemarks(remarks)) run.options.onWarning?.(warning);
-          return true;
-        },
-        onEvent: (event) => {
-          const one = byName.get(event.kind === "planned" ? event.plan.stream : event.stream);
-          if (one) context.onEvent(one, event);
-        },
-        onResult: (result) => {
-          const one = byName.get(result.stream);
-          if (one) context.settle(one, toStreamOutcome(result, run.takenAway.get(one)));
-        },
-        [Symbol.asyncDispose]: () => elsewhere[Symbol.asyncDispose](),
-      };
+    optionsOf: (batch, action) => {
+      const batchStreams = batch.map(({ siteStream }) => siteStream);
+      return openRestoreOptions(run, batchStreams, action, context);
     },
   });
 }
 
+/** The options for one batch. They own the sessions to copies in other accounts, so the caller must dispose of them. */
+async function openRestoreOptions(
+  run: SiteRun,
+  streams: readonly SiteStream[],
+  action: "create" | "merge",
+  context: StepContext,
+): Promise<Omit<RunOptions, "choices"> & AsyncDisposable> {
+  const { signal, clock, repository, isRecorded = true, tool, onUnrecorded } = run.options;
+  const byName = new Map(streams.map((siteStream) => [siteStream.stream, siteStream]));
+  await using closeOnError = new ResourceStack();
+  const elsewhere = closeOnError.use(
+    new OtherAccounts(run, streams, (siteStream) => context.outcomeOf(siteStream) !== undefined),
+  );
+  await elsewhere.look(action === "merge");
+  closeOnError.move();
+  return {
+    tool,
+    signal,
+    clock,
+    onUnrecorded,
+    // The session was opened by the name of the account that the site's plan has chosen.
+    accountChoice: "flag",
+    repository: action === "merge" || isRecorded ? repository : undefined,
+    shared: { elsewhere, restored: restoredOrigins(streams, context) },
+    agree: async (plans) => {
+      const remarks = plans.flatMap((plan) =>
+        streamPlanWarnings(plan).map((text) => ({ stream: byName.get(plan.stream)?.name ?? plan.stream, text })),
+      );
+      for (const warning of foldedRemarks(remarks)) run.options.onWarning?.(warning);
+      return true;
+    },
+    onEvent: (event) => {
+      const siteStream = byName.get(event.kind === "planned" ? event.plan.stream : event.stream);
+      if (siteStream) context.onEvent(siteStream, event);
+    },
+    onResult: (result) => {
+      const siteStream = byName.get(result.stream);
+      if (siteStream) context.settle(siteStream, toStreamOutcome(result, run.takenAway.get(siteStream)));
+    },
+    [Symbol.asyncDispose]: () => elsewhere[Symbol.asyncDispose](),
+  };
+}
+
 /**
- * The origins whose creation time may be new, so that their copies do not take them for other streams. No position in
- * them is too high, because they continue after all that the backups of their copies have seen.
+ * Lists the origins that were restored. Their creation time may have changed, and their copies must not take them for
+ * new streams. Any position of a copy is valid, because an origin resumes above all that its copies have stored.
  */
 function restoredOrigins(streams: readonly SiteStream[], { outcomeOf }: StepContext): Map<string, number> {
-  const isAnother = (origin: SiteStream): boolean =>
+  const isDifferentStream = (origin: SiteStream): boolean =>
     outcomeOf(origin)?.status === "skipped" || outcomeOf(origin)?.error?.code === "STREAM_EXISTS";
-  const links = streams.flatMap(({ origins }) => origins).filter(({ origin }) => !isAnother(origin));
+  const links = streams.flatMap(({ origins }) => origins).filter(({ origin }) => !isDifferentStream(origin));
   return new Map(
     links.map(({ source }) => [source.external ? originInHeaders(source) : source.name, Number.MAX_SAFE_INTEGER]),
   );
 }
 
-/** An application may have created an origin since the plan was made. */
+/**
+ * Refuses to create a copy if an application has created a different stream under its origin's name since planning.
+ */
 function requireSameOrigins({ origins }: SiteStream, { outcomeOf }: StepContext): void {
   const link = origins.find(({ origin, isCertain }) => isCertain && outcomeOf(origin)?.error?.code === "STREAM_EXISTS");
   if (!link) return;
@@ -168,23 +192,27 @@ function requireSameOrigins({ origins }: SiteStream, { outcomeOf }: StepContext)
   throw new RelightError("RESTORE_REFUSED", text, { hint });
 }
 
-/** A live copy has to follow the new sequences of its origin, which only that origin's merge finds. */
-function requireOrigins(run: SiteRun, one: SiteStream, target: RestoreTarget, { outcomeOf }: StepContext): void {
-  const origin = one.origins.find((link) => outcomeOf(link.origin)?.status === "failed")?.origin;
-  if (!origin || !(targetStreams(target).byName.has(one.stream) || run.isMerging(one) || run.takenAway.has(one)))
-    return;
+/**
+ * Refuses to merge an existing copy if its origin has failed: only the origin's merge determines the new sequences.
+ */
+function requireOrigins(run: SiteRun, siteStream: SiteStream, target: RestoreTarget, { outcomeOf }: StepContext): void {
+  const origin = siteStream.origins.find((link) => outcomeOf(link.origin)?.status === "failed")?.origin;
+  if (!origin) return;
+  const hasLiveData =
+    targetStreams(target).byName.has(siteStream.stream) || run.isMerging(siteStream) || run.takenAway.has(siteStream);
+  if (!hasLiveData) return;
   throw new RelightError("RESTORE_REFUSED", `cannot merge this stream until its origin ${origin.name} is restored`, {
     hint: "Fix the error for the origin stream, then rerun this command. No messages were lost.",
   });
 }
 
-/** `savedIn`: the snapshot that has the stream, if it was taken away earlier. */
+/** `savedIn`: the stream's safety snapshot, if the merge of its origin had to delete it. */
 export function toStreamOutcome(detail: StreamRestoreResult, savedIn: string | undefined): StreamOutcome {
   if ("error" in detail) return { ...failedOutcome(detail.error), detail };
   if (detail.status !== "restored")
     return { status: "back", messages: detail.plan.expected.messages, notes: [], detail };
   const { info, outcome, safetySnapshot = savedIn } = detail.done;
-  // On a site that runs, publishers and origins are expected to add messages.
+  // On a running site, publishers and origins are expected to add messages.
   const notes = [
     ...streamPlanWarnings(detail.plan),
     ...notesWithFaults(outcome).filter((text) => text !== outcome.arrivedNote),

@@ -27,8 +27,9 @@ export interface LocatedStreams {
 }
 
 /**
- * Finds where each stream goes, and what it copies or is copied by outside of this restore. It adds the origins that
- * earlier commands have restored to `job.restored`. Throws CANCELLED, and the store's errors.
+ * Resolves the target of each stream, and finds its relatives outside of this restore: its origins (the streams that
+ * it mirrors or sources) and its copies (the streams that mirror or source it). Origins that earlier commands have
+ * restored are added to `job.restored`. Throws CANCELLED, and the store's errors.
  */
 export async function locateStreams(job: RestoreJob, request: LocateRequest): Promise<LocatedStreams> {
   const targets = await resolveTargets(job, request.sources, request.observed);
@@ -41,6 +42,7 @@ export async function locateStreams(job: RestoreJob, request: LocateRequest): Pr
   return { resolved: targets, elsewhere };
 }
 
+/** Lets restored copies resume from origins that an earlier command has restored: see {@link findEarlierOrigins}. */
 async function noteEarlierOrigins(
   job: RestoreJob,
   { sources, observed }: LocateRequest,
@@ -58,9 +60,10 @@ async function noteEarlierOrigins(
     }));
   const origins = [...localOrigins, ...externalOrigins];
   const [oldestBackup] = sources
-    .flatMap((one) => (one instanceof RepositorySource ? one.state.entry.takenAt : []))
+    .flatMap((source) => (source instanceof RepositorySource ? source.state.entry.takenAt : []))
     .sort();
-  if (!repository || !oldestBackup || origins.length === 0 || !versionRules(observed.version).remembersOrigins) return;
+  if (!repository || !oldestBackup || origins.length === 0) return;
+  if (!versionRules(observed.version).remembersOrigins) return;
   const restores = (await readRestores(repository).catch(unlessUnreadable)) ?? [];
   for (const [name, lastSequence] of await findEarlierOrigins(origins, restores, oldestBackup))
     if (!job.restored.has(name)) job.restored.set(name, lastSequence);

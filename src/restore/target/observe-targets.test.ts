@@ -27,11 +27,11 @@ const dryRunJob = (server: FakeAccount, choices: Partial<Choices>, options: Part
 const whole = await emptyRepository();
 const prod = await recordSite(whole, 1, "prod");
 const standby = await recordSite(whole, 2, "standby");
+const backups = { "BANK/S": {}, "SHOP/S": {}, "BANK@edge/S": {}, "/S": {} };
+const sources = await writeEmptyBackups(whole.ofSite(prod), backups);
+const crossSiteSources = await writeEmptyBackups(whole.ofSite(prod, standby), backups, 2);
 
-describe("checkTargetAccounts", async () => {
-  const backups = { "BANK/S": {}, "SHOP/S": {}, "BANK@edge/S": {}, "/S": {} };
-  const sources = await writeEmptyBackups(whole.ofSite(prod), backups);
-  const crossSiteSources = await writeEmptyBackups(whole.ofSite(prod, standby), backups, 2);
+describe("checkTargetAccounts", () => {
   const from = (...accounts: string[]) => sources.filter(({ state }) => accounts.includes(state.entry.account));
   const creating: IfExists[] = ["fail", "skip", "side-by-side"];
   const allModes: IfExists[] = [...creating, "merge", "replace"];

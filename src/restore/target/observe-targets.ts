@@ -20,7 +20,8 @@ export async function checkTargetAccounts(job: RestoreJob, sources: readonly Bac
   const { accountChoice = "default" } = job.options;
   const changesStreams = job.choices.ifExists === "merge" || job.choices.ifExists === "replace";
   const stored = sources.filter((source) => source instanceof RepositorySource);
-  for (const [source, repository] of new Map(stored.map((one) => [one.state.entry.account, one.repository]))) {
+  const repositoryByAccount = new Map(stored.map(({ state, repository }) => [state.entry.account, repository]));
+  for (const [source, repository] of repositoryByAccount) {
     const connected = await job.log.account();
     await requireTargetAccount(repository, { source, connected, accountChoice, changesStreams });
   }
@@ -33,11 +34,11 @@ export async function resolveTargets(
   observed: RestoreTarget,
 ): Promise<Map<string, ResolvedTarget>> {
   const { api } = job.session;
-  const inspected = await Array.fromAsync(readAhead(sources, concurrency, (one) => inspect(job, one, observed)));
+  const inspected = await Array.fromAsync(readAhead(sources, concurrency, (source) => inspect(job, source, observed)));
   // A merge has several backups of a stream, oldest first. The newest one counts.
-  const streams = [
-    ...new Map(inspected.flatMap((stream) => (stream ? [[stream.name, stream] as const] : []))).values(),
-  ];
+  const newestByName = new Map<string, StreamToResolve>();
+  for (const stream of inspected) if (stream) newestByName.set(stream.name, stream);
+  const streams = [...newestByName.values()];
   const identity = await job.log.account();
   const defaultCluster = observed.clustered ? connectedCluster(api.info, identity) : undefined;
   const clusters = await availableClusters(api, observed, streams, defaultCluster);

@@ -12,18 +12,19 @@ import { checkAccount, checkAppended, checkCapacity, checkRemoved, type Room, re
 import { type CopyPatience, checkCopies, checkOvertaken } from "./check-copies.ts";
 import { type Blocked, checkSender } from "./check-sender.ts";
 
-/** What depends on a live stream, before a restore changes it. */
+/** The state of everything that depends on a live stream. It is recorded before a restore, and compared afterwards. */
 export interface Dependents {
+  /** The capacity of the stream itself. */
   readonly own: Room;
   /** Undefined if it cannot be read. */
   readonly account: AccountInfo | undefined;
   /** Undefined if they cannot be listed. */
   readonly consumers: readonly ConsumerInfo[] | undefined;
-  /** Undefined if the streams cannot be listed. */
+  /** The streams that mirror or source it. Undefined if the streams cannot be listed. */
   readonly copies: readonly StreamInfo[] | undefined;
-  /** The streams whose `republish` it stores. */
+  /** The streams that republish into it. */
   readonly senders: readonly StreamInfo[];
-  /** Of its copies, of the streams that store what it republishes, and of those that get its messages through them. */
+  /** The capacity of every downstream stream, which receives its messages by mirror, source or republish. */
   readonly rooms: readonly Room[];
 }
 
@@ -37,7 +38,7 @@ interface Changed {
   readonly patience: CopyPatience;
 }
 
-/** `streams`: those of the account that the restore leaves alone. It changes nothing, and never throws. */
+/** `streams`: the account's streams that are not part of the restore. Read-only, and never throws. */
 export async function recordDependents(
   api: JetStreamApi,
   stream: StreamInfo,
@@ -49,59 +50,70 @@ export async function recordDependents(
     own: await readCapacity(api, stream),
     account: await api.accountInfo().catch(ignoring()),
     consumers: listed?.consumers.filter(isReader),
-    copies: streams?.filter((one) => originNames(one.config).includes(config.name) && !one.config.sealed),
+    copies: streams?.filter((other) => originNames(other.config).includes(config.name) && !other.config.sealed),
     senders: republishingInto(stream, streams ?? []),
-    rooms: await Array.fromAsync(receivingStreams(config, streams ?? []), (one) => readCapacity(api, one)),
+    rooms: await Array.fromAsync(receivingStreams(config, streams ?? []), (other) => readCapacity(api, other)),
   };
 }
 
 /**
- * Asks the server what has become of a changed stream's surroundings: is each consumer there, is each copy moving, and can
- * the stream take a message? It publishes nothing, and never throws.
+ * Checks the side effects of a restore: every consumer still exists, every copy makes progress, and the streams still
+ * accept messages. It publishes nothing, and never throws.
  */
 export async function checkDependents(
   context: Context,
   api: JetStreamApi,
   before: Dependents,
-  { plan, info, blocked, reach, patience }: Changed,
+  changed: Changed,
 ): Promise<Findings> {
-  const roomOf = async (other: Room): Promise<Partial<Findings>> => {
-    const { name } = other.info.config;
-    const found = await api.findStream(name).catch(ignoring());
-    if (!found) return { notes: [`cannot check whether "${name}" accepts new messages`] };
-    const now = await readCapacity(api, found);
-    const areKeys = plan.keys !== undefined;
-    const hasPublished = areKeys || plan.merge?.way === "append";
-    if (!hasPublished) return checkCapacity(other, now);
-    const further = before.rooms.map((one) => one.info).filter(({ config }) => originNames(config).includes(name));
-    const ofCopies = await checkCopies(context, api, found, further, { ...patience });
-    return joinFindings([
-      checkCapacity(other, now),
-      checkRemoved(other, now, { areKeys, ...reach?.get(name) }),
-      ofCopies,
-    ]);
-  };
+  const { plan, info, blocked, reach, patience } = changed;
   const { copies = [] } = before;
-  const own = await readCapacity(api, info);
+  const capacity = await readCapacity(api, info);
+  const findings = [await checkConsumers(api, before, plan)];
+
+  if (wasDeleted(plan)) {
+    const senderChecks = before.senders.map(({ config, state }) =>
+      checkSender(context, api, { config, after: state.last_seq }, { restored: plan.config, blocked }),
+    );
+    findings.push(...(await Promise.all(senderChecks)));
+  }
+  if (plan.merge?.way === "append") findings.push(checkAppended(before.own, capacity));
+  findings.push(checkCapacity(before.own, capacity));
+
+  if (!before.copies)
+    findings.push({ notes: ["cannot check whether other streams copy from this stream: failed to list streams"] });
+  findings.push(await checkCopies(context, api, info, copies, patience));
+  if (plan.action === "replace")
+    findings.push({ faults: staleReadFaults(plan.stream, copies, plan.expected.lastSequence) });
+  if (plan.keys) findings.push(checkOvertaken(before.own.info, info, copies));
+
+  findings.push(checkAccount(before.account, await api.accountInfo().catch(ignoring()), info));
+  const downstreamChecks = before.rooms
+    .filter((downstream) => reach?.get(downstream.info.config.name)?.messages !== 0)
+    .map((downstream) => checkDownstream(context, api, { downstream, allDownstream: before.rooms }, changed));
+  return joinFindings([...findings, ...(await Promise.all(downstreamChecks))]);
+}
+
+/** Messages that a restore publishes also reach downstream streams, where they can fill a limit or evict others. */
+async function checkDownstream(
+  context: Context,
+  api: JetStreamApi,
+  { downstream, allDownstream }: { readonly downstream: Room; readonly allDownstream: readonly Room[] },
+  { plan, reach, patience }: Changed,
+): Promise<Partial<Findings>> {
+  const { name } = downstream.info.config;
+  const live = await api.findStream(name).catch(ignoring());
+  if (!live) return { notes: [`cannot check whether "${name}" accepts new messages`] };
+  const capacity = await readCapacity(api, live);
+  const areKeys = plan.keys !== undefined;
+  const hasPublished = areKeys || plan.merge?.way === "append";
+  if (!hasPublished) return checkCapacity(downstream, capacity);
+  const copies = allDownstream.map(({ info }) => info).filter(({ config }) => originNames(config).includes(name));
+  const copyFindings = await checkCopies(context, api, live, copies, { ...patience });
   return joinFindings([
-    await checkConsumers(api, before, plan),
-    ...(wasDeleted(plan)
-      ? await Promise.all(
-          before.senders.map(({ config, state }) =>
-            checkSender(context, api, { config, after: state.last_seq }, { restored: plan.config, blocked }),
-          ),
-        )
-      : []),
-    plan.merge?.way === "append" ? checkAppended(before.own, own) : {},
-    checkCapacity(before.own, own),
-    before.copies
-      ? {}
-      : { notes: ["cannot check whether other streams copy from this stream: failed to list streams"] },
-    await checkCopies(context, api, info, copies, patience),
-    plan.action === "replace" ? { faults: staleReadFaults(plan.stream, copies, plan.expected.lastSequence) } : {},
-    plan.keys ? checkOvertaken(before.own.info, info, copies) : {},
-    checkAccount(before.account, await api.accountInfo().catch(ignoring()), info),
-    ...(await Promise.all(before.rooms.filter((one) => reach?.get(one.info.config.name)?.messages !== 0).map(roomOf))),
+    checkCapacity(downstream, capacity),
+    checkRemoved(downstream, capacity, { areKeys, ...reach?.get(name) }),
+    copyFindings,
   ]);
 }
 
@@ -109,13 +121,15 @@ const wasDeleted = ({ action, merge }: RestorePlan): boolean => action === "repl
 
 async function checkConsumers(api: JetStreamApi, before: Dependents, plan: RestorePlan): Promise<Partial<Findings>> {
   if (before.consumers?.length === 0) return {};
-  const now = await api.consumers(plan.stream).catch(ignoring());
-  if (!before.consumers || !now) return { notes: ["cannot check for missing consumers: failed to list consumers"] };
-  const there = new Set([...now.consumers.map(({ name }) => name), ...now.missing]);
-  // A consumer that nobody uses may expire at any time.
-  const hadToStay = (one: ConsumerInfo): boolean =>
-    (one.config.durable_name !== undefined && !one.config.inactive_threshold) || (wasDeleted(plan) && isListening(one));
-  const gone = before.consumers.filter((one) => !there.has(one.name) && hadToStay(one));
+  const after = await api.consumers(plan.stream).catch(ignoring());
+  if (!before.consumers || !after) return { notes: ["cannot check for missing consumers: failed to list consumers"] };
+  const existingNames = new Set([...after.consumers.map(({ name }) => name), ...after.missing]);
+  // An idle consumer that can expire may disappear at any time, regardless of the restore.
+  const shouldSurvive = (consumer: ConsumerInfo): boolean => {
+    const neverExpires = consumer.config.durable_name !== undefined && !consumer.config.inactive_threshold;
+    return neverExpires || (wasDeleted(plan) && isListening(consumer));
+  };
+  const gone = before.consumers.filter((consumer) => !existingNames.has(consumer.name) && shouldSurvive(consumer));
   const {
     planned = [],
     lost = [],
@@ -124,22 +138,17 @@ async function checkConsumers(api: JetStreamApi, before: Dependents, plan: Resto
     if (plan.action === "replace" && !plan.expected.consumers.includes(name)) return "planned";
     return config.durable_name ? "lost" : "ephemeral";
   });
-  const silent = now.missing.map((name) => ({ name }));
-  return {
-    faults: lost.map(({ name }) => ({
-      text: `consumer "${name}" no longer exists`,
-      hint: "Restart the consumer's application, or recreate the consumer. Its last position is in the safety backup.",
-    })),
-    notes: [
-      ...(planned.length > 0
-        ? [`deleted ${formatConsumerNames(planned)} with the old stream (not in the backup)`]
-        : []),
-      ...(ephemeral.length > 0
-        ? [
-            `ephemeral ${formatConsumerNames(ephemeral)} disappeared. Restart any client that did not unsubscribe intentionally`,
-          ]
-        : []),
-      ...(silent.length > 0 ? [`${formatConsumerNames(silent)} did not respond yet (state unknown)`] : []),
-    ],
-  };
+  const unresponsive = after.missing.map((name) => ({ name }));
+  const faults = lost.map(({ name }) => ({
+    text: `consumer "${name}" no longer exists`,
+    hint: "Restart the consumer's application, or recreate the consumer. Its last position is in the safety backup.",
+  }));
+  const notes: string[] = [];
+  if (planned.length > 0) notes.push(`deleted ${formatConsumerNames(planned)} with the old stream (not in the backup)`);
+  if (ephemeral.length > 0)
+    notes.push(
+      `ephemeral ${formatConsumerNames(ephemeral)} disappeared. Restart any client that did not unsubscribe intentionally`,
+    );
+  if (unresponsive.length > 0) notes.push(`${formatConsumerNames(unresponsive)} did not respond yet (state unknown)`);
+  return { faults, notes };
 }

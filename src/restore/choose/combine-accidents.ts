@@ -1,0 +1,48 @@
+import { marginMs } from "../../repository/log/change.ts";
+import type { MergeNote } from "../../repository/restores/merge-notes.ts";
+import { type FoundAccident, inTimeOrder, isLaterLimit, isNoted, isSameStart } from "./accident.ts";
+
+// Pure rules that combine the accidents of one stream. All lists are newest first.
+
+/** The operator has already asked to undo the losses of an interrupted merge, so they join the latest loss. */
+export function combineInterrupted(
+  losses: FoundAccident[],
+  merges: readonly (MergeNote | undefined)[],
+): FoundAccident[] {
+  const wasRequested = (loss: FoundAccident): boolean => merges.some((merge) => merge && isNoted(loss, merge));
+  const count = losses.findLastIndex(wasRequested) + 1;
+  if (count < 2) return losses;
+  const states = inTimeOrder(losses.slice(0, count).flatMap((loss) => loss.states));
+  return [{ ...(losses[0] as FoundAccident), states }, ...losses.slice(count)];
+}
+
+/**
+ * Drops purges that an audit event has already reported. Their times may differ by one state of the follower's log.
+ */
+export function withoutReported(
+  purges: readonly FoundAccident[],
+  reported: readonly FoundAccident[],
+): readonly FoundAccident[] {
+  const isSamePurge = (purge: FoundAccident, loss: FoundAccident): boolean =>
+    isSameStart(purge, loss) ||
+    loss.states.some(({ entry }) => Math.abs(Date.parse(purge.backup) - Date.parse(entry.takenAt)) <= marginMs);
+  return purges.filter((purge) => !reported.some((loss) => isSamePurge(purge, loss)));
+}
+
+/** Adds a lowered limit to the accidents of a stream. It normally comes last. */
+export function withLoweredLimit(
+  accidents: readonly FoundAccident[],
+  lowered: FoundAccident | undefined,
+): readonly FoundAccident[] {
+  if (!lowered) return accidents;
+  const [latest, ...older] = accidents;
+  if (!latest) return [lowered];
+  if (latest.kind === "unfinished") {
+    const wasUndoingLimit = isSameStart(latest, lowered);
+    return wasUndoingLimit ? [{ ...latest, limits: lowered.limits }, ...older] : [...accidents, lowered];
+  }
+  const isRaisedAgain = Object.keys(lowered.limits ?? {}).length === 0;
+  if (!isRaisedAgain || !isLaterLimit(lowered, accidents)) return [...accidents, lowered];
+  // Undo both together. Otherwise the earlier loss's messages could take the sequences of those that the limit removed.
+  return [{ ...latest, states: inTimeOrder([...lowered.states, ...latest.states]) }, ...older];
+}
