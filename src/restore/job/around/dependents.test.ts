@@ -23,7 +23,7 @@ describe("the surroundings of a stream", () => {
   it("may fill an interest stream with limits, which keeps its messages for a copy", () => {
     const copy = { config: { name: "COPY", mirror: { name: "S" } } } as unknown as StreamInfo;
     const config: StreamConfig = { name: "S", retention: "interest", max_msgs: 100 };
-    assert.match(keptForCopiesWarnings(config, [copy]).join(), /max_msgs may evict unread messages/);
+    assert.match(keptForCopiesWarnings(config, [copy]).join(), /may reach max_msgs and evict unread messages/);
     assert.deepEqual(
       [keptForCopiesWarnings(config, []), keptForCopiesWarnings({ ...config, max_msgs: -1 }, [copy])],
       [[], []],
