@@ -9,6 +9,7 @@ import {
   streamInfo,
   timedOut,
 } from "../../test/support/swap-model/fake-server.ts";
+import { TestClock } from "../../test/support/test-clock.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import { reconnectSources, withAllSources, withoutSources } from "./copies/detach-sources.ts";
 import { restoreStream } from "./restore.ts";
@@ -71,6 +72,16 @@ describe("a name without a stream", () => {
       false,
       "a leader responds",
     );
+  });
+
+  it("is not unused if a stream appears within a second", async () => {
+    const server = cluster();
+    const clock = new TestClock();
+    const result = isUnusedName(server.api, "S", { clock });
+    await clock.advance(1_000);
+    server.put(streamInfo());
+    await clock.advance(1_000);
+    assert.equal(await result, false);
   });
 
   it("is not unused if its replicas are silent or offline", async () => {

@@ -16,7 +16,7 @@ import type { PendingRestores } from "../journal/pending/pending-restores.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
 import { createStream } from "./creation.ts";
 import { markFor } from "./creation-mark.ts";
-import { findLeftovers } from "./find-leftovers.ts";
+import { findLeftovers, withLeftovers } from "./find-leftovers.ts";
 import { conflictWithMerges } from "./unfinished-merges.ts";
 
 const deletion = "STREAM.DELETE.S";
@@ -53,6 +53,17 @@ describe("the leftovers of interrupted restores", () => {
     assert.deepEqual([[...result.leftovers.keys()], result.streams, result.missing], [["S"], [server.get("S2")], []]);
     return true;
   }
+
+  it("leave other unresponsive streams listed", () => {
+    const target = { ...targetOf(new FakeServer()), missing: ["S", "S2"] };
+    assert.deepEqual(withLeftovers(target, new Map([["S", undefined]])).missing, ["S2"]);
+  });
+
+  it("exclude a stream whose replicas are all silent, even with a note", async () => {
+    const server = new FakeServer({ isCluster: true }).fail("STREAM.", timedOut());
+    const input = { target: { ...targetOf(server), missing: ["S"] }, pending: { found: [], noted: new Set(["S"]) } };
+    assert.equal((await findLeftovers(server as never, input as never, ["S"])).leftovers, undefined);
+  });
 
   const leftovers: Record<string, Situation> = {
     "a stream with a creation's marker": { live: marked() },

@@ -7,6 +7,7 @@ import {
   streamInfo,
   timedOut,
 } from "../../../test/support/swap-model/fake-server.ts";
+import { InstantClock } from "../../../test/support/swap-model/instant-clock.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { blockPublishers } from "./block-publishers.ts";
 
@@ -50,6 +51,18 @@ describe("blocking publishers", () => {
     ]) {
       server.on("STREAM.INFO.S", () => server.storeMessage(), 3);
       assert.equal((await block(server)).state.last_seq, 8);
+    }
+  });
+
+  it("leaves more time between those readings in a cluster", async () => {
+    for (const [isCluster, expectedMs] of [
+      [false, 50],
+      [true, 250],
+    ] as const) {
+      const server = new FakeServer({ isCluster }).put(streamInfo({ no_ack: true }));
+      const clock = new InstantClock();
+      await blockPublishers({ clock }, server.session, server.get());
+      assert.equal(clock.time, expectedMs);
     }
   });
 

@@ -44,7 +44,8 @@ describe("freeing a name in a cluster", () => {
       .put({ ...info, cluster: {} })
       .fail("STREAM.MSG.", timedOut());
   const silent = () => leaderless(unopened).fail("STREAM.INFO.S", timedOut());
-  const find = (server: FakeServer) => findOrFree({ clock: new InstantClock(1_500) }, server.api, "S");
+  const find = (server: FakeServer) =>
+    findOrFree({ clock: Object.assign(new InstantClock(1_500), { time: 60_000 }) }, server.api, "S");
 
   it("MG-15: deletes an unopened stream that gets no leader", async () => {
     const server = leaderless(unopened);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { second, streamInfo, withState } from "../../../test/support/swap-model/fake-server.ts";
 import { continues, hasMessageUpTo, type StreamMark, toStreamMark } from "./stream-mark.ts";
-import { isOfItsStream } from "./swap-facts.ts";
+import { isOfItsStream, savedStreams } from "./swap-facts.ts";
 
 const earlier: StreamMark = {
   created: second(10),
@@ -43,6 +43,11 @@ describe("the fingerprint of a stream", () => {
       assert.equal(continues(earlier, { ...earlier, ...change }, newestMs), expected, name);
     }
     assert.equal(hasMessageUpTo({ ...earlier, messages: 0 }, 90_000), false);
+  });
+
+  it("keeps a backup of another stream from superseding a valid one", () => {
+    const valid = { kind: "saved", stream: earlier, holds: earlier } as const;
+    assert.deepEqual(savedStreams([valid, { ...valid, holds: { messages: 0, lastSequence: 0 } }]), [valid]);
   });
 
   it("accepts a mirror's backup that has grown, but not one that is behind or has extra messages", () => {

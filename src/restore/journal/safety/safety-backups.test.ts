@@ -46,6 +46,15 @@ describe("safety backups", () => {
     }
   });
 
+  it("take no early backup if no stream is worth it, and are incremental if their first store is", async () => {
+    assert.deepEqual(await new SafetyBackups([], { isWorthSavingAhead: () => false }).saveAhead({}, [info]), []);
+    assert.equal(new SafetyBackups([]).isIncremental, false);
+    assert.equal(
+      new SafetyBackups([{ ...loggingStore([]), isIncremental: true }, loggingStore([])]).isIncremental,
+      true,
+    );
+  });
+
   it("never discard a backup that a journal may refer to, or whose successor failed", async () => {
     const log: string[] = [];
     const errors: Error[] = [];
