@@ -74,6 +74,19 @@ describe("the recovery loop", () => {
     }
   });
 
+  it("CA-09: retries a removal once if the meta leader changed during it", async () => {
+    using cluster = new ScriptedCluster(degraded);
+    cluster.handlers["SERVER.REMOVE"] = () => {
+      cluster.situation = { ...degraded, servers: cluster.situation.servers.toReversed() };
+      return failWith("API_ERROR")();
+    };
+    const { steps } = await recover(cluster, { maxWaitMs: 60_000 });
+    assert.deepEqual(
+      steps.map(({ state }) => state),
+      ["unknown", "failed"],
+    );
+  });
+
   it("does not repeat a removal whose effect was reverted", async () => {
     using cluster = new ScriptedCluster(degraded);
     const onEvent = ({ kind }: { readonly kind: string }): void => {

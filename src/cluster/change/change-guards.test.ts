@@ -26,6 +26,7 @@ describe("the guards of a server's removal", () => {
     ["a dry run", degraded, { dryRun: true }, "planned"],
     ["no confirmation", degraded, { confirm }, "declined"],
     ["the last replica of a stream", lostR1, {}, "refused"],
+    ["no spare server", { ...degraded, servers: ["n1", "n2", "!n3"] }, { dryRun: true }, "refused"],
     ["the last replica, forced", lostR1, { force: true }, "done"],
     ["a forced dry run", lostR1, { force: true, dryRun: true }, "planned"],
     ["forced without confirmation", lostR1, { force: true, confirm }, "declined"],
@@ -67,6 +68,15 @@ describe("the guards of a server's removal", () => {
       cluster.handlers["SERVER.REMOVE"] = failWith("API_ERROR");
       assert.equal((await remove(cluster, { force: true })).status, "failed");
     }
+  });
+
+  it("holds the lock while a forced removal runs", async () => {
+    using cluster = new ScriptedCluster(lostR1);
+    cluster.handlers["SERVER.REMOVE"] = async () => {
+      await assert.rejects(lock(cluster), { code: "LOCKED" });
+      cluster.situation = healed;
+    };
+    assert.equal((await remove(cluster, { force: true })).status, "done");
   });
 
   it("needs the exact name and the lock", async () => {

@@ -26,6 +26,7 @@ import type { StepDraft } from "../../plan/make-step.ts";
 import type { ObservedConsumer } from "../../state/cluster-state.ts";
 import type { LedgerStream } from "../../state/ledger.ts";
 import { deleteStub } from "./delete-stub.ts";
+import { RecoverySafety } from "./recovery-safety.ts";
 
 const backupEnd = before(60_000);
 const trace = { messages: 500, firstSeq: 1, lastSeq: 500, firstTime: before(90_000), lastTime: backupEnd };
@@ -163,7 +164,7 @@ const cases: Record<string, Record<string, Stub>> = {
 };
 
 describe("the guards before a stub is deleted", () => {
-  afterEach(() => mock.restoreAll());
+  afterEach(() => mock.reset());
 
   for (const [outcome, stubs] of Object.entries(cases)) {
     for (const [name, stub] of Object.entries(stubs)) {
@@ -176,6 +177,30 @@ describe("the guards before a stub is deleted", () => {
     stub.server.handlers["STREAM.UPDATE.ONE"] = (config) =>
       Object.assign(stub.info, { config, state: { ...stub.info.state, ...messages(1) } });
     assert.equal(await outcomeOf(stub), "saved first");
+  });
+
+  it("close the journal entry only of a mirror that has nothing to merge", async () => {
+    const mirror = { mirror: { name: "ORIGIN" }, subjects: undefined };
+    const handlers = { "STREAM.INFO.ORIGIN": failWith("STREAM_NOT_FOUND") };
+    for (const [config, hasNoted, ends] of [
+      [mirror, false, 1],
+      [mirror, true, 0],
+      [{}, false, 0],
+    ] as const) {
+      const end = mock.method(RecoverySafety.prototype, "end");
+      mock.getter(RecoverySafety.prototype, "hasNoted", () => hasNoted);
+      const { evidence } = await deleteStub(scriptStub({ config, handlers }).context);
+      assert.equal(end.mock.callCount(), ends);
+      assert.deepEqual(evidence, ["the stream contained 0 messages (last sequence 0)", "the stream was deleted"]);
+      mock.reset();
+    }
+  });
+
+  it("say what was deleted", async () => {
+    const evidence = async (stub: Stub) => (await deleteStub(scriptStub(stub).context)).evidence.join();
+    const handlers = { ...infoFails("STREAM_NOT_FOUND"), "STREAM.DELETE": failWith("STREAM_NOT_FOUND") };
+    assert.match(await evidence({ cluster: {} }), /contained 0 messages.*DELETE.ONE succeeded/);
+    assert.match(await evidence({ handlers }), /did not respond.*already deleted/);
   });
 
   it("report a deletion that the server refuses", async () => {

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { after, describe, it } from "node:test";
 import { stepOf } from "../../../../test/support/check-plan.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { failWith } from "../../../../test/support/scripted-steps.ts";
 import {
   backup,
   mirrorOf,
@@ -14,7 +15,9 @@ import {
 } from "../../../../test/support/sketch-situation.ts";
 import { StoryServer } from "../../../../test/support/story-server.ts";
 import { createStream } from "../../../../test/support/stream-setup.ts";
+import { WrittenRepository } from "../../../../test/support/written-repository.ts";
 import { RelightError } from "../../../errors.ts";
+import { RepositoryJournal } from "../../../restore/journal/repository-journal.ts";
 import { noteBegun } from "../../plan/record-step.ts";
 import { viewOf } from "../../plan/view.ts";
 import { deleteStub } from "./delete-stub.ts";
@@ -68,6 +71,14 @@ describe("the deletion of a stub", () => {
     mock.method(api, "streamInfo", async () => ({ ...empty, cluster: { leader: "n1" } }), { times: 1 });
     await deleteStub(context);
     assert.deepEqual(saved(), [1]);
+  });
+
+  it("CA-20: saves to a directory if the repository is read-only", async () => {
+    const { context, saved } = await stub("READ_ONLY");
+    const repository = (await WrittenRepository.init()).open({ put: failWith("STORE_FAILED") });
+    const journal = await RepositoryJournal.open(repository, server.session);
+    await deleteStub({ ...context, snapshots: async () => ({ repository, journal }) });
+    assert.deepEqual([saved(), await api.findStream("READ_ONLY")], [[1], undefined]);
   });
 
   it("CA-15: leaves it to a mirror to copy its newer messages again, under the sequences of its origin", async () => {

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { describe, it } from "node:test";
+import { archiveFixture } from "../../../../test/support/fixtures.ts";
 import { failWith, givenUpOne, pendingOne, scriptStep, streamStep } from "../../../../test/support/scripted-steps.ts";
 import { mirrorOf, now, remembered, type Situation, whole } from "../../../../test/support/sketch-situation.ts";
+import { inTemporaryDirectory } from "../../../../test/support/temporary-directory.ts";
+import { writeBackup } from "../../../../test/support/write-backup.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { SavedPlace, SavedStream } from "../../../restore/journal/safety/saved-stream.ts";
 import type { BegunSwap, SwapJournal } from "../../../restore/journal/swap-journal.ts";
@@ -67,6 +71,20 @@ describe("the safety backups of a recovery step", () => {
       assert.equal(safety.hasNoted, "snapshot" in saved);
     }
   });
+
+  it("are all merged, oldest first, wherever and whenever they were saved", () =>
+    inTemporaryDirectory(async (home) => {
+      const { archive, facts } = archiveFixture("2.10.26", "MIXED");
+      const write = (name: string) => writeBackup(join(home, name), archive, { format: "v1", config: facts.config });
+      const meanwhile = [{ backup: write("earlier-run"), messages: 1, lastSeq: 1 }];
+      const newest = savedStream({ snapshot: "S1" }, {}, { lastTime: "2999-01-01T00:00:00Z" }).source;
+      const journal = { unfinished: async () => ({ ...swap, since: now, saved: [newest] }) };
+      const { safety } = await open({ memory: [{ ...pending, owed: { ...pendingOne, meanwhile } }] }, {}, journal);
+      await safety.noteSaved(swap, savedStream({ directory: write("this-step") }));
+      const { saved = [] } = (await safety.unfinished("ONE")) ?? {};
+      assert.deepEqual([saved.length, saved.indexOf(newest)], [3, 2]);
+      for (const source of saved.slice(0, 2)) await source.close();
+    }));
 
   it("pass on what the repository's journal knows, and survive its failure with one warning", async () => {
     const merge = { ...swap, since: now, saved: [] };

@@ -86,7 +86,7 @@ async function run({ recorded = { a: {} }, whenIntact, afterwards = [] }: Backup
   const { evidence, checks = [] } = await restoreConsumers({
     ...context,
     snapshots: async () => ({}) as never,
-  }).finally(() => mock.restoreAll());
+  }).finally(() => mock.reset());
   return [...evidence, ...checks.map(({ step }) => step)];
 }
 
