@@ -144,6 +144,16 @@ describe("the write-ahead record of a step", () => {
     assert.deepEqual([cluster.writes, intentIn(cluster.ledger)], [[], noIntent]);
   });
 
+  it("is shared again when a running step adds to it", async () => {
+    using cluster = new ScriptedCluster(lost);
+    const merge = streamStep("restore", "ONE", { arguments: { backup: "backups/APP/ONE", newer: "follow" } });
+    const share = async () => (cluster.ledger.streams[0]?.owed ? failWith("LOCKED")() : undefined);
+    assert.equal(
+      await perform(cluster, merge, { ...sharedBy(share), sourcesAt: async () => [{} as never] }),
+      "failed LOCKED",
+    );
+  });
+
   it("need not reach it before another step, unless another host has taken over", async () => {
     using cluster = new ScriptedCluster(lost);
     assert.equal(await perform(cluster, streamStep("step-down"), sharedBy(failWith("LOCKED"))), "failed LOCKED");

@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, it } from "node:test";
+import { afterEach, describe, it, mock } from "node:test";
 import { archiveFixture } from "../../../test/support/fixtures.ts";
 import { degraded, healed, ScriptedCluster } from "../../../test/support/scripted-cluster.ts";
 import { failWith, pendingOne, ScriptedConnection, streamStep } from "../../../test/support/scripted-steps.ts";
 import {
+  backup,
+  before,
+  now,
   remembered,
   rememberingServer,
   replicated,
@@ -24,7 +27,9 @@ import { emptyLedger } from "../state/ledger.ts";
 import { sessionOf } from "./cluster-session.ts";
 import { Consent } from "./consent.ts";
 import { recoverCluster } from "./recover-cluster.ts";
+import { RecoveryBackups } from "./recovery-backups.ts";
 import type { RecoveryRequest } from "./recovery-request.ts";
+import { SettleTimer } from "./settle-timer.ts";
 
 const recover = (cluster: ScriptedCluster, changes: Partial<RecoveryRequest> = {}) =>
   recoverCluster({ ...cluster.request, ...changes }, cluster.options);
@@ -152,6 +157,45 @@ describe("the recovery loop", () => {
       assert.deepEqual(cluster.subjects, damage === "never" ? ["SERVER.REMOVE"] : []);
     });
   }
+});
+
+describe("the order of a recovery's steps", () => {
+  afterEach(() => mock.reset());
+
+  /** Returns the steps that begin if ONE and TWO have verified backups. Every step for a stream then fails. */
+  async function stepsBegun(situation: Situation, changes: Partial<RecoveryRequest> = {}) {
+    using cluster = new ScriptedCluster(situation);
+    cluster.handlers.STREAM = failWith("API_ERROR");
+    mock.method(RecoveryBackups.prototype, "backups", async () => [backup("ONE"), backup("TWO")]);
+    mock.method(RecoveryBackups.prototype, "verifyBefore", async () => ({ damaged: [], refused: [], changed: false }));
+    return (await recover(cluster, changes)).steps.map(({ id }) => id);
+  }
+
+  it("begins with two probes that are a full interval apart", async () => {
+    using cluster = new ScriptedCluster(degraded);
+    await recover(cluster, { only: new Set() });
+    assert.deepEqual([cluster.probes, cluster.clock.time - Date.parse(now)], [2, 12_000]);
+  });
+
+  for (const stability of ["wait", "over"]) {
+    it(`has none while the cluster is unstable, even when time runs out (${stability})`, async () => {
+      mock.method(SettleTimer.prototype, "judge", () => stability);
+      assert.deepEqual(await stepsBegun(degraded, { maxWaitMs: 14_000 }), []);
+    });
+  }
+
+  it("puts the restore of a deleted stream first", async () => {
+    const memory = [...(degraded.memory ?? []), remembered("ONE", ["n9"], { deletedAt: before(5_000) })];
+    assert.deepEqual(await stepsBegun({ ...degraded, memory }), ["restore:APP/ONE", "peer-remove:n3"]);
+  });
+
+  it("does not batch an unconfirmed deletion with one that was confirmed earlier", async () => {
+    const streams = ["ONE", "TWO"].map((name) => replicated(name, ["+n1"], "n1", { lastSeq: 0 }));
+    const memory = [remembered("ONE", ["n1"], { owed: pendingOne }), remembered("TWO", ["n1"])];
+    assert.deepEqual(await stepsBegun({ servers: three, streams, memory }, { confirm: async () => false }), [
+      "delete-stub:APP/ONE",
+    ]);
+  });
 });
 
 describe("the end of a recovery", () => {
