@@ -155,6 +155,11 @@ const cases: Record<string, Record<string, Stub>> = {
     },
     "a discarded stream that responds again": { step: discard, situation: leaderless },
   },
+  BACKUP_NOT_FOUND: {
+    "an earlier safety snapshot that is inaccessible": {
+      situation: { memory: [remembered("ONE", ["n1"], { owed: { ...pendingOne, snapshot: "S1" } })] },
+    },
+  },
   TIMEOUT: { "a stream with a leader that times out": { handlers: infoFails("TIMEOUT") } },
   PERMISSION_DENIED: {
     "a stream that cannot be read": { situation: leaderless, handlers: infoFails("PERMISSION_DENIED") },
@@ -194,6 +199,11 @@ describe("the guards before a stub is deleted", () => {
       assert.deepEqual(evidence, ["the stream contained 0 messages (last sequence 0)", "the stream was deleted"]);
       mock.reset();
     }
+  });
+
+  it("stop a cancelled run", async () => {
+    const stub = scriptStub({});
+    assert.equal(await outcomeOf({ ...stub, context: { ...stub.context, signal: AbortSignal.abort() } }), "CANCELLED");
   });
 
   it("say what was deleted", async () => {
