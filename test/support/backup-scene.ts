@@ -21,11 +21,11 @@ export class BackupScene implements Disposable {
   readonly server = new ReadableServer();
   readonly sessions = [this.server.session];
   readonly repository: Repository;
-  readonly #store: MemoryStore;
+  readonly store: MemoryStore;
   lastBackup!: RepositoryBackup;
 
   private constructor(store: MemoryStore, repository: Repository) {
-    this.#store = store;
+    this.store = store;
     this.repository = repository;
   }
 
@@ -51,7 +51,7 @@ export class BackupScene implements Disposable {
   /** Returns the findings, such as "APP/S vanished". */
   async backUp(options: Partial<RepositoryBackupOptions> = {}): Promise<readonly string[]> {
     this.wait();
-    const uncached = this.repository.through(this.#store);
+    const uncached = this.repository.through(this.store);
     this.lastBackup = await backupToRepository(uncached, this.sessions, { tool: "test", allowEmpty: true, ...options });
     this.wait();
     return this.lastBackup.snapshot.unexpected.map((finding) => `${keyOf(finding)} ${finding.code}`).sort();
@@ -77,7 +77,7 @@ export class BackupScene implements Disposable {
 
   /** Corrupts a pack without changing its size. */
   async corruptPack(pack: string): Promise<void> {
-    const store = this.#store;
+    const { store } = this;
     const { length } = await store.get(`packs/${pack}`);
     await store.delete(`packs/${pack}`);
     await store.put(`packs/${pack}`, new Uint8Array(length));

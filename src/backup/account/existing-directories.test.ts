@@ -74,17 +74,17 @@ describe("an existing stream backup", () => {
       await backupAccount(serverWith("S").session, { directory: join(root, "source"), tool });
       const source = (await readAccountDirectory(join(root, "source")))!;
       const cases = [
-        { file: "S/backup.json", tgz: false },
-        { file: "stream_S.tgz", tgz: true },
-        { file: "stream_S.json", tgz: true },
-        { file: "stream_S.json", tgz: true, force: true, dryRun: true },
+        { file: "S/backup.json", tgz: false, outcome: "BACKUP_EXISTS" },
+        { file: "stream_S.tgz", tgz: true, outcome: "BACKUP_EXISTS" },
+        { file: "stream_S.json", tgz: true, outcome: "FILE_SYSTEM" },
+        { file: "stream_S.json", tgz: true, force: true, dryRun: true, outcome: "converted" },
       ];
-      for (const [index, { file, ...options }] of cases.entries()) {
+      for (const [index, { file, outcome, ...options }] of cases.entries()) {
         const target = join(root, String(index));
         writeTree(target, { [file]: "old" });
-        const edit = () => ({ spec: {}, tool, force: options.force });
+        const edit = () => ({ spec: {}, storage: "file" as const, tool, force: options.force });
         const [result] = await convertAccount(source, { ...options, target, salvage: false, edit });
-        assert.equal(result?.status, options.dryRun ? "converted" : "failed");
+        assert.equal(result?.status === "failed" ? result.error.code : result?.status, outcome);
         assert.deepEqual(readTree(target), { [file]: "old" });
       }
     }));

@@ -35,6 +35,7 @@ describe("evidence of a deletion", () => {
       ]),
     );
     assert.ok(!hasDeletionEvent(last, [{ ...event, receivedAt: beforeBackup(5_001) }]));
+    assert.ok(!hasDeletionEvent(last, [{ ...event, kind: "purge" }]));
     assert.ok(!hasDeletionEvent(last, [{ ...event, at: hour(10) }]));
     assert.ok(hasDeletionEvent({ ...last, restores: [{ at: hour(10) }] }, [event]));
     assert.ok(!hasDeletionEvent({ ...last, restores: [{ at: hour(10) }, { at: hour(11) }] }, [event]));

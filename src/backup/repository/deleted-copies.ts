@@ -17,11 +17,14 @@ export async function areSpareCopies(
   const lastRestores = new Map(
     (await readRestores(repository, { reports })).map((restore) => [keyOf(restore), restore]),
   );
-  if (!vanished.every((entry) => lastRestores.get(keyOf(entry))?.copyOf)) return false;
+  const copies = vanished.flatMap((entry) => {
+    const restore = lastRestores.get(keyOf(entry));
+    return restore?.copyOf ? [{ entry, copyOf: restore.copyOf, after: restore.after }] : [];
+  });
+  if (copies.length < vanished.length) return false;
+
   const newest = await newestEntries(repository);
-  for (const entry of vanished) {
-    const { copyOf, after } = lastRestores.get(keyOf(entry)) ?? {};
-    if (!copyOf || !after) return false;
+  for (const { entry, copyOf, after } of copies) {
     const newestState = newest.get(keyOf(entry)) ?? entry;
     const hasNewMessages = newestState.lastSequence > after.lastSequence;
     if (hasNewMessages) return false;

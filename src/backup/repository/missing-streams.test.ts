@@ -42,6 +42,22 @@ describe("an expected deletion", () => {
         await scene.backUp({ exclude: ["S"] });
       },
     ],
+    "a restart, once the snapshot of its last backup is forgotten": [
+      /disk loss/,
+      async (scene) => {
+        const [original] = await scene.store.list("snapshots/");
+        scene.server.restart();
+        await scene.backUp({ exclude: ["S"] });
+        await scene.store.delete(original!.name);
+      },
+    ],
+    "a restart, although another account's server is unchanged": [
+      /has restarted/,
+      (scene) => {
+        scene.sessions.unshift(new ReadableServer("OTHER").session);
+        scene.server.restart();
+      },
+    ],
     "a restart with only unrelated events": [
       /has restarted/,
       async (scene) => {
@@ -169,6 +185,23 @@ describe("an expected deletion in a cluster", () => {
         scene.server.streams.delete("NEW");
       },
     ],
+    "no Raft group was recorded": [
+      false,
+      async (scene) => {
+        for (const stream of scene.server.streams.values()) stream.raftGroup = "";
+        await scene.backUp();
+        scene.server.restart();
+      },
+    ],
+    "another account uses the survivors' names": [
+      true,
+      (scene) => {
+        const other = new ReadableServer("OTHER");
+        for (const name of ["OLD", "NEW"]) other.create(name);
+        scene.sessions.push(other.session);
+        return scene.backUp();
+      },
+    ],
     "no stream has survived": [false, ({ server }) => server.streams.clear()],
     "the other streams were recreated": [
       false,
@@ -285,6 +318,18 @@ it("a restore in another site or account does not hide a missing stream", async 
   assert.deepEqual(await scene.backUp(), ["APP/S vanished"]);
 });
 
+it("a restored stream is not released while the account cannot be listed", async () => {
+  using scene = await BackupScene.start({ S: {}, KEPT: {} });
+  scene.server.streams.delete("S");
+  await scene.backUp();
+  scene.server.create("S");
+  await scene.recordRestore({ backups: [scene.entry().takenAt] });
+  scene.server.onRequest = (subject) =>
+    /^STREAM\.(LIST|NAMES|INFO\.S)$/.test(subject) ? apiFailure(503, 10008) : undefined;
+  assert.deepEqual(await scene.backUp(expected), ["APP/* incomplete"]);
+  assert.deepEqual(await scene.releasedStreams(), []);
+});
+
 it("a stream that vanishes again after its restore is reported again", async () => {
   using scene = await BackupScene.start();
   scene.server.streams.delete("S");
@@ -320,6 +365,14 @@ describe("a deleted copy from a restore under another name", () => {
     assert.equal((await readReleases(scene.repository))[0]?.isExpectedDeletion, undefined);
     assert.equal(scene.entry("COPY"), undefined);
     assert.ok(scene.entry().vanishedAt);
+  });
+
+  it("is not spare if an overlapping run has stored a new message", async () => {
+    using scene = await startWithCopy();
+    const outdated = scene.entry("COPY");
+    scene.server.publish("COPY", 1);
+    await scene.backUp();
+    assert.equal(await areSpareCopies(scene.repository, [outdated], await listReports(scene.repository)), false);
   });
 
   it("is a loss if another stream vanishes with it", async () => {

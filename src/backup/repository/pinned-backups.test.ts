@@ -49,6 +49,18 @@ describe("a loss", () => {
     assert.ok(packs.every((pack) => scene.entry().packs.includes(pack)));
   });
 
+  it("stays open if a pack of the last backup is missing, whose messages are stored again", async () => {
+    using scene = await BackupScene.start();
+    const { takenAt } = await loseMessages(scene);
+    scene.server.publish("S", 1);
+    await scene.backUp();
+    const { pack } = (await scene.record()).segments[0]!;
+    await scene.store.delete(`packs/${pack}`);
+    await scene.backUp();
+    await assertOpen(scene, takenAt);
+    assert.ok(!scene.entry().packs.includes(pack));
+  });
+
   it("is suppressed only for the streams whose purges are expected", async () => {
     using scene = await BackupScene.start({ S: {}, S2: {} });
     for (const name of ["S", "S2"]) scene.server.purge(name);
@@ -140,7 +152,14 @@ describe("a loss", () => {
     scene.wait(2 * dayMs);
     await scene.backUp();
     await assertOpen(scene, takenAt);
+    const serverTime = new Date().toISOString();
     scene.wait(2 * dayMs);
+    const streams = [{ ...scene.server.streamInfo("S"), ts: serverTime }];
+    // The server's clock decides, not the store's.
+    scene.server.onRequest = (subject) => (subject === "STREAM.LIST" ? { total: 1, streams } : undefined);
+    await scene.backUp();
+    await assertOpen(scene, takenAt);
+    scene.server.onRequest = () => undefined;
     await scene.backUp();
     assert.equal(scene.entry().beforeLosses, undefined);
     assert.ok(!(await scene.pins()).includes(takenAt));
@@ -351,6 +370,19 @@ describe("an audited purge", () => {
     assert.equal(scene.entry().auditedUntil, undefined);
   });
 
+  it("pins the last backup if the one before the purge was pruned", async () => {
+    using scene = await BackupScene.start(queue);
+    const { pack } = (await scene.record()).segments[0]!;
+    const at = new Date().toISOString();
+    scene.server.purge("S");
+    await scene.backUp();
+    const { takenAt } = scene.entry();
+    await scene.store.delete(`packs/${pack}`);
+    await purge(scene, { at });
+    assert.deepEqual(await scene.backUp(), lost);
+    await assertOpen(scene, takenAt);
+  });
+
   it("is ignored if purges are expected", async () => {
     using scene = await BackupScene.start(queue);
     await purge(scene);
@@ -407,4 +439,28 @@ describe("a repack", () => {
     assert.partialDeepStrictEqual(scene.entry("T"), { record, packs });
     assert.ok(scene.lastBackup.repack.left.some(({ stream }) => stream === "T"));
   });
+});
+
+it("a stream that a restore empties during the run keeps its last backup", async () => {
+  using scene = await BackupScene.start();
+  const { record } = scene.entry();
+  scene.duringBackup(() => {
+    scene.server.purge("S");
+    return scene.recordRestore();
+  });
+  assert.deepEqual(await scene.backUp(), []);
+  assert.deepEqual(scene.entry().record, record);
+});
+
+it("a safety backup has even the newest consumers, or fails", async () => {
+  using scene = await BackupScene.start();
+  const { server } = scene;
+  server.create("NEW");
+  const info = server.streamInfo("NEW");
+  const listed = [server.streamInfo("S"), { ...info, state: { ...info.state, consumer_count: 0 } }];
+  await scene.backUp({ isSafety: true, listed });
+  assert.equal((await scene.record("NEW")).consumers.length, 1);
+
+  server.onRequest = (subject) => (subject.startsWith("CONSUMER.") ? apiFailure(503, 10008) : undefined);
+  assert.deepEqual(await scene.backUp({ isSafety: true, listed }), ["APP/NEW failed", "APP/S failed"]);
 });
