@@ -8,4 +8,11 @@ export const backupFiles: readonly string[] = [
   "src/backup/loss/compare-states.ts",
   "src/backup/loss/consumer-state-loss.ts",
   "src/backup/loss/evicted.ts",
+  "src/backup/repository/compare-with-backup.ts",
+  "src/backup/repository/deleted-copies.ts",
+  "src/backup/repository/expired-history.ts",
+  "src/backup/repository/resume-stream.ts",
+  "src/backup/repository/spent-pins.ts",
+  "src/backup/loss/audited-purges.ts",
+  "src/backup/loss/deletion-evidence.ts",
 ];

@@ -96,3 +96,19 @@ it("the size of a stream must add up from its last record and the new messages",
     assert.equal(disagrees(901, 0, inexact), false);
   assert.equal(disagrees(901, 0, {}, { ...record, through: 101 }), false);
 });
+
+it("fetches the current state of a new or changed stream, but not of an unchanged one", async () => {
+  const server = new ReadableServer();
+  const info = { ...sketchInfo(), state };
+  server.onRequest = () => info;
+  const current = { listed: { info, takenAt: hour(11) }, consumers: [] };
+  const compareWith = (last?: StreamRecord) =>
+    compareWithBackup({ session: server.session, now: () => hour(12) }, current, last);
+  assert.deepEqual(await compareWith(), {
+    observed: { info, takenAt: hour(12) },
+    isUnchanged: false,
+    disagrees: false,
+  });
+  assert.equal((await compareWith({ ...record, created: hour(1) })).observed.takenAt, hour(12));
+  assert.equal((await compareWith(record)).observed.takenAt, hour(11));
+});
