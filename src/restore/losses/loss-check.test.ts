@@ -123,6 +123,16 @@ describe("the check after a restore that leaves 15 of 25 messages on the server"
     assert.deepEqual((await review(scene, scene.source(last), { choices })).missing, [3]);
   });
 
+  it("treats an end time like an end sequence", async () => {
+    const before = messages[18]!.time;
+    const missingAfter = async (select: object) =>
+      (await review(scene, scene.source(last), { choices: { cut: { select } } })).missing;
+    assert.deepEqual(await missingAfter({ before }), [0]);
+    assert.deepEqual(await missingAfter({ before, subjects: ["orders.a"] }), [3]);
+    const chosenAt = new Date(Number(messages[14]!.time / 1_000_000n) + 1).toISOString();
+    assert.deepEqual((await review(scene, scene.source(early, { chosenAt }), { choices: filter })).missing, [0]);
+  });
+
   it("counts a part as restored only if it was read and the stream cannot show it", async () => {
     const choices = { cut: { select: { firstSequence: 22 } } };
     const plan = planOf(scene, { merge: { way: "append" } });
@@ -203,6 +213,36 @@ describe("a loss", () => {
     const { compared } = await review(scene, source, created);
     const record = compared.find(({ backups }) => backups.includes(last.takenAt));
     assert.deepEqual([record?.missing, record?.part?.firstSequence, record?.tail?.firstSequence], [20, 21, 21]);
+  });
+
+  it("counts only the history of a restored tail once a later loss covers the tail", async () => {
+    const { scene, early, last } = await afterPurge();
+    await scene.undo({}, { sources: [scene.source(last, { start: { firstSequence: 11 } as never })] });
+    assert.equal(scene.stream.texts.length, 15);
+    await scene.backUp();
+    scene.stream.remove(25);
+    assert.deepEqual((await review(scene, scene.source(early))).missing, [11]);
+    scene.stream.purge();
+    assert.deepEqual((await review(scene, scene.source(early))).missing, [15, 10]);
+  });
+
+  it("counts an appended part as restored, unless the stream was replaced since", async () => {
+    const { scene, early } = await afterPurge();
+    await scene.undo({ append: true, cut: { select: { subjects: ["orders.b"] } } });
+    const plan = planOf(scene, { config: { ...scene.stream.config, retention: "workqueue" } });
+    assert.deepEqual((await review(scene, scene.source(early), { plan })).missing, [15]);
+    const replaced = { plan: { ...plan, action: "replace", merge: undefined }, done: {} } as const;
+    assert.deepEqual((await review(scene, scene.source(early), replaced)).missing, [25]);
+  });
+
+  it("is opened for the history of a stream that a tail replaces", async () => {
+    const scene = new MergeScene();
+    scene.publish(25);
+    const backup = await scene.backUp();
+    const source = scene.source(backup, { start: { firstSequence: 21 } as never });
+    const replaced = { plan: planOf(scene, { action: "replace", merge: undefined }), done: {} };
+    const { compared, missing, reasons } = await review(scene, source, replaced);
+    assert.deepEqual([compared[0]?.backups, missing, reasons], [[backup.takenAt], [20], ["history"]]);
   });
 
   it("stays open if lowered limits leave no room for any message", async () => {

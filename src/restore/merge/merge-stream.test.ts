@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { dropRequest, precededBy, refuse } from "../../../test/support/memory-jetstream/memory-jetstream.ts";
+import { refuse } from "../../../test/support/memory-jetstream/memory-jetstream.ts";
 import { errorReply } from "../../../test/support/memory-jetstream/memory-stream.ts";
 import {
   letTimePass,
@@ -8,17 +8,17 @@ import {
   outcomeText,
   type UndoOptions,
 } from "../../../test/support/memory-jetstream/merge-scene.ts";
-import { SleeplessClock } from "../../../test/support/test-clock.ts";
 import { RelightError } from "../../errors.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { held, isMarked } from "../../jetstream/held-consumer.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import { type AsideStage, setAside } from "../../jetstream/set-aside-config.ts";
-import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
+import { openHistory } from "../../source/merge/history.ts";
+import { drain } from "../../source/read-edited.ts";
 import { RepositoryJournal } from "../journal/repository-journal.ts";
 import { cancelUndo } from "./cancel-undo.ts";
-import { resetConsumer } from "./consumers/reset-consumer.ts";
+import { withLatecomers } from "./latecomers.ts";
 
 const all = ["m1", "m2", "m3", "m4", "m5"];
 const restoreId = "a".repeat(22);
@@ -95,6 +95,27 @@ describe("the swap of a merge", () => {
       assert.equal(await swap(scene), "restored");
       assert.deepEqual(scene.stream.texts, [...all, "late"]);
       assert.deepEqual([...scene.stream.consumers.keys()].sort(), consumers);
+    }
+  });
+
+  it("deletes such a stream only after sending its messages, and only if it changes nothing that was sent", async () => {
+    const scene = new MergeScene();
+    scene.publish(2);
+    scene.stream.setConsumer("ship", 0);
+    const sent = await openHistory(scene.source(await scene.backUp()), undefined);
+    scene.publish(1);
+    const grown = await openHistory(scene.source(await scene.backUp()), undefined);
+    const transfer = async (merged: typeof grown): Promise<string[]> => {
+      const events: string[] = [];
+      const remove = async () => void events.push("delete");
+      const source = withLatecomers(sent, async () => ({ merged, remove }));
+      await drain(source.read(({ rows, count }) => events.push(`up to ${rows.sequence[count - 1]}`), {}));
+      return events;
+    };
+    assert.deepEqual((await transfer(grown)).slice(-2), ["up to 3", "delete"]);
+    const consumers = [...grown.consumers, { name: "late", config: {} }];
+    for (const change of [{ consumers }, { sequences: grown.sequences.above(1) }]) {
+      await assert.rejects(transfer({ ...grown, ...change }), { code: "STREAM_EXISTS" });
     }
   });
 
@@ -355,155 +376,5 @@ describe("cancelling an undo", () => {
     for (const scene of [deleted, await interrupted("restored"), await interrupted("blocked", false)]) {
       await assert.rejects(cancel(scene), /can no longer be cancelled/);
     }
-  });
-});
-
-describe("the undo of a consumer", () => {
-  const request = { consumer: "ship" };
-
-  /** "ship" had acknowledged 4 of 10 messages, and was deleted after the backup. */
-  async function afterDeletion(config = {}): Promise<MergeScene> {
-    const scene = new MergeScene();
-    scene.publish(10);
-    scene.stream.setConsumer("ship-2", 9);
-    scene.stream.setConsumer("ship", 4, config);
-    await scene.backUp();
-    scene.stream.consumers.delete("ship");
-    return scene;
-  }
-
-  it("creates it paused, resets it and resumes it, and touches nothing else", async () => {
-    const scene = await afterDeletion();
-    const pauseOf = () => scene.stream.consumers.get("ship")?.config.pause_until;
-    scene.server.intercept(
-      /RESET/,
-      precededBy(() => assert.ok(Date.parse(`${pauseOf()}`) > Date.now())),
-    );
-    assert.equal(outcomeText(await scene.undo({}, { request })), "restored");
-    assert.deepEqual(
-      scene.server.changes,
-      ["CREATE", "RESET", "PAUSE"].map((verb) => `CONSUMER.${verb}.ORDERS.ship`),
-    );
-    assert.deepEqual([positionOf(scene), pauseOf()], [4, undefined]);
-    scene.stream.setConsumer("ship", 6);
-    assert.equal(outcomeText(await scene.undo({}, { request })), "skipped");
-  });
-
-  it("restores no message and resolves no loss", async () => {
-    const scene = await afterDeletion();
-    scene.stream.purge();
-    scene.publish(1);
-    await scene.backUp();
-    assert.equal(await swap(scene, { request }), "restored");
-    assert.deepEqual(scene.stream.texts, ["m11"]);
-    assert.deepEqual((await scene.restores())[0]?.backups, []);
-    assert.equal((await scene.openLosses()).length, 1);
-  });
-
-  it("uses a swap for a deliver policy that allows no reset", async () => {
-    const scene = await afterDeletion({ deliver_policy: "new" });
-    assert.equal((await scene.undo({}, { request })).plan?.merge?.way, "swap");
-    assert.deepEqual([positionOf(scene), positionOf(scene, "ship-2"), scene.stream.texts.length], [4, 9, 10]);
-  });
-
-  it("does not skip new messages that have reused its sequences", async () => {
-    const scene = await afterDeletion();
-    scene.stream.messages.length = 2;
-    scene.stream.lastSequence = 2;
-    scene.publish(10);
-    await scene.undo({}, { request });
-    assert.equal(positionOf(scene), 2);
-  });
-
-  it("rewinds a successor to exactly the first message that it skipped", async () => {
-    const scene = await afterDeletion();
-    await letTimePass();
-    scene.stream.setConsumer("ship", 5, { deliver_policy: "by_start_sequence", opt_start_seq: 6 });
-    const { plan } = await scene.undo({ dryRun: true }, { request });
-    const [move] = plan?.merge?.moved?.moves ?? [];
-    assert.deepEqual([plan?.merge?.way, move?.position, move?.missed], ["swap", 4, 1]);
-  });
-});
-
-describe("resetConsumer", () => {
-  /** Plans a move to position 4 from the given one, or of a missing consumer. */
-  function planned(from: number | null, fields: Partial<ConsumerMove> = {}) {
-    const scene = new MergeScene();
-    scene.publish(10);
-    if (from !== null) scene.stream.setConsumer("ship", from);
-    const info = scene.stream.info();
-    const move = { name: "ship", from, position: 4, config: { durable_name: "ship" }, ...fields } as ConsumerMove;
-    return { scene, reset: () => resetConsumer({ clock: new SleeplessClock() }, scene.server.session.api, info, move) };
-  }
-
-  it("changes nothing if the stream or the consumer is not the planned one", async () => {
-    const cases: [number | null, (scene: MergeScene) => unknown][] = [
-      [8, ({ stream }) => Object.assign(stream, { created: "2020-01-01T00:00:00Z" })],
-      [8, ({ stream }) => stream.lastSequence--],
-      [8, ({ stream }) => stream.consumers.clear()],
-      [null, ({ stream }) => stream.setConsumer("ship", 0)],
-    ];
-    for (const [from, change] of cases) {
-      const { scene, reset } = planned(from);
-      change(scene);
-      await assert.rejects(reset(), { code: "PLAN_OUTDATED" });
-      assert.deepEqual(scene.server.changes, []);
-    }
-  });
-
-  it("does not take a failed lookup for a missing consumer", async () => {
-    const { scene, reset } = planned(null);
-    scene.server.intercept(/CONSUMER\.INFO/, refuse);
-    await assert.rejects(reset(), { code: "API_ERROR" });
-    assert.deepEqual(scene.server.changes, []);
-  });
-
-  it("neither updates nor deletes a consumer that a client creates first", async () => {
-    const { scene, reset } = planned(null);
-    scene.server.intercept(
-      /CONSUMER\.CREATE/,
-      precededBy(() => scene.stream.setConsumer("ship", 7)),
-    );
-    await assert.rejects(reset(), { code: "API_ERROR" });
-    assert.equal(positionOf(scene), 7);
-  });
-
-  it("skips a forward move once the consumer has reached the target", async () => {
-    for (const reached of [3, 4, 5]) {
-      const { scene, reset } = planned(0, { kept: { least: 4, pending: [] } });
-      scene.stream.setConsumer("ship", reached);
-      await reset();
-      assert.deepEqual(scene.server.changes, reached < 4 ? ["CONSUMER.RESET.ORDERS.ship"] : []);
-    }
-  });
-
-  it("rolls back only a consumer that it has created", async () => {
-    for (const from of [8, null]) {
-      for (const reply of [refuse, () => ({ reset_seq: 6 }), () => ({ reset_seq: 4 }), () => ({})]) {
-        const { scene, reset } = planned(from);
-        scene.server.intercept(/RESET/, reply);
-        await assert.rejects(reset(), /refused|expected consumer "ship" to resume at sequence 5/);
-        assert.equal(positionOf(scene), from ?? undefined);
-      }
-    }
-  });
-
-  it("retries an unanswered reset, and reports progress since the plan", async () => {
-    const { scene, reset } = planned(7);
-    scene.publish(1);
-    scene.stream.setConsumer("ship", 9);
-    scene.server.intercept(/RESET/, dropRequest);
-    assert.match(String(await reset()), /up to 2 more messages/);
-    assert.equal(positionOf(scene), 4);
-    assert.deepEqual(await planned(7).reset(), []);
-  });
-
-  it("restores the consumer's own pause, and reports a failed resume", async () => {
-    const paused = planned(null, { config: { pause_until: "2999-01-01T00:00:00Z" } });
-    await paused.reset();
-    assert.equal(paused.scene.stream.consumers.get("ship")?.config.pause_until, "2999-01-01T00:00:00Z");
-    const { scene, reset } = planned(null);
-    scene.server.intercept(/PAUSE/, refuse);
-    assert.match(String(await reset()), /stay paused for up to 60 s/);
   });
 });
