@@ -4,4 +4,6 @@ export const mergeFiles: readonly string[] = [
   "src/source/tail/decide-start.ts",
   "src/source/evaluate-stream.ts",
   "src/restore/losses/classify-loss.ts",
+  "src/restore/merge/consumers/reset-consumer.ts",
+  "src/restore/merge/keys/write-objects.ts",
 ];

@@ -80,6 +80,41 @@ describe("writing objects", () => {
     }
   });
 
+  it("rolls up only the metadata of the object that it writes, and restores purged empty objects", async () => {
+    const scene = new ObjectScene();
+    scene.put("a", "old");
+    scene.put("empty", "");
+    const to = await scene.checkpoint();
+    scene.put("a", "new");
+    scene.put("added", "x");
+    scene.stream.purge(metaSubject("empty"));
+    assert.deepEqual(await scene.execute(await scene.prepare({ to })), []);
+    const metadata = scene.stream.messages.filter(({ subject }) => metaWrites.test(subject));
+    const objects = metadata.map(({ payload }) => JSON.parse(payload.toString()));
+    assert.deepEqual(
+      objects.map(({ bucket, name }) => `${bucket}/${name}`),
+      ["b/added", "b/a", "b/empty"],
+    );
+    assert.equal(objects[0].digest, "");
+    assert.equal(
+      String(metadata[2]?.headers),
+      "NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: 0\r\nNats-Rollup: sub\r\n\r\n",
+    );
+  });
+
+  it("reports an object whose chunks have left its source since the plan", async () => {
+    const scene = new ObjectScene();
+    const mirror = scene.server.create({ name: "OBJ_copy", mirror: { name: "OBJ_b" } });
+    await scene.checkpoint();
+    scene.put("a", "old");
+    const { messages, lastSequence, lastTime } = scene.stream;
+    Object.assign(mirror, { messages, lastSequence, lastTime });
+    scene.stream.purge();
+    const prepared = await scene.prepare({ streams: [mirror.info()] });
+    mirror.remove(2);
+    assert.deepEqual([await scene.execute(prepared), scene.uploads], [["failed a"], []]);
+  });
+
   it("never purges by a wildcard", async () => {
     const { server } = new ObjectScene();
     for (const nuid of [">", "*", "a.*", ""]) await new ObjectChunks(server.session.api, "OBJ_b").purge(nuid);
