@@ -39,19 +39,19 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
     const liveLinks = links.filter(({ copy }) => isMerge || !this.#isDone(copy));
     const candidates = Array.from(
       Map.groupBy(liveLinks, (link) => link.copy),
-      ([copy, own]): ExternalCopy => ({
+      ([copy, linksOfCopy]): ExternalCopy => ({
         accountName: copy.name.slice(0, -copy.stream.length - 1),
         stream: copy.stream,
         // A copy that this run restores has its own result.
-        origins: copy.isMeant ? [] : own.map(({ origin }) => origin.stream),
-        isOrigin: (source) => own.some((link) => originInHeaders(link.source) === originInHeaders(source)),
+        origins: copy.isMeant ? [] : linksOfCopy.map(({ origin }) => origin.stream),
+        isOrigin: (source) => linksOfCopy.some((link) => originInHeaders(link.source) === originInHeaders(source)),
         open: async () => (await this.#open(copy)).api,
       }),
     );
-    const found = await readExternalCopies(candidates, run.options.signal);
-    this.copies = found.copies;
-    this.warnings = found.warnings;
-    const origins = isMerge ? this.#streams.flatMap((one) => one.origins).filter(isExternal) : [];
+    const external = await readExternalCopies(candidates, run.options.signal);
+    this.copies = external.copies;
+    this.warnings = external.warnings;
+    const origins = isMerge ? this.#streams.flatMap((siteStream) => siteStream.origins).filter(isExternal) : [];
     if (origins.length > 0) await run.readRecords();
     for (const { origin, source } of origins) {
       const moved = run.restoresOf(origin).at(-1)?.renumbered;
@@ -60,7 +60,7 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
   }
 
   async takeCopiesAway(stream: string, isRenumbered: boolean): Promise<readonly string[]> {
-    const links = this.#streams.find((one) => one.stream === stream)?.copies.filter(isExternal) ?? [];
+    const links = this.#streams.find((siteStream) => siteStream.stream === stream)?.copies.filter(isExternal) ?? [];
     for (const { copy } of links) await this.#takeAway(copy, isRenumbered, new Set(this.#streams));
     return links
       .filter(({ copy }) => this.#run.takenAway.has(copy) && !this.#isDone(copy))
@@ -68,20 +68,26 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
   }
 
   wasTakenAway(stream: string): boolean {
-    return this.#streams.some((one) => one.stream === stream && this.#run.takenAway.has(one));
+    return this.#streams.some((siteStream) => siteStream.stream === stream && this.#run.takenAway.has(siteStream));
   }
 
-  /** A copy that was created again would copy the restored messages behind its newer ones. Its own copies go first. */
+  /**
+   * Saves and deletes a copy before its origin is merged. A later step of this run restores it. Left in place, a copy
+   * that was recreated since its backup would store the restored messages after its newer ones.
+   *
+   * Its own copies are deleted first. `path` holds the streams above it, to break cycles.
+   */
   async #takeAway(copy: SiteStream, isRenumbered: boolean, path: ReadonlySet<SiteStream>): Promise<void> {
     const run = this.#run;
-    if (path.has(copy) || !copy.isMeant || this.#isDone(copy) || run.choices.ifExists !== "merge") return;
-    const take = async (): Promise<void> => {
+    const willBeMerged = run.choices.ifExists === "merge" && copy.isMeant && !this.#isDone(copy);
+    if (!willBeMerged || path.has(copy)) return;
+    const saveAndDelete = async (): Promise<void> => {
       const session = await this.#open(copy).catch(ignoreUnlessCancelled);
       const info = await session?.api.findStream(copy.stream).catch(ignoreUnlessCancelled);
       if (!session || !info) return;
-      const follows = isRenumbered && Boolean(info.config.mirror);
-      if (!follows && (await run.judge(session, copy, info)) === "back") return;
-      for (const next of copy.copies) await this.#takeAway(next.copy, follows, new Set([...path, copy]));
+      const mustRenumber = isRenumbered && Boolean(info.config.mirror);
+      if (!mustRenumber && (await run.judge(session, copy, info)) === "back") return;
+      for (const next of copy.copies) await this.#takeAway(next.copy, mustRenumber, new Set([...path, copy]));
       const { repository, tool, signal } = run.options;
       using lock = new StreamLock(run.options, session.api);
       await lock.take([copy.stream]);
@@ -91,7 +97,8 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
       const { deleted } = await saveAndDeleteCopy({ signal }, job, { entry, live: info, isContinued });
       run.takenAway.set(copy, deleted[0] && placeFields(deleted[0].taken.saved.place).safetySnapshot);
     };
-    const taking = (run.takingAway.get(copy) ?? Promise.resolve()).then(take, take);
+    // Concurrent steps may share a copy, so their attempts are serialized.
+    const taking = (run.takingAway.get(copy) ?? Promise.resolve()).then(saveAndDelete, saveAndDelete);
     run.takingAway.set(copy, taking);
     await taking;
   }
