@@ -163,6 +163,9 @@ describe("an update without confirmation", () => {
       "sources: null",
     ],
     ["an added source", { config: { sources: [{ name: "A" }] } }, { sources: [{ name: "A" }, { name: "B" }] }, ""],
+    ["a removed mirror", { config: { mirror: { name: "A" }, subjects: undefined } as never }, {}, "mirror: null"],
+    ["limits of 0, which mean none", {}, { max_msgs: 0, max_bytes: 0, description: "new" }, ""],
+    ["discard new below the limits", {}, { discard: "new", max_msgs: 11, max_bytes: 0 }, ""],
     ["sealing", {}, { sealed: true }, "sealed: null"],
     [
       "a narrower filter",

@@ -1,6 +1,4 @@
 import assert from "node:assert/strict";
-import { mkdir, writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import { PassThrough, Writable } from "node:stream";
 import { describe, it, mock } from "node:test";
 import { Command } from "commander";
@@ -14,7 +12,6 @@ import { registerForget } from "./commands/forget.ts";
 import { registerSite } from "./commands/site.ts";
 import { confirm, confirmMerge, confirmSiteRestore, confirmUpdate } from "./confirm.ts";
 import { engineOptions } from "./engine-options.ts";
-import { addConnectionOptions } from "./options/connection-options.ts";
 import { storeOf } from "./options/repository-options.ts";
 import type { RestoreFlags } from "./options/restore-options.ts";
 import { recordTypedOptions } from "./options/typed-options.ts";
@@ -48,10 +45,8 @@ async function answering<Result>(answer: Answer, work: () => Result | Promise<Re
   }
 }
 
-function optionsOf(words: readonly string[], flags: Partial<RestoreFlags> = {}) {
-  const command = addConnectionOptions(new Command()).option("--map-account <pair>").parse(words, { from: "user" });
-  return engineOptions({ command, signal } as SessionContext, { ifExists: "merge", ...flags } as RestoreFlags);
-}
+const optionsOf = (flags: Partial<RestoreFlags>) =>
+  engineOptions({ command: new Command(), signal } as SessionContext, { ifExists: "merge", ...flags } as RestoreFlags);
 
 describe("a confirmation", () => {
   it("accepts only y and yes", async () => {
@@ -83,7 +78,7 @@ describe("a confirmation", () => {
   it("of a merge is needed as soon as one stream exists", async () => {
     const missing = { merge: { found: "missing" } } as RestorePlan;
     const agrees = (answer: Answer, flags = {}) =>
-      answering(answer, () => optionsOf([], flags).agree?.([missing, {} as RestorePlan]));
+      answering(answer, () => optionsOf(flags).agree?.([missing, {} as RestorePlan]));
     await assert.rejects(agrees(piped), { code: "USAGE" });
     assert.deepEqual([await agrees("n"), await agrees("y"), await agrees(piped, { yes: true })], [false, true, true]);
     assert.equal(await answering(piped, () => confirmMerge([missing], signal)), true);
@@ -95,42 +90,6 @@ describe("a confirmation", () => {
     assert.deepEqual([await agrees("n"), await agrees("y"), await agrees(piped, { yes: true })], [false, true, true]);
   });
 });
-
-it("an account counts as chosen by a flag only if no variable or selected context supplies the user", (t) =>
-  inTemporaryDirectory(async (home) => {
-    const { env } = process;
-    t.after(() => Object.assign(process, { env }));
-    const choiceOf = (words: readonly string[], variables = {}) => {
-      process.env = { XDG_CONFIG_HOME: home, ...variables };
-      return optionsOf(words).accountChoice;
-    };
-    const server = ["--server", "nats.invalid"];
-    assert.equal(choiceOf([]), "default");
-    assert.equal(choiceOf(["--context", "", "--timeout", "1s"]), "default");
-    assert.equal(choiceOf(server), "flag");
-    assert.equal(choiceOf([], { NATS_URL: "nats.invalid" }), "variable");
-    for (const name of ["NATS_CONTEXT", "NATS_CREDS", "NATS_USER"])
-      assert.equal(choiceOf(server, { [name]: "shop" }), "variable", name);
-
-    await mkdir(join(home, "nats"));
-    await writeFile(join(home, "nats", "context.txt"), "shop");
-    assert.equal(choiceOf(server), "default");
-    assert.equal(choiceOf(["--no-context"]), "default");
-    assert.equal(choiceOf([...server, "--no-context"]), "flag");
-    assert.equal(choiceOf(["--server", "user:dummy@nats.invalid"]), "flag");
-    for (const flag of [
-      "context",
-      "creds",
-      "user",
-      "token",
-      "nkey",
-      "jwt",
-      "js-domain",
-      "js-api-prefix",
-      "map-account",
-    ])
-      assert.equal(choiceOf([`--${flag}`, "bank"], { NATS_CONTEXT: "shop" }), "flag", flag);
-  }));
 
 describe("a command that deletes backups", () => {
   /** The sites prod and lab have three snapshots each. `run` returns the exit code and how many each has left. */

@@ -90,7 +90,7 @@ describe("restoreAccount onto a site that was not named", () => {
       if (kind === "starting") throw new RelightError("CANCELLED", "the site check has passed");
     };
     const request = { snapshot: "latest", streams: [], words, route, connected, options: { tool: "", choices } };
-    const shard = isShard ? { index: 0, count: 2, waitMs: 0, words: "latest" } : undefined;
+    const shard = isShard ? { index: 0, count: 2, waitMs: 0, words: ["latest"] } : undefined;
     return await restoreAccount({ onEvent }, session, repository, { ...request, shard } as AccountRequest);
   }
   const refused = { code: "SITE_MISMATCH" };

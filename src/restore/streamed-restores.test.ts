@@ -7,6 +7,7 @@ import {
   restoreStreams,
   type StreamRestoreResult,
 } from "../../test/support/flat-restores.ts";
+import { jsRequest } from "../../test/support/js-request.ts";
 import { readStream, type StreamContents } from "../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { StoryCluster } from "../../test/support/story-cluster.ts";
@@ -17,6 +18,7 @@ import type { Session } from "../jetstream/session.ts";
 import type { Store } from "../repository/store/store.ts";
 import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
+import { restoreSources } from "./restore-sources.ts";
 
 /** `npm run test:full` stalls for more than a minute. A server gives up after 5 s. */
 const stallMs = process.env.RELIGHT_LONG ? 65_000 : 7_000;
@@ -121,6 +123,25 @@ for (const version of testedVersions(["2.15"], "2.10")) {
           assert.deepEqual((await readStream(session.api.connection, "LARGE")).messages, original.messages);
         }),
       );
+    });
+
+    it("changes nothing if a merge is declined", async () => {
+      const { repository } = story;
+      const { nc, session } = story.server;
+      await jsRequest(nc, "STREAM.PURGE.LARGE");
+      const sources = repositorySources(
+        repository,
+        await selectStreams(repository, { snapshot: "latest", streams: [] }),
+      );
+      const request = {
+        tool: "test",
+        repository,
+        sources,
+        choices: { ifExists: "merge" },
+        agree: async () => false,
+      } as const;
+      await assert.rejects(restoreSources({}, session, request), { code: "CANCELLED" });
+      assert.equal((await session.api.streamInfo("LARGE")).state.messages, 0);
     });
 
     it("restores streams by priority, and origins before their copies", async () => {

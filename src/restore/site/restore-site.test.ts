@@ -1,9 +1,33 @@
 import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
 import { it } from "node:test";
 import { jsRequest } from "../../../test/support/js-request.ts";
 import { addMirror, addSourced, addStream, awaitMessages, publishTo } from "../../../test/support/site/fill-site.ts";
 import { compareSites, readSite } from "../../../test/support/site/read-site.ts";
 import { SiteStory } from "../../../test/support/site/site-story.ts";
+import { connectSite } from "../../jetstream/accounts/connect-accounts.ts";
+import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
+import { Repository } from "../../repository/repository.ts";
+import { openStore } from "../../repository/store/store-kinds.ts";
+import { restoreAllAccounts } from "./restore-all-accounts.ts";
+
+/** The command can only be declined on a terminal, so this calls the restore directly. */
+async function restoreAndDecline({ site }: SiteStory): Promise<void> {
+  const system = resolveConnectionSettings({ server: site.url, creds: site.systemCreds, context: false }, {});
+  await using access = await connectSite(
+    {},
+    { system, users: [], site: { base: system, signingKeys: site.signingKeys } },
+  );
+  const password = await readFile(join(site.directory, "password"), "utf8");
+  const repository = await Repository.open(await openStore(join(site.directory, "repository")), { password });
+  await restoreAllAccounts({}, access, repository, {
+    snapshot: "latest",
+    streams: [],
+    words: { keyWith: () => "0123456789abcdef", times: {} },
+    options: { tool: "test", choices: { ifExists: "fail" }, agree: async () => false },
+  });
+}
 
 it("brings a wiped site back with one command, and changes nothing when that is repeated", async () => {
   await using story = await SiteStory.start({
@@ -27,6 +51,7 @@ it("brings a wiped site back with one command, and changes nothing when that is 
     asked.stdout,
     /^The target site can host all streams\.\n.*Accounts: 3 to push, 1 already present\nStreams: {2}3 to create/s,
   );
+  await assert.rejects(restoreAndDecline(story), { code: "CANCELLED" });
   assert.equal((await readSite(site)).jwts.size, 0);
   const { stdout } = await story.restore(0, "--yes");
   assert.match(
