@@ -218,6 +218,36 @@ describe("per-stream retention", () => {
     assert.deepEqual(await agesOf(scene, "OTHER/A"), [2, 1]);
   });
 
+  it("keeps the last backup before an expected deletion for its day, but not one that was released", async (context) => {
+    const { scene } = await withSnapshots(context);
+    await scene.snapshot(1, [entryOf("LONG", 1)]);
+    const release = { stream: "A", until: hoursAgo(2) };
+    await writeRelease(scene.repository, { ...release, account: "APP", isExpectedDeletion: true });
+    await writeRelease(scene.repository, { ...release, account: "OTHER" });
+    await forgetBackups(scene.repository, { ...perStream, daily: 1 });
+    assert.deepEqual([await agesOf(scene, "APP/A"), await agesOf(scene, "OTHER/A")], [[2], []]);
+  });
+
+  it("keeps the last readable snapshot of displaced servers that claim the site", async (context) => {
+    const { scene, ids } = await withSnapshots(context);
+    await scene.damage(`snapshots/${ids[1]}`);
+    const site = await scene.site(1);
+    await scene.site(2, { question: { kind: "claim", since: hoursAgo(1), site: site.id, displacedAt: hoursAgo(5) } });
+    await forgetBackups(scene.repository.ofSite(site), { last: 1, streams: ["*"] });
+    assert.deepEqual(scene.deleted(), [`snapshots/${ids[2]}`]);
+  });
+
+  it("refuses a stream rule with a misspelled key, without a pattern, or beside named snapshots", async () => {
+    const rule = { match: "A", last: 1 };
+    const invalidRules = [{ ...rule, dayly: 30 }, { last: 1 } as typeof rule];
+    const policies = invalidRules.flatMap((invalid) => [
+      { last: 1, perStream: [rule, invalid] },
+      { last: 1, atLeast: [rule, invalid] },
+    ]);
+    for (const policy of [...policies, { only: [], perStream: [rule] }])
+      await assert.rejects(forgetBackups(new PlainCatalogue(), policy), { code: "USAGE" });
+  });
+
   it("keeps the log for the longest time of any stream, with that stream's backups", async (context) => {
     const { scene } = await withSnapshots(context);
     await scene.log(smallLogName(5, 1), [changeOf("LONG", 5)]);
