@@ -43,15 +43,13 @@ const bodyOf = ([first, second]: Declaration): Hook | undefined => {
   return first.skip || first.todo ? undefined : second;
 };
 
+/** Suite bodies can be async, so they run one at a time after the file has loaded. */
+let undeclared: { readonly suite: Suite; readonly body: Hook | undefined }[] = [];
+
 export function describe(name: string, ...declaration: Declaration): void {
-  const outer = current;
-  current = newSuite(name, outer);
-  outer.members.push(current);
-  try {
-    bodyOf(declaration)?.(contextOf([]));
-  } finally {
-    current = outer;
-  }
+  const suite = newSuite(name, current);
+  current.members.push(suite);
+  undeclared.push({ suite, body: bodyOf(declaration) });
 }
 
 export function it(name: string, ...declaration: Declaration): void {
@@ -83,7 +81,13 @@ let imports = 0;
 export async function runTests(url: string, choice: TestChoice): Promise<void> {
   const file = newSuite("");
   current = file;
+  undeclared = [];
   await import(`${url}?${++imports}`);
+  // Nested suites join the list during the loop.
+  for (const { suite, body } of undeclared) {
+    current = suite;
+    await body?.(contextOf([]));
+  }
   await runSuite(file, choice);
 }
 
