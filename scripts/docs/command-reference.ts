@@ -55,7 +55,7 @@ export function commandReference(): CommandReference {
     .toSorted((a, b) => b.length - a.length)
     .map(([first]) => first!.option);
   // If a name has several meanings, only the most common one is shared.
-  const shared = [...Map.groupBy(frequent, ({ long }) => long).values()].map(([maxCommon]) => maxCommon!);
+  const shared = [...Map.groupBy(frequent, ({ long }) => long).values()].map(([mostCommon]) => mostCommon!);
   const groupTitle = (option: Option): string | undefined => {
     const leader = shared.find(
       (other) => groupTitles[other.long ?? ""] && commandsWith(other) === commandsWith(option),
