@@ -27,6 +27,10 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
   const body = useRef<HTMLTableSectionElement>(null);
   const { first, end, height } = useVisibleRows(body, rows.length);
   const accounts = useMemo(() => listAccounts(streams), [streams]);
+  const accountStreams = useMemo(
+    () => streams.filter(({ account }) => account === (choice.account ?? account)),
+    [streams, choice.account],
+  );
   const hasAccounts = accounts.length > 1;
   // Clicks cycle through one direction, the other direction, and the default order.
   const sortBy = (order: Order): void => {
@@ -58,7 +62,7 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
             ))}
           </select>
         )}
-        <States streams={streams} chosen={choice.state} />
+        <States streams={accountStreams} chosen={choice.state} />
         <p role="status" class="soft">
           {rows.length < streams.length && `${groupDigits(rows.length)} of ${groupDigits(streams.length)} streams`}
         </p>

@@ -22,7 +22,7 @@ const copy: ModeChoice = {
 const replace: ModeChoice = {
   mode: "replace",
   label: "Replace the existing stream",
-  effect: "Deletes newer messages. The current state is saved as a snapshot first.",
+  effect: "Deletes newer messages. A safety backup is taken first.",
 };
 
 /** The first mode is the default, and changes no existing stream. Pure. */
