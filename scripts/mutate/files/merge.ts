@@ -6,4 +6,5 @@ export const mergeFiles: readonly string[] = [
   "src/restore/losses/classify-loss.ts",
   "src/restore/merge/consumers/reset-consumer.ts",
   "src/restore/merge/keys/write-objects.ts",
+  "src/restore/losses/loss-comparer.ts",
 ];

@@ -78,6 +78,9 @@ describe("the check after a restore that leaves 15 of 25 messages on the server"
 
   it("trusts a restore that has read and verified all of that backup", async () => {
     assert.deepEqual((await review(scene, scene.source(last))).compared, []);
+    // A later backup of an unchanged stream has the same record.
+    const repeated = scene.source({ ...last, takenAt: new Date().toISOString() });
+    assert.deepEqual((await review(scene, repeated, { sources: [scene.source(early), repeated] })).compared, []);
   });
 
   const partial: Record<string, Review> = {
@@ -92,20 +95,21 @@ describe("the check after a restore that leaves 15 of 25 messages on the server"
   };
   for (const [title, options] of Object.entries(partial)) {
     it(`compares after a restore that ${title}`, async () => {
-      assert.deepEqual((await review(scene, scene.source(last), options)).missing, [10]);
+      const { missing, reasons } = await review(scene, scene.source(last), options);
+      assert.deepEqual([missing, reasons], [[10], ["missing"]]);
     });
   }
 
   it("compares after a restore that salvaged the backup or ended before it", async () => {
     const salvaged = Object.defineProperty(scene.source(last), "hasLostMessages", { value: true });
     for (const source of [salvaged, scene.source(last, { seenUntil: last.takenAt })]) {
-      assert.deepEqual((await review(scene, source)).missing, [10]);
+      assert.deepEqual((await review(scene, source, { sources: [scene.source(early), source] })).missing, [10]);
       assert.equal(source.whole, undefined);
     }
   });
 
   it("accepts the loss of what follows a chosen time or sequence", async () => {
-    const untilSequence = { choices: { cut: { select: { lastSequence: 15 } } } };
+    const untilSequence = { choices: { cut: { select: { lastSequence: 15, subjects: undefined } } } };
     for (const result of [await review(scene, chosenEarly), await review(scene, scene.source(last), untilSequence)]) {
       assert.deepEqual([result.missing, result.reasons], [[0], ["later"]]);
     }
@@ -206,13 +210,20 @@ describe("a loss", () => {
   });
 
   it("stays open for the history that a tail leaves out", async () => {
-    const { scene, last } = await afterPurge();
+    const { scene, early, last } = await afterPurge();
     const source = scene.source(last, { start: { firstSequence: 21 } as never });
     assert.equal(source.whole, undefined);
     const created = { plan: planOf(scene, { action: "create", merge: undefined }), done: {} };
     const { compared } = await review(scene, source, created);
     const record = compared.find(({ backups }) => backups.includes(last.takenAt));
     assert.deepEqual([record?.missing, record?.part?.firstSequence, record?.tail?.firstSequence], [20, 21, 21]);
+    // The tail of an earlier backup says nothing about the newer messages of this one.
+    const earlyTail = scene.source(early, { start: { firstSequence: 11 } as never });
+    const ofEarlyTail = (await review(scene, earlyTail, created)).compared;
+    assert.deepEqual(
+      ofEarlyTail.find(({ backups }) => backups.includes(last.takenAt)),
+      { backups: [last.takenAt], missing: 25 },
+    );
   });
 
   it("counts only the history of a restored tail once a later loss covers the tail", async () => {
