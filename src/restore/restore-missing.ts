@@ -6,7 +6,7 @@ import type { BackupSource } from "../source/backup-source.ts";
 import type { Context } from "../system/context.ts";
 import { type BackedUpStream, type Decision, decideStream } from "./create/decide-stream.ts";
 import { withLeftovers } from "./create/find-leftovers.ts";
-import { known } from "./job/restore-result.ts";
+import { toRestoreError } from "./job/restore-result.ts";
 import type { RunOptions } from "./job/run-options.ts";
 import type { Choices } from "./plan/choices.ts";
 import { setInterestRetention } from "./plan/interest-last.ts";
@@ -124,7 +124,7 @@ async function triageStreams<Stream extends WantedStream>(
       if (needsTransfer) triage[action].push(wanted);
       else wanted.settle(await finishWithoutTransfer(session, { ...request, target }, wanted, decision));
     } catch (error) {
-      wanted.settle({ status: "failed", error: known(error, signal) });
+      wanted.settle({ status: "failed", error: toRestoreError(error, signal) });
     }
   }
   return triage;

@@ -8,7 +8,7 @@ import { findLeftovers } from "./create/find-leftovers.ts";
 import { planRestores } from "./create/plan-restores.ts";
 import { refuseNotLoaded } from "./create/refuse-not-loaded.ts";
 import { awaitWorkers, whenWorkersSeen } from "./job/await-workers.ts";
-import { type Ground, RestoreJob, type Work } from "./job/restore-job.ts";
+import { type PlanInput, RestoreJob, type Work } from "./job/restore-job.ts";
 import type { StreamRestoreResult } from "./job/restore-result.ts";
 import type { RunOptions } from "./job/run-options.ts";
 import { PendingRestores } from "./journal/pending/pending-restores.ts";
@@ -73,7 +73,7 @@ async function readPlanInput(
   job: RestoreJob,
   options: RestoreStreamsOptions,
   resources: ResourceStack,
-): Promise<Ground> {
+): Promise<PlanInput> {
   const { session } = job;
   const { sources, choices, shared = {} } = options;
   const pending = shared.pending ?? (await PendingRestores.open(session.api));
@@ -105,7 +105,7 @@ async function readPlanInput(
   return { sources: sourcesToPlan, pending, target, elsewhere };
 }
 
-async function planWork(job: RestoreJob, planInput: Ground, names: readonly string[]): Promise<readonly Work[]> {
+async function planWork(job: RestoreJob, planInput: PlanInput, names: readonly string[]): Promise<readonly Work[]> {
   if (job.choices.ifExists === "merge") return await planMerges(job, planInput);
   const target = await findLeftovers(job, planInput, names);
   return [await planRestores(job, { ...planInput, target })];

@@ -2,7 +2,7 @@ import { isRelightError } from "../../errors.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
 import { type Answer, askReplicas } from "../../jetstream/unused-name.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import type { Ground, RestoreJob } from "../job/restore-job.ts";
+import type { PlanInput, RestoreJob } from "../job/restore-job.ts";
 import type { Leftovers, RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import { holdsNothing } from "../swap/contested-name.ts";
@@ -14,7 +14,7 @@ import { holdsNothing } from "../swap/contested-name.ts";
  */
 export async function findLeftovers(
   job: RestoreJob,
-  { target, pending }: Ground,
+  { target, pending }: PlanInput,
   wantedNames: readonly string[],
 ): Promise<RestoreTarget> {
   const leftovers = new Map(job.journal?.leftovers);

@@ -3,8 +3,8 @@ import { hasErrCode } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import type { Ground, RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
-import { known, type StreamRestoreResult } from "../job/restore-result.ts";
+import type { PlanInput, RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
+import { type StreamRestoreResult, toRestoreError } from "../job/restore-result.ts";
 import { restoredStream } from "../job/restored-stream.ts";
 import { inOrder, streamTask } from "../job/schedule.ts";
 import { HostJournal } from "../journal/host-journal.ts";
@@ -28,11 +28,11 @@ import { restoreWeight, totalRestoreWeight } from "./restore-weight.ts";
 import { conflictWithMerges, readUnfinishedMerges } from "./unfinished-merges.ts";
 
 /** Plans the streams of a job that creates, skips or replaces them. Throws CANCELLED. */
-export async function planRestores(job: RestoreJob, input: Ground): Promise<Work> {
+export async function planRestores(job: RestoreJob, input: PlanInput): Promise<Work> {
   const { session, choices, context, journal } = job;
   const { sources, pending, elsewhere } = input;
   const onFailure = (stream: string, thrown: unknown): void => {
-    const error = known(thrown, context.signal);
+    const error = toRestoreError(thrown, context.signal);
     if (error.code === "CANCELLED") throw error;
     job.fail(stream, error);
   };
@@ -59,7 +59,7 @@ export async function planRestores(job: RestoreJob, input: Ground): Promise<Work
 }
 
 /** By stream, the temporary streams of interrupted runs that must be deleted before it is restored. */
-function findTemporaryStreams({ choices }: RestoreJob, { sources, target }: Ground): Map<string, readonly string[]> {
+function findTemporaryStreams({ choices }: RestoreJob, { sources, target }: PlanInput): Map<string, readonly string[]> {
   const isRenamed = choices.as !== undefined || choices.ifExists === "side-by-side";
   if (isRenamed) return new Map();
   const names = sources.map(({ stream }) => stream);
@@ -76,7 +76,7 @@ class Restores implements Work {
   readonly asked = [];
   readonly capacity = totalRestoreWeight;
   readonly #job: RestoreJob;
-  readonly #input: Ground;
+  readonly #input: PlanInput;
   readonly #tasks: readonly RestoreTask[];
   readonly #temporaries: ReadonlyMap<string, readonly string[]>;
   readonly #shared: ReplaceJob;
@@ -87,7 +87,7 @@ class Restores implements Work {
 
   constructor(
     job: RestoreJob,
-    input: Ground,
+    input: PlanInput,
     planned: readonly PreparedRestore[],
     temporaries: ReadonlyMap<string, readonly string[]>,
   ) {
@@ -207,7 +207,7 @@ class Restores implements Work {
       }
       result = await this.#execute(this.#needsVerification(prepared) ? await this.#verify(prepared) : prepared);
     } catch (thrown) {
-      const error = known(thrown, context.signal);
+      const error = toRestoreError(thrown, context.signal);
       const { plan } = this.#verified.get(source) ?? prepared;
       this.#hasReportedCancellation ||= error.code === "CANCELLED";
       result = { stream: plan.stream, status: "failed", plan, error };

@@ -4,7 +4,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { findStreamServer } from "../../jetstream/stream-server.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { EventContext } from "../../system/context.ts";
-import type { Ground, RestoreJob } from "../job/restore-job.ts";
+import type { PlanInput, RestoreJob } from "../job/restore-job.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 
@@ -12,7 +12,10 @@ import { targetStreams } from "../plan/target-streams.ts";
  * Fails the streams whose restore would overwrite files that the server failed to load, and returns the other sources.
  * It must run before planning, which already sends trial requests under the stream's name. Throws CANCELLED.
  */
-export async function refuseNotLoaded(job: RestoreJob, { sources, target }: Ground): Promise<readonly BackupSource[]> {
+export async function refuseNotLoaded(
+  job: RestoreJob,
+  { sources, target }: PlanInput,
+): Promise<readonly BackupSource[]> {
   if (!job.session.borrowSystem) return sources;
   const names = await Array.fromAsync(sources, (source) => targetName(job, source));
   const { byName } = targetStreams(target);

@@ -22,7 +22,7 @@ import { checkDependents, type Dependents, recordDependents } from "./around/dep
 import { JobMeter } from "./job-meter.ts";
 import type { EndedStream, LossReview } from "./loss-review.ts";
 import { type LoggedStream, RestoreLog } from "./restore-log.ts";
-import { known, type StreamRestoreResult } from "./restore-result.ts";
+import { type StreamRestoreResult, toRestoreError } from "./restore-result.ts";
 import type { RunOptions, SharedByCalls } from "./run-options.ts";
 import { inOrder, runTasks, type Task } from "./schedule.ts";
 
@@ -137,7 +137,7 @@ export class RestoreJob implements AsyncDisposable {
   }
 
   fail(stream: string, thrown: unknown, plan?: RestorePlan): void {
-    this.settle({ stream, status: "failed", plan, error: known(thrown, this.context.signal) });
+    this.settle({ stream, status: "failed", plan, error: toRestoreError(thrown, this.context.signal) });
   }
 
   /**
@@ -249,7 +249,7 @@ function inTaskOrder(results: readonly StreamRestoreResult[], tasks: readonly St
 type Restored = Extract<StreamRestoreResult, { readonly status: "restored" }>;
 
 /** The input of planning, read under the lock: the backups, the account, and the notes of interrupted restores. */
-export interface Ground {
+export interface PlanInput {
   readonly sources: readonly BackupSource[];
   readonly target: RestoreTarget;
   readonly pending: PendingRestores;

@@ -26,7 +26,7 @@ type StreamOutcome =
       readonly error: RelightError;
     };
 
-export function known(error: unknown, signal: AbortSignal | undefined): RelightError {
+export function toRestoreError(error: unknown, signal: AbortSignal | undefined): RelightError {
   if (signal?.aborted && !isRelightError(error)) {
     return new RelightError("CANCELLED", "the restore was cancelled", { cause: error });
   }

@@ -4,7 +4,7 @@ import { ifWritable, listReports } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readMergeReports, unfinishedMerges, writeMergeNotes } from "../../repository/restores/merge-notes.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
-import type { Ground, RestoreJob } from "../job/restore-job.ts";
+import type { PlanInput, RestoreJob } from "../job/restore-job.ts";
 import { HostJournal } from "../journal/host-journal.ts";
 import { inDirectories } from "../journal/safety/in-directories.ts";
 import { SafetyBackups } from "../journal/safety/safety-backups.ts";
@@ -16,7 +16,7 @@ import { type SwapSafety, safetyInRepository } from "../swap/swap-safety.ts";
  */
 export async function safetyRepository(
   { options: { repository }, choices }: RestoreJob,
-  { sources }: Ground,
+  { sources }: PlanInput,
 ): Promise<Repository | undefined> {
   const { safetyDirectory, dryRun } = choices;
   if (!repository || repository.store.asOf) return undefined;
@@ -49,7 +49,7 @@ async function tryWriting(repository: Repository): Promise<void> {
 /** In the repository, or else in directories with their notes on this host. Throws the repository's read errors. */
 export async function mergeSafety(
   job: RestoreJob,
-  ground: Ground,
+  ground: PlanInput,
   repository: Repository | undefined,
 ): Promise<SwapSafety> {
   const { session, place, options } = job;

@@ -5,7 +5,7 @@ import { verifyMerge } from "../../source/merge/merge-histories.ts";
 import { clockOf, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
-import { known, type StreamRestoreResult } from "../job/restore-result.ts";
+import { type StreamRestoreResult, toRestoreError } from "../job/restore-result.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
 import { receivingStreams } from "../plan/receiving-streams.ts";
 import { roomForSwap, smallRoomBytes } from "../plan/required-space.ts";
@@ -166,7 +166,7 @@ export class StreamMerges implements Work {
       await safety.saveAhead(context, liveStreams);
     } catch (error) {
       for (const { config, unfinished } of swaps) if (!unfinished) await journal.withdraw(config.name);
-      throw withReadOnlyHint(known(error, context.signal));
+      throw withReadOnlyHint(toRestoreError(error, context.signal));
     }
   }
 

@@ -2,8 +2,8 @@ import { bucketKind, isBucketName } from "../../archive/read/bucket-content.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { readAhead } from "../../system/in-parallel.ts";
-import type { Ground, RestoreJob, Work } from "../job/restore-job.ts";
-import { known, type StreamRestoreResult } from "../job/restore-result.ts";
+import type { PlanInput, RestoreJob, Work } from "../job/restore-job.ts";
+import { type StreamRestoreResult, toRestoreError } from "../job/restore-result.ts";
 import type { Choices } from "../plan/choices.ts";
 import { withAddresses } from "../plan/stream-address.ts";
 import { targetStreams } from "../plan/target-streams.ts";
@@ -27,7 +27,7 @@ const concurrency = 4;
  *
  * Throws the errors of {@link planStreamMerges}.
  */
-export async function planMerges(job: RestoreJob, input: Ground): Promise<Work[]> {
+export async function planMerges(job: RestoreJob, input: PlanInput): Promise<Work[]> {
   const buckets = await findLiveBuckets(job, input);
   await job.lock?.take(buckets.map(({ stream }) => stream));
   const repository = await safetyRepository(job, input);
@@ -56,7 +56,7 @@ async function messageFilter(
   return { select: { subjects: await subjectsOfKeys(sources, keys, context.signal) } };
 }
 
-async function findLiveBuckets(job: RestoreJob, input: Ground): Promise<readonly LiveBucket[]> {
+async function findLiveBuckets(job: RestoreJob, input: PlanInput): Promise<readonly LiveBucket[]> {
   const { sources, target } = input;
   const { as, cut, consumer } = job.choices;
   // The planner for streams refuses a rename, and handles the undo of a consumer.
@@ -89,7 +89,7 @@ async function readStreamName(source: BackupSource): Promise<string> {
 /** Undefined unless the stream is a bucket that can be restored by writing keys. */
 async function findBucketConfig(
   job: RestoreJob,
-  { target, pending }: Ground,
+  { target, pending }: PlanInput,
   name: string,
 ): Promise<StreamConfig | undefined> {
   // An interrupted swap has saved values that only a resumed swap restores.
@@ -107,7 +107,7 @@ async function findBucketConfig(
 /** Returns the plan of a bucket that needs writes. Any other bucket gets its result right away. */
 async function planOrSettle(
   job: RestoreJob,
-  { target }: Ground,
+  { target }: PlanInput,
   bucket: LiveBucket,
 ): Promise<PlannedBucket | undefined> {
   const { context } = job;
@@ -118,7 +118,7 @@ async function planOrSettle(
     if (planned.plan.action === "merge" && !job.choices.dryRun) return planned;
     job.settle(await finishWithoutWrites(job, planned));
   } catch (error) {
-    if (context.signal?.aborted) throw known(error, context.signal);
+    if (context.signal?.aborted) throw toRestoreError(error, context.signal);
     job.fail(bucket.stream, error);
   }
   return undefined;

@@ -3,8 +3,8 @@ import { Flag } from "../../hints/flag.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
 import { originOf } from "../../jetstream/restore-leftovers.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import type { Ground, RestoreJob } from "../job/restore-job.ts";
-import { known, type StreamRestoreResult } from "../job/restore-result.ts";
+import type { PlanInput, RestoreJob } from "../job/restore-job.ts";
+import { type StreamRestoreResult, toRestoreError } from "../job/restore-result.ts";
 import { inOrder, streamTask, type Task } from "../job/schedule.ts";
 import type { Choices } from "../plan/choices.ts";
 import { refusal } from "../plan/prepare-restore.ts";
@@ -38,7 +38,7 @@ export interface PlannedMerges {
  */
 export async function planStreamMerges(
   job: RestoreJob,
-  { sources, target, elsewhere }: Ground,
+  { sources, target, elsewhere }: PlanInput,
   { cut, openSafety }: Pick<Choices, "cut"> & { readonly openSafety: () => Promise<SwapSafety> },
 ): Promise<PlannedMerges> {
   const { session, context, options, choices, lock } = job;
@@ -59,7 +59,7 @@ export async function planStreamMerges(
   const planOptions = { ...choices, ...context, cut, elsewhere, journal: swapJob.journal, appends };
   const related = new RelatedMerges(swapJob, quota.target, planOptions);
   const merges = await related.planAll(new Map(quota.ordered), concurrency, (stream, error) => {
-    if (context.signal?.aborted) throw known(error, context.signal);
+    if (context.signal?.aborted) throw toRestoreError(error, context.signal);
     job.fail(stream, error);
   });
 

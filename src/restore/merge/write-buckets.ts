@@ -6,7 +6,7 @@ import { placeSafetyHold } from "../../repository/retention/holds.ts";
 import { clockOf } from "../../system/context.ts";
 import type { RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
 import type { LoggedStream } from "../job/restore-log.ts";
-import { known, type StreamRestoreResult } from "../job/restore-result.ts";
+import { type StreamRestoreResult, toRestoreError } from "../job/restore-result.ts";
 import { sourceText } from "../job/restored-stream.ts";
 import { inDirectories } from "../journal/safety/in-directories.ts";
 import { backUpRestored, takeSafetySnapshot } from "../journal/safety/safety-snapshot.ts";
@@ -48,7 +48,7 @@ export class BucketWrites implements Work {
     if (repository && this.#buckets.length > 0) {
       const saving = takeSafetySnapshot(repository, session, await this.#live(), { tool, signal });
       const { id, entries } = await saving.catch((error: unknown) =>
-        Promise.reject(withReadOnlyHint(known(error, signal))),
+        Promise.reject(withReadOnlyHint(toRestoreError(error, signal))),
       );
       this.#snapshot = await placeSafetyHold(repository, id, entries.values());
     } else if (options.repository) {
@@ -74,7 +74,7 @@ export class BucketWrites implements Work {
       await backUpRestored(repository, session, await this.#live(), { tool, signal });
     } catch (error) {
       onUnrecorded?.(
-        `the restored values are not backed up until the next backup runs: ${known(error, signal).message}`,
+        `the restored values are not backed up until the next backup runs: ${toRestoreError(error, signal).message}`,
       );
     }
   }
@@ -87,7 +87,7 @@ export class BucketWrites implements Work {
     const { plan } = bucket;
     const { stream } = plan;
     const written = await writeBucket(this.#job, bucket, this.#snapshot).catch((thrown: unknown) => {
-      throw withSnapshot(known(thrown, this.#job.context.signal), this.#snapshot);
+      throw withSnapshot(toRestoreError(thrown, this.#job.context.signal), this.#snapshot);
     });
     const place = this.#directories.get(stream);
     const done = { ...written, ...(place && placeFields(place)) };

@@ -2,7 +2,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
-import type { Ground, RestoreJob } from "../job/restore-job.ts";
+import type { PlanInput, RestoreJob } from "../job/restore-job.ts";
 import { type PreparedRestore, prepareRestore, refusal } from "../plan/prepare-restore.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
@@ -18,7 +18,7 @@ type BackupsByStream = ReadonlyMap<string, readonly BackupSource[]>;
  * Applies {@link decideMqtt} to a job: reports the MQTT streams that must be refused or skipped, and returns the sources
  * that remain to be restored. A stream that is restored under another name is exempt. Throws repository and API errors.
  */
-export async function settleMqtt(job: RestoreJob, input: Ground): Promise<readonly BackupSource[]> {
+export async function settleMqtt(job: RestoreJob, input: PlanInput): Promise<readonly BackupSource[]> {
   const { sources } = input;
   const { ifExists, as, config } = job.choices;
   const keepsName = (stream: string): boolean => (as ?? config?.name ?? stream) === stream;
@@ -46,7 +46,7 @@ export async function settleMqtt(job: RestoreJob, input: Ground): Promise<readon
 
 async function observeMqtt(
   job: RestoreJob,
-  { target, pending }: Ground,
+  { target, pending }: PlanInput,
   byStream: BackupsByStream,
   isFromRepository: boolean,
 ): Promise<MqttCase> {
@@ -84,7 +84,11 @@ async function findMixedStreams(
   return mixed;
 }
 
-const planSkip = async ({ context }: RestoreJob, { target }: Ground, source: BackupSource): Promise<PreparedRestore> =>
+const planSkip = async (
+  { context }: RestoreJob,
+  { target }: PlanInput,
+  source: BackupSource,
+): Promise<PreparedRestore> =>
   prepareRestore(source, await source.describe(context.signal), target, { ifExists: "skip" });
 
 /** Compares only backups that the operator or an undo has chosen. With `latest`, only recorded losses count. */

@@ -4,7 +4,7 @@ import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { timestamp } from "../../system/timestamp.ts";
-import { known } from "../job/restore-result.ts";
+import { toRestoreError } from "../job/restore-result.ts";
 import { runTasks } from "../job/schedule.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { compareSite } from "./compare-site.ts";
@@ -118,7 +118,7 @@ async function pushAccounts(
       if (jwt && isNeeded && (await resolvers?.push(target, jwt))) pushed.push(name);
     } catch (error) {
       run.options.signal?.throwIfAborted();
-      failures.set(target, known(error, undefined));
+      failures.set(target, toRestoreError(error, undefined));
     }
   }
   return { pushed, failures };
@@ -153,7 +153,8 @@ async function restoreSteps(run: SiteRun, planned: PlannedSite, tally: Tally): P
   const garbage = new GarbageNudge({ everyBytes: 10 });
   const isPending = (stream: SiteStream): boolean => !tally.outcomeOf(stream);
   const fail = (streams: readonly SiteStream[], error: unknown): void => {
-    for (const stream of streams) if (isPending(stream)) tally.settle(stream, failedOutcome(known(error, signal)));
+    for (const stream of streams)
+      if (isPending(stream)) tally.settle(stream, failedOutcome(toRestoreError(error, signal)));
   };
   await runTasks(stepTasks(run, planned, tally), {
     capacity: small.steps,

@@ -5,7 +5,7 @@ import { timings } from "../../jetstream/timings.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import { pause } from "../../system/until.ts";
 import { watchOf } from "../job/await-workers.ts";
-import { hasFaults, known } from "../job/restore-result.ts";
+import { hasFaults, toRestoreError } from "../job/restore-result.ts";
 import type { RunOptions } from "../job/run-options.ts";
 import { foldedRemarks } from "../merge/report/many-merges.ts";
 import { notesWithFaults } from "../plan/fault.ts";
@@ -77,7 +77,7 @@ export async function runStep(run: SiteRun, { streams, parallel }: StepWork, con
       const unsettled = pending.filter((stream) => !toRetry.has(stream) && !context.outcomeOf(stream));
       // `openWhenReady` has its own retries, so a failure to connect is final.
       const settle = hasConnected ? settleOrRetry : context.settle;
-      for (const stream of unsettled) settle(stream, failedOutcome(known(error, signal)));
+      for (const stream of unsettled) settle(stream, failedOutcome(toRestoreError(error, signal)));
     }
     pending = [...toRetry];
   }
