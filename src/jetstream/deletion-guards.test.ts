@@ -44,6 +44,23 @@ describe("a deletion that times out", () => {
     assert.deepEqual(server.writes, [deletion]);
   });
 
+  it("is not retried until the server confirms that the old stream still exists", async () => {
+    for (const [createdAt, expected] of [
+      [1001, [deletion]],
+      [100, [deletion, deletion]],
+    ] as const) {
+      const server = cluster().put(streamInfo({}, 5, createdAt));
+      await server.fail(deletion, timedOut(), 1).fail("STREAM.INFO.S", timedOut(), 3).api.deleteStream("S");
+      assert.deepEqual(server.writes, expected);
+    }
+  });
+
+  it("fails with its own timeout if the outcome stays unknown", async () => {
+    const server = cluster().fail(deletion, timedOut(deletion)).fail("STREAM.INFO.S", timedOut());
+    await assert.rejects(server.api.deleteStream("S"), { code: "TIMEOUT", context: { subject: deletion } });
+    assert.deepEqual(server.writes, [deletion]);
+  });
+
   it("succeeds if the stream is gone, and reports other errors without a retry", async () => {
     await cluster().fail(deletion, timedOut()).api.deleteStream("S");
     for (const server of [

@@ -172,18 +172,26 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     const clock = clockOf(this.#context);
     const began = clock.now();
     const isTimeout = (error: unknown): boolean => isRelightError(error, "TIMEOUT");
+    // A timeout leaves the outcome unknown, and another client may have recreated the stream since. So the request is
+    // repeated only after the server has confirmed that the old stream still exists.
+    let shouldDelete = true;
+    let deleteError: unknown;
     const attempt = async (): Promise<void> => {
-      try {
-        await this.request(`STREAM.DELETE.${name}`).catch(ignoring("STREAM_NOT_FOUND"));
-      } catch (error) {
-        if (!isTimeout(error)) throw error;
-        // A timeout leaves the outcome unknown, as the request or the answer can be lost. So check whether the stream
-        // still exists.
-        const found = await this.findStream(name).catch((second: unknown) => {
-          throw isTimeout(second) ? error : second;
-        });
-        if (found && !isNewerThan(found, began, clock.now())) throw error;
+      if (shouldDelete) {
+        try {
+          await this.request(`STREAM.DELETE.${name}`).catch(ignoring("STREAM_NOT_FOUND"));
+          return;
+        } catch (error) {
+          if (!isTimeout(error)) throw error;
+          deleteError = error;
+          shouldDelete = false;
+        }
       }
+      const stream = await this.findStream(name).catch((infoError: unknown) => {
+        throw isTimeout(infoError) ? deleteError : infoError;
+      });
+      shouldDelete = stream !== undefined && !isNewerThan(stream, began, clock.now());
+      if (shouldDelete) throw deleteError;
     };
     await retry(this.#context, timings.streamDeletion, attempt, isTimeout);
   }
