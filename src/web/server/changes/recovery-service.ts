@@ -35,6 +35,9 @@ interface OpenPlan extends DecidedRecovery {
   readonly document: ClusterDocument;
 }
 
+/** The calls that probe and change a cluster. Tests replace them. */
+const defaultEngine = { planRecovery, applyRecovery };
+
 /**
  * Plans the recovery of a cluster as `relight cluster plan` does, with the repository's backups, and carries it out.
  */
@@ -42,13 +45,15 @@ export class RecoveryService {
   readonly #repository: Repository;
   readonly #servers: Servers;
   readonly #jobs: Jobs;
+  readonly #engine: typeof defaultEngine;
   /** The newest plan. Only this one can be carried out. */
   #open: OpenPlan | undefined;
 
-  constructor(repository: Repository, servers: Servers, jobs: Jobs) {
+  constructor(repository: Repository, servers: Servers, jobs: Jobs, engine = defaultEngine) {
     this.#repository = repository;
     this.#servers = servers;
     this.#jobs = jobs;
+    this.#engine = engine;
   }
 
   /** Looks once, and so has something to show long before the plan. Throws what connecting throws. */
@@ -74,7 +79,7 @@ export class RecoveryService {
       file,
       facts,
       plan: asked,
-    } = await planRecovery({
+    } = await this.#engine.planRecovery({
       repository,
       // It is closed here.
       connect: async () => ({ ...session, [Symbol.asyncDispose]: async () => {} }),
@@ -137,7 +142,7 @@ export class RecoveryService {
     signal: AbortSignal,
     user: string,
   ): Promise<string> {
-    const outcome = await applyRecovery(
+    const outcome = await this.#engine.applyRecovery(
       {
         connect: () => this.#servers.openCluster(signal),
         words,
