@@ -6,6 +6,7 @@ export const swapFiles: readonly string[] = [
   "src/restore/swap/contested-name.ts",
   "src/restore/swap/stream-mark.ts",
   "src/restore/swap/swap-facts.ts",
+  "src/restore/swap/observe-stream.ts",
   "src/restore/create/find-leftovers.ts",
   "src/restore/journal/safety/safety-backups.ts",
   "src/jetstream/unused-name.ts",

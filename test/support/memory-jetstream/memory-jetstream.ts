@@ -73,6 +73,7 @@ export class MemoryJetStream {
       isClosed: () => false,
       isDraining: () => false,
       flush: async () => {},
+      status: () => Object.assign([], { stop() {} }),
       rtt: async () => 0,
       close: async () => {},
       closed: () => new Promise(() => {}),
@@ -137,7 +138,7 @@ export class MemoryJetStream {
     const request = /^\$JS\.(?:\w+\.)?API\.((?:STREAM|CONSUMER)\.(?:MSG\.)?\w+)\.?([^.]*)\.?([^.]*)/.exec(subject);
     if (!request) {
       const receiver = streams.find(({ config }) => config.subjects?.some((filter) => matchesSubject(filter, subject)));
-      return receiver?.store(subject, payload, headers);
+      return receiver?.store(storedSubject(receiver.config, subject), payload, headers);
     }
     const [, verb = "", name = "", consumer = ""] = request;
     const body = JSON.parse(payload.toString() || "{}");
@@ -181,7 +182,8 @@ export class MemoryJetStream {
       case "STREAM.DELETE":
         return { success: this.streams.delete(stream.config.name) };
       case "STREAM.PURGE":
-        stream.purge(body.filter);
+        if (body.seq) stream.purgeBelow(body.seq);
+        else stream.purge(body.filter);
         return { success: true };
       case "STREAM.MSG.GET":
         return getMessage(stream, body);
@@ -209,6 +211,14 @@ export class MemoryJetStream {
     }
     return { num_pending: due.length };
   }
+}
+
+/** Only a transform that strips a prefix is imitated. */
+function storedSubject(config: StreamConfig, subject: string): string {
+  const transform = config.subject_transform as { src: string; dest: string } | undefined;
+  return transform?.dest === ">" && matchesSubject(transform.src, subject)
+    ? subject.slice(transform.src.length - 1)
+    : subject;
 }
 
 function getMessage(stream: MemoryStream, { seq: from = 0, next_by_subj, last_by_subj }: RequestBody): unknown {

@@ -98,6 +98,12 @@ export class MemoryStream {
     this.messages = this.messages.filter(({ subject }) => !matchesSubject(filter, subject));
   }
 
+  /** A future sequence becomes the next one. */
+  purgeBelow(sequence: number): void {
+    this.messages = this.messages.filter(({ seq }) => seq >= sequence);
+    this.lastSequence = Math.max(this.lastSequence, sequence - 1);
+  }
+
   remove(...sequences: number[]): void {
     this.messages = this.messages.filter(({ seq }) => !sequences.includes(seq));
   }
