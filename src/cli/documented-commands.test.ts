@@ -36,7 +36,8 @@ function faultOf(line: string): string | undefined {
 
 /** Code in a page: spans in its text, and lines of its blocks without the prompt. */
 function codeIn(text: string): { readonly spans: readonly string[]; readonly lines: readonly string[] } {
-  const [spans, lines]: [string[], string[]] = [[], []];
+  const spans: string[] = [];
+  const lines: string[] = [];
   for (const [index, part] of text.split(/^```.*$/m).entries()) {
     if (index % 2 === 1) lines.push(...part.split("\n").map((line) => line.replace(/^\$ /, "")));
     else spans.push(...[...part.matchAll(/`([^`\n]+)`/g)].map(([, code = ""]) => code));

@@ -157,7 +157,9 @@ const fileKeys = new Set(
 
 /** The chart's values for an agent's file. Files and secrets move into two Secrets, because a ConfigMap is not secret. */
 export function valuesText(configuration: string, directory = "."): string {
-  const [files, variables, more]: [string[], string[], string[]] = [[], [], []];
+  const files: string[] = [];
+  const variables: string[] = [];
+  const more: string[] = [];
   const secrets = new Set(secretNames(keys).map(plainly));
   // A key can stand in several sections, such as the password of each account.
   const uses = new Map<string, number>();
