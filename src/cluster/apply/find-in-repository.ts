@@ -18,6 +18,7 @@ import { inParallel } from "../../system/in-parallel.ts";
 import { toStreamSettings } from "../observe/describe-stream.ts";
 import type { BackedUpConsumer, ConsumerReference, UsableBackup } from "../plan/plan-request.ts";
 import { readConsumerReferences } from "./consumer-references.ts";
+import { isLocalReplace, lastBackedUpReplace, replacementSinceBackup } from "./replaced-backups.ts";
 
 /** A backup that is in a repository. Its record says all that a plan needs, so no message was read. */
 export interface RepositoryBackup {
@@ -41,13 +42,16 @@ export async function findInRepository(
   const states = await latestStates(repository, lastBackups, { areLast: saved.size + holders.size === 0 });
   const entries = [...states.values()].map(({ entry }) => entry);
   const followedStates = await followedBeforeLosses(repository, entries);
-  const withLosses = entries.filter(({ beforeLosses }) => beforeLosses?.length);
-  const restores = withLosses.length > 0 ? await readRestores(repository, { after: withLosses }) : [];
-  const restoresAfter = restoresSince(restores);
+  const restoresAfter = restoresSince(await readRestores(repository, { after: entries }));
   await collector.readEach(entries, async (entry, record) => {
     await collector.addLastBackup(entry, record);
     await collector.addPredecessors(entry, record, restoresAfter(entry), followedStates.get(keyOf(entry)));
   });
+
+  const replacements = new Map(
+    entries.map((entry) => [keyOf(entry), replacementSinceBackup(entry, saved.get(keyOf(entry)), restoresAfter)]),
+  );
+  collector.markReplaced(replacements);
 
   const safetyEntries = await notReplaced(repository, [...saved.values()]);
   await collector.readEach(safetyEntries, (entry, record) =>
@@ -101,13 +105,17 @@ class BackupCollector {
     followed: StreamEntry | undefined,
   ): Promise<void> {
     const beforeOpenLosses = backupsBeforeLosses({ beforeLosses: openLosses(entry, laterRestores) }, lastRecord);
-    for (const { record: location, packs, restoredAt, isContinued } of lastRecord.before) {
+    const replacedAt = await this.#findBackedUpReplace(entry, lastRecord);
+    for (const { record: location, packs, takenAt, restoredAt, isContinued } of lastRecord.before) {
       // The stream was only purged, which a recovery does not undo.
       if (isContinued) continue;
+      const precedesOpenLoss = beforeOpenLosses.some((backup) => backup.record === location);
+      // Restoring or merging this backup would revert the operator's replace.
+      if (replacedAt !== undefined && takenAt < replacedAt && !precedesOpenLoss) continue;
       const record = await this.#repository.readRecord(location);
       // Only a server or a restore resets a stream without changing its creation time.
       const wasResetByServer = restoredAt === undefined && isAmong(record.created, [lastRecord.created]);
-      const isOfOpenLoss = wasResetByServer && beforeOpenLosses.some((backup) => backup.record === location);
+      const isOfOpenLoss = wasResetByServer && precedesOpenLoss;
       const traits: BackupTraits = {
         role: wasResetByServer ? "single" : "superseded",
         ...(isOfOpenLoss && { isOfOpenLoss }),
@@ -118,6 +126,14 @@ class BackupCollector {
         const earlierEntry = { ...entry, record: location, packs, takenAt: record.takenAt, beforeLosses: undefined };
         this.#add(earlierEntry, record, traits);
       }
+    }
+  }
+
+  /** Marks the backups collected so far. They stay usable, because their streams have no newer backup yet. */
+  markReplaced(replacements: ReadonlyMap<string, UsableBackup["replacedWith"]>): void {
+    for (const [index, stored] of this.backups.entries()) {
+      const replacedWith = replacements.get(keyOf(stored.entry));
+      if (replacedWith) this.backups[index] = { ...stored, backup: { ...stored.backup, replacedWith } };
     }
   }
 
@@ -138,6 +154,12 @@ class BackupCollector {
     this.backups.push({ repository, entry, backup: { ...backup, takenAt: entry.takenAt, isListed: false, ...traits } });
   }
 
+  async #findBackedUpReplace(entry: StreamEntry, { before }: StreamRecord): Promise<string | undefined> {
+    if (before.every(({ restoredAt }) => restoredAt === undefined)) return undefined;
+    const restores = (await this.#loadRestores()).filter((restore) => keyOf(restore) === keyOf(entry));
+    return lastBackedUpReplace(before, restores);
+  }
+
   #loadRestores(): Promise<readonly RestoreRecord[]> {
     this.#restores ??= readRestores(this.#repository);
     return this.#restores;
@@ -148,9 +170,7 @@ class BackupCollector {
 async function notReplaced(repository: Repository, saved: readonly StreamEntry[]): Promise<readonly StreamEntry[]> {
   if (saved.length === 0) return [];
   const restoresAfter = restoresSince(await readRestores(repository, { after: saved }));
-  return saved.filter(
-    (entry) => !restoresAfter(entry).some(({ action, isElsewhere }) => action === "replace" && !isElsewhere),
-  );
+  return saved.filter((entry) => !restoresAfter(entry).some(isLocalReplace));
 }
 
 /** The number of records that are read at the same time. */

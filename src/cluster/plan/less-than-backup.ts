@@ -6,7 +6,7 @@ import { reusesSequences } from "../../backup/loss/history-trace.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import { timeText } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
-import type { ObservedStream } from "../state/cluster-state.ts";
+import type { ObservedStream, StreamCounters } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import { creationTimes, isBackupOf } from "../state/stream-identity.ts";
@@ -114,9 +114,10 @@ function checkMissingStream(
   return { backup, same: false, text: `${key} does not exist, but ${backupEndText(backup)}` };
 }
 
-function compareWithLiveStream(stream: StreamHealth, backups: readonly UsableBackup[]): Shortfall | null {
+function compareWithLiveStream(stream: StreamHealth, candidates: readonly UsableBackup[]): Shortfall | null {
   const { key, leader, seen: observed, state } = stream;
   if (leader === null || observed === null || state === null) return null;
+  const backups = candidates.filter((candidate) => !isReplacementIntact(candidate, state));
   const overwritten = backups.find((candidate) => beganAgain(observed, candidate));
   const backup = overwritten ?? backups[0];
   if (backup === undefined || backup.messages === 0) return null;
@@ -131,6 +132,10 @@ function compareWithLiveStream(stream: StreamHealth, backups: readonly UsableBac
   const recreated = isSuperseded ? " was recreated and" : "";
   return { backup, same, text: `${key}${recreated} ends at sequence ${state.lastSeq}, but ${backupEndText(backup)}` };
 }
+
+/** A backup from before a deliberate replace shows a loss only if the stream has lost what the replace restored. */
+const isReplacementIntact = ({ replacedWith }: UsableBackup, state: StreamCounters): boolean =>
+  replacedWith !== undefined && state.lastSeq >= replacedWith.lastSeq && !reusesSequences(state, replacedWith);
 
 const backupEndText = ({ takenAt, lastSeq }: UsableBackup): string =>
   `the backup from ${timeText(takenAt)} ends at sequence ${lastSeq}`;

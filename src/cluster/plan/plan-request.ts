@@ -45,6 +45,8 @@ export interface UsableBackup {
   readonly role?: "single" | "superseded";
   /** A later backup found other messages under its sequences, and nobody has undone or released that loss. */
   readonly isOfOpenLoss?: boolean;
+  /** The operator has replaced the stream since this backup: the stream as that restore left it. */
+  readonly replacedWith?: HistoryTrace;
   /** The stream was there when a repository last backed up its account. Together these backups list the account. */
   readonly isListed?: boolean;
   /** The run that asks for the plan has made it, before a risky step. */
