@@ -1,6 +1,6 @@
 import { copyFile, link, open, readdir, readFile } from "node:fs/promises";
-import { join } from "node:path";
-import { configFileName, parseConfigEntry } from "../../formats/directory/config-layout.ts";
+import { basename, join } from "node:path";
+import { parseConfigEntry } from "../../formats/directory/config-layout.ts";
 
 /**
  * Keeps the files of streams that are no longer in the account when a new backup replaces an older one: they may be the
@@ -10,15 +10,11 @@ export async function keepVanished(older: string, newer: string, present: Readon
   const names = await readdir(older).catch((): string[] => []);
   const taken = new Set(await readdir(newer));
   const vanished = new Set<string>();
-  for (const name of names.filter((one) => one.endsWith(".json"))) {
+  for (const name of names) {
     const stream = await streamOf(join(older, name));
     if (stream === undefined || present.has(stream)) continue;
     vanished.add(stream);
-    for (const file of [name, configFileName.data(stream)]) {
-      if (!names.includes(file) || taken.has(file)) continue;
-      await keep(join(older, file), join(newer, file));
-      taken.add(file);
-    }
+    if (!taken.has(name)) await keep(join(older, name), join(newer, name));
   }
   return [...vanished].sort();
 }
@@ -34,8 +30,12 @@ async function keep(from: string, to: string): Promise<void> {
   }
 }
 
-/** The stream that a configuration file belongs to; undefined if the file is damaged. */
+/**
+ * The stream that a file belongs to. A data file is identified by its name, so it survives without its JSON files.
+ * Undefined for a damaged JSON file, which must not be kept: a restore would reject the whole new backup.
+ */
 async function streamOf(path: string): Promise<string | undefined> {
+  if (!path.endsWith(".json")) return /^stream_(.+)\.tgz$/.exec(basename(path))?.[1];
   try {
     const entry = parseConfigEntry(await readFile(path), path);
     return entry.type === "stream" || entry.type === "consumer" ? entry.stream : undefined;
