@@ -87,7 +87,7 @@ describe("streams that were lost together", () => {
     assert.equal(ofShard.match(/^Done in .* stream "[A-D]"/gm)?.length, 4, ofShard);
   });
 
-  it("are not released together with a later purge of one of them", widens, async () => {
+  it("are not released together with a later purge of one of them", async () => {
     await using story = await start();
     await fill(story, ["A", "B"]);
     await lose(story, ["A", "B"]);

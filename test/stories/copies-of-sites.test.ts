@@ -84,7 +84,7 @@ describe("a copy of a site", () => {
     await local.ends(0, undefined, `copy --to ${offsite.address}`);
   });
 
-  it("ST-17: a copy back does not hide the backups that a failover has missed", widens, async () => {
+  it("ST-17: a copy back does not hide the backups that a failover has missed", async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
     const east = await local.place("east");

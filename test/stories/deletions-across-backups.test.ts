@@ -123,7 +123,7 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
     });
   }
 
-  it("keeps the loss open if the markers of its start were compacted before the alarm", widens, async () => {
+  it("keeps the loss open if the markers of its start were compacted before the alarm", async () => {
     const bucket = await createBucket("early");
     await bucket.delete(1, 50);
     await bucket.compact(1, 50);

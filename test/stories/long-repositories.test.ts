@@ -189,7 +189,7 @@ describe("a repository with merged segments and index pages", () => {
     }
   });
 
-  it("RP-95: still keeps the backup before a loss when both copies of a later page are damaged", widens, async () => {
+  it("RP-95: still keeps the backup before a loss when both copies of a later page are damaged", async () => {
     await using story = await RepositoryStory.start("2.15");
     const { store, repository } = await longStream(story);
     await purgeStream(story.server.nc, "S");

@@ -296,7 +296,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       assert.deepEqual(await stage.texts("S"), texts);
     });
 
-    it("takes no message of an earlier stream for a lost one with the same sequence", widens, async () => {
+    it("takes no message of an earlier stream for a lost one with the same sequence", async () => {
       await lose("S");
       await stage.create("S");
       await stage.publish("S.a", "second", 100);

@@ -528,7 +528,7 @@ describe("room that other streams have reserved", () => {
     },
   );
 
-  it("MG-41: nor is a small one, if all is reserved", widens, async () => {
+  it("MG-41: nor is a small one, if all is reserved", async () => {
     await using stage = await UndoStage.start({ version: "2.15", size: 3, maxFileStore: store });
     await purged(stage, "S");
     await stage.create("R", { max_bytes: store });
