@@ -2,21 +2,25 @@ import assert from "node:assert/strict";
 import { PassThrough, Writable } from "node:stream";
 import { describe, it, mock } from "node:test";
 import { Command } from "commander";
+import { MergeScene } from "../../test/support/memory-jetstream/merge-scene.ts";
 import { recordSite, writeEmptyBackups } from "../../test/support/restore-targets.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import type { UpdatePlan } from "../account/update-plan.ts";
-import { ExitCode } from "../errors.ts";
+import { ExitCode, ignoring } from "../errors.ts";
+import { readRecordedPolicy } from "../maintenance/retention/recorded-policy.ts";
 import { Repository } from "../repository/repository.ts";
 import type { RestorePlan } from "../restore/plan/restore-plan.ts";
 import { registerForget } from "./commands/forget.ts";
 import { registerSite } from "./commands/site.ts";
 import { confirm, confirmMerge, confirmSiteRestore, confirmUpdate } from "./confirm.ts";
 import { engineOptions } from "./engine-options.ts";
+import { type ForgetFlags, forgetInSites } from "./forget-sites.ts";
 import { storeOf } from "./options/repository-options.ts";
 import type { RestoreFlags } from "./options/restore-options.ts";
 import { recordTypedOptions } from "./options/typed-options.ts";
 import { holdText, printText } from "./output/print-text.ts";
 import { lastCommand, type SessionContext } from "./run-command.ts";
+import { type UndoFlags, undoStream } from "./run-undo.ts";
 
 const { signal } = new AbortController();
 /** A "y" on a stdin that is not a terminal. */
@@ -91,6 +95,34 @@ describe("a confirmation", () => {
   });
 });
 
+describe("the undo of a missing stream", () => {
+  async function undo(answer: Answer, { hasRestarted = true, yes = false } = {}) {
+    const scene = new MergeScene();
+    const { session, streams } = scene.server;
+    scene.publish(1);
+    await scene.backUp();
+    streams.clear();
+    if (hasRestarted) session.api.connection.info!.server_id = "RESTARTED";
+    const context = { ...({ command: new Command(), signal, session } as SessionContext), onEvent: () => {} };
+    await answering(answer, () => undoStream(context, scene.repository, scene.name, { yes } as UndoFlags)).catch(
+      ignoring("CANCELLED"),
+    );
+    return { hasAsked: output.includes("Continue?"), isRestored: streams.has(scene.name) };
+  }
+
+  it("asks first if the stream may only have failed to load", async () => {
+    assert.deepEqual(await undo("n"), { hasAsked: true, isRestored: false });
+    assert.deepEqual(await undo("y"), { hasAsked: true, isRestored: true });
+  });
+
+  it("does not ask with --yes, in a script, or if the server has not restarted", async () => {
+    const unasked = { hasAsked: false, isRestored: true };
+    assert.deepEqual(await undo("n", { yes: true }), unasked);
+    assert.deepEqual(await undo(piped), unasked);
+    assert.deepEqual(await undo("n", { hasRestarted: false }), unasked);
+  });
+});
+
 describe("a command that deletes backups", () => {
   /** The sites prod and lab have three snapshots each. `run` returns the exit code and how many each has left. */
   async function twoSitesIn(directory: string) {
@@ -132,4 +164,36 @@ describe("a command that deletes backups", () => {
       assert.deepEqual(await run("forget --keep-last 1 --prune --dry-run"), [ExitCode.ok, 3, 3]);
       assert.deepEqual(await run("forget --keep-last 2 --site lab"), [ExitCode.ok, 3, 2]);
     }));
+});
+
+describe("the retention policy of a configuration file", () => {
+  const policy = { last: 2, perStream: [{ match: "S", last: 1 }] };
+  const fileRetention = { path: "relight.yaml", hasStreamRules: true, read: () => policy };
+  const connections = { accounts: [{ label: "app", connection: { server: "prod.invalid:4222" } }], site: undefined };
+  const countBackups = async (site: Repository): Promise<number> => {
+    const snapshots = await Array.fromAsync(await site.snapshots(), (name) => site.readSnapshot(name));
+    return snapshots.flatMap(({ streams }) => streams).length;
+  };
+
+  for (const [sign, siteSigns] of Object.entries({ name: { name: "prod" }, address: { connections } })) {
+    it(`applies only to the site with the file's ${sign}`, () =>
+      inTemporaryDirectory(async (repository) => {
+        const whole = await Repository.init(await storeOf({ repository }), undefined);
+        const prod = whole.ofSite(await recordSite(whole, 1, "prod"));
+        const lab = whole.ofSite(await recordSite(whole, 2, "lab"));
+        for (const site of [prod, lab])
+          for (const age of [300, 200]) await writeEmptyBackups(site, { "APP/S": {} }, age);
+        const forget = (flags: Partial<ForgetFlags>) =>
+          answering(piped, () => forgetInSites([], { repository, fileRetention, siteSigns, stream: ["*"], ...flags }));
+
+        await assert.rejects(forget({ site: "lab" }), /no retention policy is configured/);
+        await forget({ dryRun: true });
+        assert.equal(await readRecordedPolicy(prod), undefined);
+        await forget({});
+        assert.equal(await countBackups(prod), 1);
+        assert.equal(await countBackups(lab), 2);
+        assert.partialDeepStrictEqual(await readRecordedPolicy(prod), { perStream: policy.perStream });
+        assert.equal(await readRecordedPolicy(lab), undefined);
+      }));
+  }
 });

@@ -315,3 +315,46 @@ describe("a consumer that has had no delivery", () => {
     assert.deepEqual(changesOf("new", 0, "2.15.1"), []);
   });
 });
+
+describe("a live stream", () => {
+  const live = stream("ORDERS", ["orders.>"]);
+  const streams = [live];
+
+  it("keeps its name while it does not respond, and against a side-by-side restore", () => {
+    assert.deepEqual(refused({ target: { missing: ["ORDERS"] } }), ["exists"]);
+    assert.deepEqual(refused({ target: { missing: ["ORDERS_2"] } }), []);
+    const target = { streams: [stream("TAKEN", ["taken"])] };
+    assert.deepEqual(refused({ target, options: { ifExists: "side-by-side", as: "TAKEN" } }), ["exists"]);
+  });
+
+  it("is not replaced by a backup that has expired, even in a restore of many streams", () => {
+    const expired = { config: { max_age: 3600e9 }, source: { expired: 100 } };
+    for (const scope of [{ isOfMany: true }, { withOrigins: true }]) {
+      const options = { ifExists: "replace", ...scope } as const;
+      assert.deepEqual(refused({ ...expired, options, target: { streams } }), ["max-age"]);
+      assert.deepEqual(refused({ ...expired, options }), []);
+    }
+  });
+
+  it("is neither replaced nor merged if the restore would be rejected", () => {
+    for (const ifExists of ["replace", "merge"] as const)
+      assert.equal(plan({ config: { num_replicas: 3 }, target: { streams }, options: { ifExists } }).action, "refuse");
+  });
+
+  it("needs a possible rollback, unless it is itself left over from an interrupted restore", () => {
+    const cluster = { replicas: [{ name: "n2" }, { name: "n3", offline: true }] };
+    const refusalsWithLeftover = (name: string, ifExists: "replace" | "skip") =>
+      refused({
+        version: "2.11.11",
+        target: {
+          streams: [{ ...live, cluster } as unknown as StreamInfo],
+          halfMade: [{ name, of: name, kind: "half-made" }],
+        },
+        options: { ifExists },
+      });
+    assert.deepEqual(refusalsWithLeftover("ORDERS_2", "replace"), ["no-way-back"]);
+    assert.deepEqual(refusalsWithLeftover("ORDERS", "replace"), []);
+    assert.deepEqual(refusalsWithLeftover("ORDERS_2", "skip"), []);
+    assert.deepEqual(refusalsWithLeftover("ORDERS", "skip"), ["half-made"]);
+  });
+});

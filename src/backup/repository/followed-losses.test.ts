@@ -1,0 +1,137 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { BackupScene } from "../../../test/support/backup-scene.ts";
+import { entryV2 } from "../../../test/support/natsarc-writer.ts";
+import { apiFailure } from "../../../test/support/readable-server.ts";
+import { sequences } from "../../../test/support/repository-scene.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { ChainEnd } from "../../repository/log/change.ts";
+import { logName } from "../../repository/log/log-names.ts";
+import { sealLog } from "../../repository/log/log-object.ts";
+import { announceRestore } from "../../repository/restores/restores-under-way.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+
+/** Publishes a message to S, and stores it only in the log of a continuous backup. */
+async function publishFollowed(scene: BackupScene, end?: ChainEnd): Promise<void> {
+  const { server, repository } = scene;
+  server.publish("S", 1);
+  const { created, state } = server.streamInfo("S");
+  const sequence = state.last_seq;
+  const now = Date.now();
+  const content = Buffer.from(entryV2({ name: "S", sequence, time: BigInt(now) * 1_000_000n, payload: "payload" }));
+  const extent = { first: sequence, last: sequence, firstTime: now, messages: 1, bytes: content.length };
+  const number = sequence - scene.entry().lastSequence - 1;
+  const change = {
+    account: "APP",
+    stream: "S",
+    created,
+    chain: "chain",
+    number,
+    previous: scene.entry().takenAt,
+    after: sequence - 1,
+    came: sequences(sequence, sequence),
+    segments: [{ ...extent, content, name: repository.hash.ofSegment(content) }],
+    marks: [],
+    seen: { at: new Date().toISOString(), from: now, to: now, state, through: sequence, gone: new SequenceRanges() },
+    end,
+  };
+  const name = logName(now, "0000000a", number);
+  await scene.store.put(name, await sealLog(repository.keyRing, name, [change]));
+  scene.wait();
+}
+
+/** Resets S to the ten messages of its backup. */
+function rollBack({ server }: BackupScene): void {
+  const stream = server.stream("S");
+  stream.messages.length = 10;
+  stream.lastSequence = 10;
+  stream.lastTime = stream.messages[9]!.time;
+}
+
+/** Deletes the log, as retention eventually does, and counts the messages that packs have of a backup. */
+async function countWithoutLog(scene: BackupScene, place: StreamEntry["record"]): Promise<number> {
+  for (const { name } of await scene.store.list("log/")) await scene.store.delete(name);
+  const { segments } = await scene.repository.through(scene.store).readRecord(place);
+  for (const { pack } of segments) await scene.store.get(`packs/${pack}`);
+  return segments.reduce((sum, { messages }) => sum + messages, 0);
+}
+
+async function countPinned(scene: BackupScene): Promise<number> {
+  const [pin] = (await scene.record()).before;
+  return await countWithoutLog(scene, pin?.record ?? assert.fail("no backup is pinned"));
+}
+
+it("reports no loss while the server has the followed messages", async () => {
+  using scene = await BackupScene.start();
+  await publishFollowed(scene);
+  assert.deepEqual(await scene.backUp(), []);
+  assert.deepEqual(await scene.pins(), []);
+});
+
+const losses: Record<string, (scene: BackupScene) => void> = {
+  "a rollback to the last backup": rollBack,
+  "a purge": ({ server }) => server.purge("S"),
+  "a recreation": ({ server }) => server.create("S"),
+};
+for (const [name, lose] of Object.entries(losses)) {
+  it(`pins the followed messages after ${name}`, async () => {
+    using scene = await BackupScene.start({ S: { num_replicas: 3 } });
+    await publishFollowed(scene);
+    lose(scene);
+    assert.equal((await scene.backUp()).length, 1);
+    assert.equal(await countPinned(scene), 11);
+  });
+}
+
+it("keeps the followed messages of a deleted stream, including those logged during the run", async () => {
+  using scene = await BackupScene.start({ S: {}, OTHER: {} });
+  await publishFollowed(scene);
+  scene.duringBackup(async () => {
+    await publishFollowed(scene);
+    scene.server.streams.delete("S");
+  });
+  assert.deepEqual(await scene.backUp(), ["APP/S vanished"]);
+  assert.equal(await countWithoutLog(scene, scene.entry().record), 12);
+});
+
+for (const wentBack of [true, undefined] as const) {
+  it(`${wentBack ? "reports a rollback" : "ignores an interruption"} that only the follower saw`, async () => {
+    using scene = await BackupScene.start({ S: { max_msgs: 11 } });
+    await publishFollowed(scene, { reason: "ended", wentBack });
+    scene.server.publish("S", 11);
+    scene.server.purge("S", 11);
+    assert.equal((await scene.backUp()).length, wentBack ? 1 : 0);
+  });
+}
+
+for (const replicas of [1, 3]) {
+  it(`${replicas === 1 ? "trusts" : "ignores"} a rollback that only the listing of an R${replicas} stream shows`, async () => {
+    using scene = await BackupScene.start({ S: { num_replicas: replicas } });
+    const listing = { total: 1, streams: [scene.server.streamInfo("S")] };
+    await publishFollowed(scene);
+    scene.server.onRequest = (subject) => (subject === "STREAM.LIST" ? listing : undefined);
+    assert.equal((await scene.backUp()).length, replicas === 1 ? 1 : 0);
+  });
+}
+
+it("does not take a failed comparison for an intact stream", async () => {
+  using scene = await BackupScene.start({ S: {}, OTHER: {} });
+  await publishFollowed(scene);
+  rollBack(scene);
+  let failures = 1;
+  scene.server.onRequest = (subject) =>
+    subject === "STREAM.INFO.S" && failures-- > 0 ? apiFailure(400, 10003) : undefined;
+  await scene.backUp();
+  await scene.backUp();
+  assert.equal(await countPinned(scene), 11);
+});
+
+it("keeps the last backup while a restore is changing the stream", async () => {
+  using scene = await BackupScene.start();
+  const { takenAt } = scene.entry();
+  await publishFollowed(scene);
+  await using _notice = await announceRestore(scene.repository, { account: "APP", streams: ["S"], site: ["n1"] });
+  scene.server.purge("S");
+  assert.deepEqual(await scene.backUp(), []);
+  assert.equal(scene.entry().takenAt, takenAt);
+});
