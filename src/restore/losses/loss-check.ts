@@ -47,6 +47,9 @@ export class LossCheck implements LossReview {
     this.#startedAt = currentDate(job.context).toISOString();
   }
 
+  /**
+   * `isRecorded`: the result is stored in the repository. `ended.done` is set if the stream was created or replaced.
+   */
   async of(ended: EndedStream, isRecorded: boolean): Promise<ReviewedStream> {
     const { plan, sources } = ended;
     const origin = this.#findOrigin(ended);
@@ -54,6 +57,7 @@ export class LossCheck implements LossReview {
 
     const before = this.#streamBeforeRestore(ended);
     const openLosses = await this.#findOpenLosses(ended, origin, before);
+    // The older messages that a tail restore has left in the backup, if any.
     const history = await leftHistory(this.#job, ended);
     const comparer = new LossComparer(this.#job, ended, history);
     const losses = await comparer.compareAll(openLosses ?? [], before);
@@ -81,7 +85,8 @@ export class LossCheck implements LossReview {
     const records = losses.flatMap((loss) => comparer.toRecord(loss) ?? []);
     if (historyLoss) records.push(historyLoss);
     // The undo of a consumer restores no messages, so it reports only if it has come across a loss.
-    const isWorthReporting = !plan.merge?.moved?.isAlone || report.onlyInBackup.length > 0;
+    const isConsumerUndo = plan.merge?.moved?.isAlone === true;
+    const isWorthReporting = !isConsumerUndo || report.onlyInBackup.length > 0;
     return { report: isWorthReporting ? report : undefined, compared: this.#withLossTime(records, report) };
   }
 

@@ -25,7 +25,8 @@ type LossToCompare = Loss & { readonly isRead: boolean };
  * of an earlier point in time, or have to be counted on the server.
  *
  * A "cut" is the filter of a restore, by subject, sequence or time. A "tail" restore leaves out the oldest messages of a
- * backup, which are its "history".
+ * backup, which are its "history". A loss is identified by `backup`, the time of the last backup before it. `done` is
+ * set if the stream was created or replaced, `plan.merge` for a merge, and `plan.keys` for writes to a live bucket.
  */
 export class LossComparer {
   readonly #job: RestoreJob;
@@ -48,6 +49,7 @@ export class LossComparer {
     const givenUp = givenUpByTime({
       losses,
       chosenAt: wasSkipped ? undefined : findChosenTime(sources),
+      // The whole stream returns to the chosen time, unlike in a merge, which only adds what the stream had then.
       goesBack: !before || done !== undefined || Boolean(plan.keys?.to),
     });
     const cutHasEnd = this.#cut?.before !== undefined || this.#cut?.lastSequence !== undefined;
@@ -74,6 +76,7 @@ export class LossComparer {
   /** Undefined for a backup that was restored in full, because the record of the restore lists that anyway. */
   toRecord({ backup, states, verdict, missing, isRead, isOfTail }: ComparedLoss): ComparedBackup | undefined {
     if (verdict === "back" && !this.#job.choices.cut) return undefined;
+    // A record names backups by their times. A state from a continuous backup also names its base backup.
     const times = states.flatMap(({ entry }) => [entry.record.followed?.since ?? [], entry.takenAt].flat());
     const backups = [...new Set(times.filter((time) => time <= backup))];
     if (!missing || missing.count === 0) return { backups, missing: 0 };
@@ -89,14 +92,15 @@ export class LossComparer {
     };
   }
 
+  /** Counts the messages of a loss that are still missing. `isOfTail`: this restore left out that backup's history. */
   async #compare(
     loss: LossToCompare,
     { isAfterChosenEnd, isOnlyLoss }: { readonly isAfterChosenEnd: boolean; readonly isOnlyLoss: boolean },
   ): Promise<Pick<ComparedLoss, "missing" | "isOfTail">> {
     const { sources } = this.#ended;
     const { isRead, earlierTail } = loss;
-    // The tail of an earlier point in time leaves out the history of the last backup too.
-    const isOfTail = startOf(sources) > 0 && (isAfterChosenEnd || isBackupBefore(loss, sources[0] as BackupSource));
+    // That is the case for a tail of the loss's own backup, and also for a tail of an earlier point in time.
+    const isOfTail = startOf(sources) > 0 && (isAfterChosenEnd || coversBackupOf(loss, sources[0] as BackupSource));
     if (isOfTail && this.#history?.missing?.count) return { missing: this.#history.missing, isOfTail };
 
     let select = isAfterChosenEnd ? this.#upToChosenEnd() : undefined;
@@ -139,8 +143,9 @@ export class LossComparer {
   /** Neither a skipped stream nor the undo of a consumer gets any message from its sources. */
   #hasReadBackupOf(loss: Loss): boolean {
     const { plan, sources, done } = this.#ended;
-    const hasUsedSources = Boolean(done ?? plan.merge ?? plan.keys) && !plan.merge?.moved?.isAlone;
-    return hasUsedSources && sources.some((source) => isBackupBefore(loss, source));
+    const isConsumerUndo = plan.merge?.moved?.isAlone === true;
+    const hasUsedSources = Boolean(done ?? plan.merge ?? plan.keys) && !isConsumerUndo;
+    return hasUsedSources && sources.some((source) => coversBackupOf(loss, source));
   }
 
   /** Whether the restore has left out anything other than the messages after a chosen end. */
@@ -156,7 +161,7 @@ export class LossComparer {
 }
 
 /** Whether a source has every message of the last backup before a loss. */
-function isBackupBefore({ backup, states }: Loss, source: BackupSource): boolean {
+function coversBackupOf({ backup, states }: Loss, source: BackupSource): boolean {
   if (!(source instanceof RepositorySource) || source.state.seenUntil) return false;
   const { takenAt, record } = source.state.entry;
   // The backups of an unchanged stream share one record, but each has its own time.

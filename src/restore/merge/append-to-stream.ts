@@ -42,6 +42,7 @@ export async function appendToStream(
   const { info: before, reported: consumers } = planned.live as LiveHistory;
   const clock = clockOf(context);
   const started = clock.now();
+  // Unlike a swap, an append stages no archive on the server.
   await verifyCapacity(context, shared, before, { grows: append.bytes, stages: 0 });
 
   // An interrupted swap may have left a journal entry, or consumers on hold. The append replaces that swap.
@@ -92,6 +93,7 @@ async function saveBeforeAppend(
   { session, context, options: { repository, tool } }: RestoreJob,
   { config }: StreamInfo,
 ): Promise<{ readonly snapshot?: string; readonly notes?: readonly string[] }> {
+  // With `asOf`, the store is a read-only view of an earlier time.
   if (!repository || repository.store.asOf || !hasCapacityLimits(config)) return {};
   try {
     const live = [await session.api.streamInfo(config.name)];

@@ -38,11 +38,13 @@ interface MethodInput {
   readonly isBegun: boolean;
 }
 
+/** `alignment.newer.last` is the amount that a swap would add to the newest live sequences. */
 const renumbersLiveMessages = ({ live, merge }: PlannedMerge): boolean =>
   merge.alignment.newer.last > 0 && (live?.lastSequence ?? 0) > 0;
 
 function findAppendObstacle({ live, unfinished, moved }: PlannedMerge): Refusal | undefined {
-  if (!moved) return live && streamRefusal(live.info, Boolean(unfinished?.saved.length));
+  const hasSavedStream = Boolean(unfinished?.saved.length);
+  if (!moved) return live && streamRefusal(live.info, hasSavedStream);
   return {
     code: "append",
     text: `${formatConsumerNames(moved.moves)} would skip messages, because an append cannot rewind consumers`,
@@ -91,6 +93,7 @@ export function chooseMergeMethod(
   if (append && refusals.length === 0) {
     const planned = withPlan(swap, appendPlan(plan, append, live, choices));
     const hasWork = planned.prepared.plan.action === "merge";
+    // `work` covers only the swap, which the append replaces.
     return { ...planned, work: "none", renumbering: undefined, append: hasWork ? append : undefined };
   }
   // An explicit request for an append never falls back to a swap.
@@ -111,7 +114,7 @@ export function chooseMergeMethod(
 /** An interrupted swap can be cancelled as long as it has not saved the stream. */
 function cancelWarnings({ unfinished, prepared }: PlannedMerge, { withOrigins }: Choices): string[] {
   if (!unfinished || unfinished.saved.length > 0) return [];
-  // The restore of a whole site repeats its warnings at the end, when this one would be stale.
+  // The restore of a whole site (`withOrigins`) repeats its warnings at the end, when this one would be stale.
   if (withOrigins) return [];
   const cancel = shellCommand`relight undo ${prepared.plan.stream} --cancel`;
   return [`consumers are still blocked by an unfinished undo. To cancel the undo instead: ${cancel}`];

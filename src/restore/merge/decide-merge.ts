@@ -2,7 +2,10 @@ import type { Holder } from "../../jetstream/name-holder.ts";
 
 /** The input of `decideMerge`: what a run has observed of one stream, its backups and its journal entry. */
 export interface MergeSituation {
-  /** What has the stream's name. `stage` is set while a swap keeps publishers away from it. */
+  /**
+   * What has the stream's name. `stage` is set while a swap keeps publishers out: `blocked` for the original stream,
+   * and `restored` for the rebuilt one until it is opened.
+   */
   readonly holder: Holder;
   /** A stream exists and its messages must be kept. A half-restored stream does not count. */
   readonly isLive: boolean;
@@ -57,7 +60,8 @@ export function mayBeConsumed(situation: Omit<MergeSituation, "seemsConsumed">):
   if (holder.stage === "restored" && lacking.consumers > 0) return false;
   // A blocked stream shows that an interrupted merge found a loss. Later deliveries must not hide that.
   if (note) return holder.stage !== "blocked";
-  // Messages that were gone before a later backup can have reached a consumer only through a restore.
+  // If a later backup already lacked the messages, workers cannot have consumed them since,
+  // unless a restore put them back.
   return !backupsShowLoss || isRestored;
 }
 
@@ -74,6 +78,7 @@ export function decideMerge(situation: MergeSituation): MergeDecision {
 
 function decideOutcome(situation: MergeSituation): MergeDecision["outcome"] {
   const { holder, isLive, note, lacking, reachesBackups, seemsConsumed, isBucket } = situation;
+  // A bucket that an interrupted merge has saved needs no gap, because its last sequence is known.
   if (!isLive) return isBucket && !note?.hasSaved ? "lost-with-gap" : "lost";
   if (seemsConsumed && mayBeConsumed(situation)) return "consumed";
   // A server that has lost its client during a restore may have all messages, but not the consumers.

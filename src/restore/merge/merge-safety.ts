@@ -11,8 +11,12 @@ import { SafetyBackups } from "../journal/safety/safety-backups.ts";
 import { type SwapSafety, safetyInRepository } from "../swap/swap-safety.ts";
 
 /**
- * The repository that takes the safety backups of a job's merges. Undefined: they go into directories, because there is
- * none, or it cannot be written and the user has named a directory. Throws the repository's read errors.
+ * The repository for the safety backups and the journal of a job's merges. Undefined means that they go into
+ * directories instead, in these cases:
+ * - The job has no repository, or only a read-only view of it at an earlier time (`asOf`).
+ * - The repository rejects writes, the operator has named a directory, and no interrupted merge depends on it.
+ *
+ * Throws the repository's read errors.
  */
 export async function safetyRepository(
   { options: { repository }, choices }: RestoreJob,
@@ -20,15 +24,21 @@ export async function safetyRepository(
 ): Promise<Repository | undefined> {
   const { safetyDirectory, dryRun } = choices;
   if (!repository || repository.store.asOf) return undefined;
-  if (safetyDirectory === undefined || dryRun || (await ifWritable(tryWriting(repository)))) return repository;
+  const mayFallBack = safetyDirectory !== undefined && !dryRun;
+  if (!mayFallBack) return repository;
+  const isWritable = await ifWritable(tryWriting(repository));
+  if (isWritable) return repository;
+  // Only the repository's journal knows what an interrupted merge has saved, so that merge must resume there.
+  return (await hasInterruptedMerge(repository, sources)) ? repository : undefined;
+}
+
+async function hasInterruptedMerge(repository: Repository, sources: PlanInput["sources"]): Promise<boolean> {
   const reports = await listReports(repository);
   const notes = unfinishedMerges(
     await readMergeReports(repository, reports),
     await readRestores(repository, { reports }),
   );
-  // Only the repository's journal knows what such a merge has saved.
-  const isBegun = [...notes.values()].some(({ stream }) => sources.some((source) => source.stream === stream));
-  return isBegun ? repository : undefined;
+  return [...notes.values()].some(({ stream }) => sources.some((source) => source.stream === stream));
 }
 
 /** A dry run must not pass where the first write of the real run would fail. Throws STORE_DENIED, FILE_SYSTEM. */
@@ -40,16 +50,19 @@ export async function requireSafetyInDryRun({ choices, results }: RestoreJob, re
   });
 }
 
-/** No store tells its permissions, so this writes an empty note and deletes it. */
+/** Stores do not report their permissions, so this writes an empty journal entry and deletes it. */
 async function tryWriting(repository: Repository): Promise<void> {
   const { name } = await writeMergeNotes(repository, []);
   await repository.store.delete(name).catch(() => {});
 }
 
-/** In the repository, or else in directories with their notes on this host. Throws the repository's read errors. */
+/**
+ * Opens the journal and the location for safety backups. It prefers those that the job's caller has supplied, then the
+ * repository, and then directories with a journal on this host. Throws the repository's read errors.
+ */
 export async function mergeSafety(
   job: RestoreJob,
-  ground: PlanInput,
+  input: PlanInput,
   repository: Repository | undefined,
 ): Promise<SwapSafety> {
   const { session, place, options } = job;
@@ -57,10 +70,13 @@ export async function mergeSafety(
   if (job.mergeSafety) return job.mergeSafety;
   if (repository) return await safetyInRepository(session, repository, tool);
   const safety = new SafetyBackups([inDirectories(session, { tool, place })]);
-  return { journal: new HostJournal(ground.pending), safety };
+  return { journal: new HostJournal(input.pending), safety };
 }
 
-/** For the first write of a merge. Pure. */
+/**
+ * Suggests a safety directory after a denied write. It says that nothing was changed, so use it only before a swap.
+ * Pure.
+ */
 export function withReadOnlyHint(error: RelightError): RelightError {
   if (!isRelightError(error, "STORE_DENIED", "FILE_SYSTEM")) return error;
   const hint = `If the repository is read-only, pass ${Flag.safetyDir} with a directory for the safety backup.`;

@@ -31,16 +31,28 @@ export interface MergeStepsOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What the newer history of a step is. `last`: the live stream, or the lack of one. */
+/**
+ * The newer side of a step. The steps run in this order:
+ * - `backup`: the next backup.
+ * - `saved`: the safety backup of an interrupted merge.
+ * - `last`: the live stream, or an empty history if the stream is missing.
+ */
 export type Step = "backup" | "saved" | "last";
 
 /**
- * Merges the histories of one stream, oldest first, so that the result fits the streams that it copies and that copy it.
- * Its fields say what it has found so far. Its methods throw RESTORE_REFUSED, and what the sources throw.
+ * Merges the histories of one stream, oldest first. A history is the content of a backup or of the live stream, and
+ * each step merges the result so far (`older`) with the next one (`newer`).
+ *
+ * If both use the same sequences for different messages, the newer messages are renumbered. For example, a backup has 1
+ * to 100 and the recreated stream has 1 to 5, which become 101 to 105: a shift of 100. The result must stay consistent
+ * with the stream's "relatives": its origins, and the copies that mirror or source it.
+ *
+ * The public fields accumulate over the steps. The methods throw RESTORE_REFUSED, and the errors of the sources.
  */
 export class MergeSteps {
   /** Set if the live stream's messages get other sequences. */
   renumbering: Renumbering | undefined;
+  /** The lost messages that were found in a mirror or origin instead of a backup. */
   readonly taken: Extended["taken"][number][] = [];
   /** The last sequence of the first backup that has messages which the next one lacks. */
   endBeforeLoss: number | undefined;
@@ -49,9 +61,10 @@ export class MergeSteps {
   readonly warnings: string[] = [];
   /** False: the stream is still copying what its backup has, so the plan is outdated once it has copied more. */
   isSettled = true;
-  /** Twins have the sequences of before a step that moved messages. */
-  #hasMoved = false;
-  #movesBackup = false;
+  /** An earlier step has shifted the sequences of either side. */
+  #hasRenumbered = false;
+  /** All steps so far were between backups, and one of them has renumbered messages. */
+  #hasRenumberedBackup = false;
   readonly #session: Session;
   readonly #options: MergeStepsOptions;
 
@@ -60,7 +73,7 @@ export class MergeSteps {
     this.#options = options;
   }
 
-  /** A history of a copy, in the sequences that its origins have after their merges. */
+  /** Applies the renumbering of the origins to a history of their copy. Returns the same object if there is none. */
   async following(history: History): Promise<History> {
     const { config, relatives } = this.#options;
     const moved = new Map(
@@ -82,50 +95,77 @@ export class MergeSteps {
     return merged;
   }
 
-  async find(given: History, newer: History, step: Step, options: MergeOptions = {}): Promise<Merge> {
+  /** Runs one step: finds what `mergedSoFar` has and `newer` lacks, and the sequences of both in the result. */
+  async find(mergedSoFar: History, newer: History, step: Step, options: MergeOptions = {}): Promise<Merge> {
     const { config, live, relatives, until, consumers, keepOrder, signal } = this.#options;
-    const twins = twinsOf(this.#session, { config, older: given, newer }, relatives, signal);
-    const { history: older, taken } = await extendByTwins(given, newer, this.#hasMoved ? [] : twins, {
+    // A twin is a mirror, or the origin of a mirror. It may have lost messages that no backup has. It is usable only
+    // until a step renumbers messages, because it keeps the original sequences.
+    const twins = twinsOf(this.#session, { config, older: mergedSoFar, newer }, relatives, signal);
+    const { history: older, taken } = await extendByTwins(mergedSoFar, newer, this.#hasRenumbered ? [] : twins, {
       ...options,
       until,
       staysWithin: step !== "last",
     });
     this.taken.push(...taken);
-    const merging = { ...options, consumers, keepOrder, signal, after: await this.#after(older, newer, step, options) };
-    const merge = await this.#withoutDoubles(await findMerge(older, newer, merging), newer, merging);
+
+    const after = await this.#lastReservedSequence(older, newer, step, options);
+    const merging = { ...options, consumers, keepOrder, signal, after };
+    const merge = await this.#withoutDuplicates(await findMerge(older, newer, merging), newer, merging);
     const olderShift = merge.alignment.older.last;
-    const shift = merge.alignment.newer.last;
-    // Backups of a mirror may move to where the live one has their messages, but nowhere else.
-    const moves =
-      step === "last" && !live ? this.#movesBackup : step !== "backup" && newer.sequences.count > 0 && shift > 0;
-    if (config.mirror && moves) throw cannotMove(config, merge);
-    this.#movesBackup = step === "backup" && (this.#movesBackup || (newer.sequences.count > 0 && shift > 0));
+    const newerShift = merge.alignment.newer.last;
+    const renumbersNewer = newer.sequences.count > 0 && newerShift > 0;
+    if (config.mirror && this.#renumbersResult(step, renumbersNewer)) throw mirrorRenumberingError(config, merge);
+
+    this.#hasRenumberedBackup = step === "backup" && (this.#hasRenumberedBackup || renumbersNewer);
+    this.#hasRenumbered ||= newerShift + olderShift > 0;
     if (step === "backup" && merge.returning.count > 0) this.endBeforeLoss ??= older.lastSequence;
-    this.#hasMoved ||= shift + olderShift > 0;
-    if (shift > 0 && (step === "saved" || (step === "last" && live)))
-      this.renumbering ??= await renumberingOf(merge, newer);
-    // A stream that was set back may still be behind a copy.
-    const isAhead = step === "last" && !config.mirror && shift === 0;
-    return isAhead ? { ...merge, continuesAfter: highestSeen(relatives.copies, undefined) } : merge;
+    const isLiveOrSaved = step === "saved" || (step === "last" && live !== undefined);
+    if (newerShift > 0 && isLiveOrSaved) this.renumbering ??= await renumberingOf(merge, newer);
+
+    // After a rollback, new messages must not reuse sequences that a copy has seen. A shift has skipped those already.
+    const mayBeBehindCopies = step === "last" && !config.mirror && newerShift === 0;
+    return mayBeBehindCopies ? { ...merge, continuesAfter: highestSeen(relatives.copies, undefined) } : merge;
   }
 
-  /** Where the messages go that need new sequences: after all that a copy has seen, or can see until the swap. */
-  async #after(older: History, newer: History, step: Step, options: MergeOptions): Promise<number | undefined> {
+  /**
+   * Whether the restored stream would have renumbered messages, which a mirror must not. A renumbering between backups
+   * is provisional, because the live or saved stream may have the messages at the new sequences already.
+   */
+  #renumbersResult(step: Step, renumbersNewer: boolean): boolean {
+    if (step === "backup") return false;
+    const isStreamMissing = step === "last" && !this.#options.live;
+    return isStreamMissing ? this.#hasRenumberedBackup : renumbersNewer;
+  }
+
+  /**
+   * The sequence after which renumbered messages go: the highest that a copy has seen, or can see until the swap.
+   * Undefined if they can directly follow `older`, or if nothing is renumbered.
+   */
+  async #lastReservedSequence(
+    older: History,
+    newer: History,
+    step: Step,
+    options: MergeOptions,
+  ): Promise<number | undefined> {
     const { config, live, relatives, signal } = this.#options;
     if (config.mirror || relatives.copies.length + relatives.backedUp.length === 0) return undefined;
+    // `fork` is the first sequence of `newer` after the messages that both sides share.
     const { relation, fork } = await align(older, newer, options);
     if (relation === "continued") return undefined;
     if (live && step !== "last") {
-      // An earlier merge has placed them already, and the copies have moved on since.
-      const placed = await align(newer, live).catch(ignoreUnlessCancelled);
-      if (placed?.older.last) return placed.older.place(fork) - 1;
-      if ((await align(older, live).catch(ignoreUnlessCancelled))?.relation === "continued") return undefined;
-      // If the restore gave new times, the renumbered messages are known only by their place behind the old ones.
-      const behind = live.sequences.above(older.lastSequence);
-      const isMerged = async () =>
-        (await align(older, live, options).catch(ignoreUnlessCancelled))?.relation === "continued";
-      if (options.mayHaveNewTimes && behind.count > 0 && (await isMerged()))
-        return behind.first - 1 - (newer.sequences.above(fork - 1).first - fork);
+      // The live stream may be the result of an earlier merge of these two histories. That merge's sequences then
+      // apply, however far the copies have advanced since.
+      const newerInLive = await align(newer, live).catch(ignoreUnlessCancelled);
+      const earlierShifts = newerInLive?.older;
+      if (earlierShifts && earlierShifts.last > 0) return earlierShifts.place(fork) - 1;
+      if (await isContinuedBy(older, live)) return undefined;
+      // Both checks above match messages by timestamp. If that merge gave them new timestamps, the first live message
+      // after `older` is taken to be the first renumbered one.
+      const liveAfterOlder = live.sequences.above(older.lastSequence);
+      if (options.mayHaveNewTimes && liveAfterOlder.count > 0 && (await isContinuedBy(older, live, options))) {
+        const gapAtFork = newer.sequences.above(fork - 1).first - fork;
+        return liveAfterOlder.first - 1 - gapAtFork;
+      }
     }
     const lasts = [older.lastSequence, newer.lastSequence, live?.lastSequence ?? 0];
     const seen = Math.max(
@@ -133,12 +173,12 @@ export class MergeSteps {
       highestSeen(relatives.copies, undefined),
       await highestBackedUp(config.name, relatives, signal),
     );
-    // A copy may still have the first messages of the new stream, which need room too.
+    // A copy may still have the messages of a recreated stream from before `fork`, so reserve sequences for those too.
     return relation === "created-anew" ? seen + fork - 1 : seen;
   }
 
-  /** Leaves out of a backup what the stream has copied from its sources again. */
-  async #withoutDoubles(merge: Merge, newer: History, options: MergeOptions): Promise<Merge> {
+  /** A recreated stream copies from its sources again. This omits those messages from the ones to restore. */
+  async #withoutDuplicates(merge: Merge, newer: History, options: MergeOptions): Promise<Merge> {
     const { config, relatives, signal } = this.#options;
     const { older, returning, alignment } = merge;
     if (!config.sources?.length || returning.count === 0) return merge;
@@ -158,6 +198,12 @@ export class MergeSteps {
   }
 }
 
+async function isContinuedBy(older: History, live: History, options: MergeOptions = {}): Promise<boolean> {
+  const alignment = await align(older, live, options).catch(ignoreUnlessCancelled);
+  return alignment?.relation === "continued";
+}
+
+/** Describes a shift for the copies: sequences `first` to `last`, if stored at `since` or later, increase by `by`. */
 async function renumberingOf({ alignment }: Merge, newer: History): Promise<Renumbering> {
   const { firstMoved, last: by } = alignment.newer;
   const isWhole = alignment.relation === "created-anew" || firstMoved === 0;
@@ -168,7 +214,7 @@ async function renumberingOf({ alignment }: Merge, newer: History): Promise<Renu
 }
 
 /** A mirror must have the sequences of its origin. */
-function cannotMove({ name, mirror }: StreamConfig, { alignment }: Merge): RelightError {
+function mirrorRenumberingError({ name, mirror }: StreamConfig, { alignment }: Merge): RelightError {
   const context = { stream: name };
   if (alignment.relation === "went-back") {
     return new RelightError(

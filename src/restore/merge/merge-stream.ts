@@ -47,10 +47,12 @@ export async function mergeStream(
   const { session } = job;
   const clock = clockOf(context);
   const startedAt = clock.now();
+  // Each new plan replaces these two, so after the swap they describe what was actually restored.
   let planned = request.planned;
   let content = new MergedContent(session, planned);
   const currentOrder = ({ isBlocked }: { readonly isBlocked: boolean }): SwapOrder => ({
     work: planned.work,
+    // Unlike a replacement, a merge keeps the live messages.
     keeps: true,
     isContinued: planned.unfinished !== undefined,
     // A blocked stream gets no more messages, so it cannot outgrow its plan.
@@ -67,6 +69,7 @@ export async function mergeStream(
   const swapped = await new Swap(context, job, currentOrder({ isBlocked: false })).run();
 
   const { info, sent, workers } = swapped;
+  // Another process has completed the stream. Nothing is reported, but the watch on its consumers has to end.
   if (!info || planned.work === "none") {
     workers?.stop();
     await workers?.findings;
@@ -85,6 +88,7 @@ export async function mergeStream(
 
 /** A new plan gets the same checks as the first, because the swap deletes the live stream on the strength of it. */
 async function replan({ planAgain }: MergeRequest, previous: PlannedMerge, change: Change): Promise<PlannedMerge> {
+  // "foreign": another client has deleted, recreated or reconfigured the stream, so the operator must review it again.
   if (previous.live && change === "foreign") throw outdatedSwapError(previous.config.name);
   const planned = await planAgain(change);
   if (planned.prepared.plan.action === "refuse") throw refusal(planned.prepared);
@@ -149,12 +153,14 @@ function measureDowntime(request: MergeRequest, swapped: Swapped): Pick<Executed
  */
 function lastSequenceWithinPlan(planned: PlannedMerge, hasCopies: boolean): number | undefined {
   const { live, isSettled, renumbering } = planned;
+  // The stream is still sourcing messages that its backup has too, so each new one changes what must be restored.
   if (!isSettled) return live?.lastSequence;
   // Until the stream is blocked, its lower limits keep removing messages that the plan expects to stay.
   const raisesLimits =
     live && limitNames.some((name) => limitOf(live.info.config[name]) < limitOf(planned.config[name]));
   if (raisesLimits) return 0;
   const lastWithinLimits = live ? live.lastSequence + messagesThatFit(planned) : Number.POSITIVE_INFINITY;
+  // Beyond this sequence, a copy would see live messages at the sequences that are reserved for the renumbered ones.
   const lastRenumbered = hasCopies && renumbering ? renumbering.last : Number.POSITIVE_INFINITY;
   const last = Math.min(lastWithinLimits, lastRenumbered);
   return Number.isFinite(last) ? last : undefined;

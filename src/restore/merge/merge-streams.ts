@@ -45,6 +45,10 @@ export class StreamMerges implements Work {
   readonly #job: RestoreJob;
   readonly #target: RestoreTarget;
   readonly #swapJob: SwapJob & { readonly placeholders: Map<string, string> };
+  /**
+   * Coordinates origins with their mirrors and sources. Its `end` defers a callback until no copy needs the journal
+   * entry of the stream. A copy "is away" once it has been deleted ahead of its origin's swap.
+   */
   readonly #related: RelatedMerges;
   readonly #appends: EarlierAppends;
   readonly #planned: readonly PlannedMerge[];
@@ -61,6 +65,7 @@ export class StreamMerges implements Work {
     this.#planned = accepted;
   }
 
+  /** The plans that the operator has to confirm. */
   get asked(): readonly RestorePlan[] {
     return this.#planned.filter(hasWork).map(({ prepared }) => prepared.plan);
   }
@@ -246,11 +251,13 @@ export class StreamMerges implements Work {
       await verifyCapacity(this.#job.context, this.#swapJob, live.info, space);
     } catch (error) {
       await this.#swapJob.journal.withdraw(plan.stream);
+      // `stages` is the temporary disk space for the archive of a swap.
       const appendNeedsLess = space.stages > 0 || target.clustered;
       throw appendNeedsLess ? withAppendOffer(error, plan) : error;
     }
   }
 
+  /** Releases the consumers that an interrupted swap has left on hold. */
   async #releaseConsumers(plan: RestorePlan): Promise<void> {
     const { context, session } = this.#job;
     const { stream } = plan;

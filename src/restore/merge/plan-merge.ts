@@ -64,7 +64,9 @@ function planSwap(
   const prepared = prepareRestore(
     merged.source,
     { ...merged.description, config: currentConfig },
+    // Where the archive would count against the quota too, a missing stream gets its max_bytes after its messages.
     live ? target : asTight(target, config),
+    // The merge has applied the filter to the backups already, and it must not apply to live messages.
     { ...options, cut: undefined },
     { copies: [], inUse: withWorkers(live?.reported ?? [], facts.now) },
   );
@@ -102,6 +104,7 @@ function planSwap(
 function withOutcome({ difference, isPublished }: MergeFacts, outcome: MergeDecision["outcome"]): Merge {
   if (outcome === "lost") return difference;
   if (outcome === "lost-with-gap") return withGap(difference, isPublished);
+  // The merge is complete, or the jobs were consumed: restore no messages (`returning`) or consumers (`comingBack`).
   return { ...difference, returning: new SequenceRanges(), comingBack: new Set(), unacknowledged: new Map() };
 }
 

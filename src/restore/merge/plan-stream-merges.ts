@@ -94,6 +94,7 @@ function resultWithoutExecution(planned: PlannedMerge, { dryRun }: Choices): Str
   const { plan } = planned.prepared;
   const { stream, action } = plan;
   if (action === "refuse") return { stream, status: "refused", plan, error: refusal(planned.prepared) };
+  // Its action is "skip", but its result depends on whether the consumers can be released.
   if (needsOnlyRelease(planned) && !dryRun) return undefined;
   if (action === "skip") return { stream, status: "skipped", plan };
   return dryRun ? { stream, status: "planned", plan, isVerified: false } : undefined;
@@ -106,6 +107,8 @@ export const needsOnlyRelease = ({ prepared, append, live }: PlannedMerge): bool
 /** How a merge is scheduled among the others. */
 export function mergeTask({ options }: RestoreJob, planned: PlannedMerge, target: RestoreTarget): Task {
   const { config, live, prepared } = planned;
+  // `tight` is set if the storage quota has dictated an order. Otherwise, a missing stream that will reserve space with
+  // max_bytes goes after the others, because a restore can use only unreserved space.
   const isOrderedByQuota = target.tight !== undefined;
   const chosenPriority = options.priority?.(prepared.source) ?? 0;
   return {

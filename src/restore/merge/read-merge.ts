@@ -84,6 +84,7 @@ export async function readMerge(
     hasReceipts: appends?.receipts !== undefined,
     isAppendBegun,
     warnings: await readSwapWarnings(session, live, situation),
+    // A stream that this run has deleted ahead of its origin has a journal entry too, but was not interrupted.
     interrupted: options.elsewhere?.wasTakenAway(stream) ? undefined : order.unfinished,
     now: clockOf(options).now(),
   };
@@ -103,6 +104,7 @@ async function readSides(
   const olderSide = await readOlderSide(session, order, liveSide, options);
 
   const currentConfig = findCurrentConfig(order, liveSide, olderSide.older);
+  // `newer` is `live` itself, unless the stream is missing or has to follow the renumbering of an origin.
   const newer = live ? await olderSide.steps.following(live) : noHistory(currentConfig);
   // An append keeps the limits of the live stream, except that it can lift max_age.
   const limits = raisedLimits(options.append ? { liftMaxAge: options.liftMaxAge } : options);
@@ -177,12 +179,14 @@ async function findMissing(
   { appends, isRestored }: EarlierRestores,
   options: PlanMergeOptions,
 ): Promise<Merge> {
-  // The undo of a consumer has the live stream on both sides.
+  // The undo of a consumer has the live stream on both sides. `isPublished`: the stream is restored by publishing, which
+  // gives messages new timestamps and starts consumers at their ack floors.
   if (older === live) return { ...emptyMerge(live), startsAtFloors: isPublished };
   // A point in time asks for everything that the stream had then, including parts that were restored before.
   const parts = options.bucket?.to ? [] : repositoryStates(backups).flatMap(({ restoredParts = [] }) => restoredParts);
   const merge = await steps.find(older, newer, "last", {
-    // With saved streams, the backups are filtered already. Filtering again would drop live messages.
+    // If an interrupted merge has saved the stream, `older` has the filtered backups plus the saved live messages.
+    // Filtering again would drop some of the latter.
     select: hasSaved ? undefined : options.cut?.select,
     leaveOut: (history, lacking, alignment) =>
       findOmittedMessages(options, session, { older: history, lacking, alignment, live, appends, parts }),

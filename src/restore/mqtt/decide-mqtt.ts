@@ -20,7 +20,12 @@ export interface MqttCase {
 }
 
 export interface MqttDecision {
-  /** Why none of the wanted streams is restored. */
+  /**
+   * Why the wanted streams are refused, except for those in `begun`:
+   * - `merge`: a stream would get two histories.
+   * - `part`: MQTT is in use, and only some of its streams would be restored.
+   * - `connected`: clients with clean sessions are connected.
+   */
   readonly refusal?: "merge" | "part" | "connected" | undefined;
   /** The streams that a merge skips. The server has deliberately deleted the backed-up messages that they lack. */
   readonly skipped: readonly string[];

@@ -15,7 +15,7 @@ const reasons = {
   connected: "MQTT clients are connected, and the server would delete restored sessions when the clients disconnect",
 } as const;
 
-/** Only the last of several streams gets the steps. Pure. */
+/** Pass `backup` only for the last refused stream. Its hint lists the steps, and the others refer to it. Pure. */
 export function mqttRefusal(reason: NonNullable<MqttDecision["refusal"]>, backup: MqttBackup | undefined): Refusal {
   return {
     code: "mqtt",
@@ -50,5 +50,5 @@ export const restartFault = (isClustered: boolean): Fault => ({
     " A device that connects before the restart can corrupt the restored sessions. If any device did, block MQTT connections and replace the streams again.",
 });
 
-/** Streams that were deleted from a running server leave no sign of that. */
+/** For when MQTT seems unused. If its streams were deleted, a server may still cache their state without any sign. */
 export const restartNote = "restart every server that an MQTT client has connected to since its last restart";

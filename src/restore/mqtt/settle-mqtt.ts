@@ -74,6 +74,7 @@ async function findMixedStreams(
   losses: readonly MqttLoss[],
 ): Promise<string[]> {
   const isMixed = async (stream: string, backups: readonly BackupSource[]): Promise<boolean> => {
+    // `missing` lists streams that exist but do not respond. They cannot be compared, so assume the worst.
     if (target.missing.includes(stream)) return true;
     const live = targetStreams(target).byName.get(stream);
     if (!live) return await spanRecreation(backups);
@@ -101,6 +102,7 @@ async function differsFromChosenBackup(backups: readonly BackupSource[], live: S
   );
 }
 
+/** Whether the stream was recreated between any two of the backups. */
 async function spanRecreation(backups: readonly BackupSource[]): Promise<boolean> {
   const records = await Array.fromAsync(backups, (source) =>
     source instanceof RepositorySource ? source.repository.readRecord(source.state.entry.record) : undefined,

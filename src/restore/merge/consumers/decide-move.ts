@@ -3,6 +3,11 @@ import type { ConsumerConfig, ConsumerInfo } from "../../../jetstream/api-types.
 import type { ConsumerMove } from "../../../repository/restores/consumer-move.ts";
 import { findRewindReason, type GoBackReason } from "../../../source/merge/rewind-reason.ts";
 
+// A "move" gives a consumer the position that it should have. For example, a consumer acknowledged 1 to 40 and was
+// deleted. Its successor started at 61 and has acknowledged up to 70, so 41 to 60 are a "gap". There are two remedies:
+// - Rewind the consumer to 40, which repeats 61 to 70. A reset by the server can do that, and so can a swap.
+// - Leave it at 70 and mark the gap as pending, so that the server redelivers only that. This takes a swap.
+
 /**
  * The lifetime of one consumer under the name. A consumer that was deleted and created again has several. Each has
  * acknowledged the messages in the range (`after`, `position`].
@@ -18,6 +23,7 @@ export interface Tenure {
 
 /** The input of `decideMove`. */
 export interface MoveSituation {
+  /** `time`: the operator has asked to replay from a point in time. Any other cause is a lost position. */
   readonly cause: ConsumerMove["cause"];
   /** The messages of the stream. */
   readonly sequences: SequenceRanges;
@@ -30,6 +36,7 @@ export interface MoveSituation {
   readonly config: ConsumerConfig;
   /** The lowest position that a server-side reset can reach. Undefined if no reset is possible. */
   readonly resetsFrom: number | undefined;
+  /** The operator prefers duplicates to out-of-order delivery, which rules out redeliveries. */
   readonly keepOrder: boolean;
   /** Set if a swap cannot mark single messages as pending, and so has to rewind the consumer. */
   readonly noRedeliveries: GoBackReason | undefined;
@@ -111,7 +118,8 @@ export function decideMove(situation: MoveSituation, gaps: SequenceRanges): Move
   const { way, because, avoidsReset, redelivers } = chooseMethod(situation, progress, gaps);
   const effects = predictEffects(situation, progress, redelivers);
 
-  // Unless the consumer is rewound, it keeps whatever progress it makes until the move.
+  // Unless the consumer is rewound, it keeps whatever progress it makes until the move. `kept` then has its minimum
+  // position, and the messages to redeliver.
   const isForward = gaps.count === 0 && passed.count === 0 && !isAhead && situation.cause !== "time";
   const lastAcknowledged = acknowledged.intersection(situation.sequences).last;
   const least = redelivers ? Math.max(lastAcknowledged, gaps.last) : position;
@@ -153,6 +161,8 @@ function measureProgress(situation: MoveSituation, gaps: SequenceRanges): Progre
   const acknowledged = findAcknowledged(situation);
   const outstanding = gaps.union(sequences.above(lastReached(situation)));
   const beforeOutstanding = outstanding.count > 0 ? outstanding.first - 1 : lastSequence;
+  // The floor goes just before the first gap. Without gaps it goes to the last ack, but never past an outstanding
+  // message.
   const position = gaps.count > 0 ? gaps.first - 1 : Math.min(acknowledged.last, beforeOutstanding);
 
   const aboveFloor = aboveLiveFloor(situation);
@@ -193,11 +203,14 @@ function chooseMethod(situation: MoveSituation, progress: Progress, gaps: Sequen
   const { position, repeated, isAhead, needsMove } = progress;
   const obstacle = whyNoRedeliveries(situation, gaps);
   const canRedeliver = !obstacle && !isAhead;
+  // Only the out-of-order acks of former consumers count against a reset. If the consumer could stay where it is, a
+  // reset must not repeat any of them.
   const maxAcksAboveFloor = Math.max(0, ...former.map(({ aboveFloor }) => aboveFloor?.maxCount ?? 0));
   const toleratedRepeats = needsMove ? maxRepeatsOfReset : 0;
   const prefersSwap = canRedeliver && Math.min(repeated.count, maxAcksAboveFloor) > toleratedRepeats;
   const canReset = resetsFrom !== undefined && position >= resetsFrom;
   if (canReset && !prefersSwap) return { way: "reset", avoidsReset: false, redelivers: false };
+  // A rewind that repeats nothing needs no redeliveries.
   if (repeated.count === 0) return { way: "swap", avoidsReset: false, redelivers: false };
   return { way: "swap", because: obstacle, avoidsReset: canReset, redelivers: canRedeliver };
 }
@@ -242,6 +255,7 @@ export function lastUndelivered(
 
 function whyNoRedeliveries(situation: MoveSituation, gaps: SequenceRanges): GoBackReason | undefined {
   const { config, keepOrder, noRedeliveries } = situation;
+  // This checks only the consumer's settings, the size of the gaps and `keepOrder`. `noRedeliveries` covers the stream.
   const noDoubts = { startsAtFloors: false, isNew: false, mayBePurged: false, mayGetLateAcks: false };
   return findRewindReason({ ...noDoubts, config, pending: gaps.count, keepOrder }) ?? noRedeliveries;
 }

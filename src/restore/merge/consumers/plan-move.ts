@@ -30,9 +30,12 @@ export interface MoveContext {
   /** Maps the sequences of the live stream to those of `stream`. */
   readonly shifts: Pick<Shifts, "place" | "last">;
   readonly consumers: readonly ConsumerInfo[];
-  /** Undefined if the stream is swapped anyway, or the operator has asked for a swap. */
+  /**
+   * The server's version, if a reset is allowed. Undefined if the stream is swapped anyway, or the operator wants that.
+   */
   readonly version: ServerVersion | undefined;
   readonly keepOrder: boolean;
+  /** Set if a swap cannot mark single messages as pending, and so has to rewind the consumer. */
   readonly noRedeliveries: GoBackReason | undefined;
   readonly signal: AbortSignal | undefined;
 }
@@ -92,7 +95,7 @@ export async function planMove(undo: ConsumerUndo, context: MoveContext): Promis
   const isWithinStream = live !== undefined && live.delivered <= stream.lastSequence;
   const changesNothing = count("missed") + count("again") + count("skipped") === 0;
   const hasNothingToReplay = isToTime && info !== undefined && isUnchanged(latest, info);
-  const liveRepeats = live ? live.delivered - live.position : 0;
+  const liveAboveFloor = live ? live.delivered - live.position : 0;
   return {
     way: isWithinStream && (changesNothing || hasNothingToReplay) ? "none" : decision.way,
     move: {
@@ -106,7 +109,8 @@ export async function planMove(undo: ConsumerUndo, context: MoveContext): Promis
       kept,
       missed: count("missed"),
       again: count("again"),
-      unsure: Math.min(count("unsure"), maxDeliveries(former) + liveRepeats),
+      // Possible duplicates cannot outnumber the deliveries that may have happened.
+      unsure: Math.min(count("unsure"), maxDeliveries(former) + liveAboveFloor),
       skipped: count("skipped"),
       gone: Math.max(decision.gone.count, countDroppedBacklog(former, stream)),
       mayBeFewerGone: isFiltered || former.some(({ backlog }) => backlog),
@@ -117,7 +121,10 @@ export async function planMove(undo: ConsumerUndo, context: MoveContext): Promis
   };
 }
 
-/** Each former consumer records how its successor started. The successor of the last one is the live consumer. */
+/**
+ * A tenure is the range of sequences that one consumer of this name has acknowledged. Each former consumer records how
+ * its successor started, and the successor of the last one is the live consumer.
+ */
 async function readTenures(
   former: readonly FormerConsumer[],
   live: LiveConsumer | undefined,
@@ -178,6 +185,8 @@ async function readFormerTenure(
   const { stream } = context;
   // After a rollback, new messages reuse sequences. An old position is valid only for messages that the backup saw.
   const lastBackedUp = await lastBefore(stream, (parseRfc3339(consumer.lastTime ?? "") ?? 0n) + 1n);
+  // A consumer that is "ahead" of a rolled-back stream is still running. Any other tenure had ended by the time its
+  // successor was created, or a backup detected the lost position.
   const endTime = consumer.cause === "ahead" ? undefined : parseRfc3339(consumer.next?.created ?? consumer.foundAt);
   const reached = endTime === undefined ? stream.lastSequence : await lastBefore(stream, endTime);
   return {

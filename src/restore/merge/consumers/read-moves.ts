@@ -36,6 +36,7 @@ export function readMoves(input: MovesInput, options: MoveOptions): Promise<Plan
     : planSkippingConsumers(input, options);
 }
 
+/** The result has `isAlone` set: such an undo only moves consumers, and restores no messages. */
 async function planNamedConsumers(
   consumer: ConsumerUndo,
   input: MovesInput,
@@ -76,6 +77,10 @@ function swapContext({ merge, live }: MovesInput, stream: MoveContext["stream"],
   };
 }
 
+/**
+ * Why the swap cannot mark single messages as pending. `restore`: it can only create consumers at their ack floors.
+ * `late-acks`: after renumbering, a late ack of a live message would hit the restored one with that sequence.
+ */
 function findRedeliveryObstacle({ startsAtFloors, alignment }: Merge): MoveContext["noRedeliveries"] {
   if (startsAtFloors) return "restore";
   const renumbersLiveMessages = alignment.newer.last > 0;

@@ -43,6 +43,7 @@ export async function resetConsumer(
   if (isMissing !== wasMissing) throw outdatedSwapError(stream);
 
   if (isMissing) return await recreateAtPosition(context, api, current, move);
+  // With `kept`, the move only advances the consumer to `kept.least`. Past that, a reset would rewind it.
   if (kept && live.delivered.stream_seq >= kept.least) {
     return [`consumer "${name}" had already reached the target position and was not reset`];
   }

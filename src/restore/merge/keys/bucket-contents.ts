@@ -19,7 +19,10 @@ export interface BucketOrigin {
   readonly subjects?: number | undefined;
   /** Set if the bucket was restored before the moment: its last sequence after that restore, including any gap. */
   readonly restoredThrough?: number | undefined;
-  /** Entries up to this time, in nanoseconds since 1970, count as later than the moment: a restore has brought them. */
+  /**
+   * Set if a restore followed the moment. Entries up to this time, in nanoseconds since 1970, count as after the
+   * moment: the restore may have added them, so their timestamps do not prove that the bucket had them then.
+   */
   readonly since?: bigint | undefined;
   /** It was read after the moment, so no write from before the moment has a higher sequence. */
   readonly isAfterMoment?: boolean | undefined;
@@ -31,8 +34,8 @@ export interface BucketOrigin {
 
 /** A filter that limits which keys one pass keeps in memory. */
 export interface KeptKeys {
-  /** Gets each message in order, and must answer alike for all of one key. `isLater`: it is after the moment. */
-  keeps(message: PassingMessage, isLater: boolean): boolean;
+  /** Whether to keep a message. It is called for each one in order, and must answer alike for all entries of a key. */
+  keeps(message: PassingMessage, isAfterMoment: boolean): boolean;
   /** How many keys it has not kept. */
   readonly leftOut?: number;
 }
@@ -40,6 +43,7 @@ export interface KeptKeys {
 /** The entries of a live bucket or of a backup. Memory grows with the keys that are kept, not with their values. */
 export class BucketContents {
   readonly origin: BucketOrigin;
+  /** The newest entry of each key: a value, or a delete marker, which has no fingerprint. */
   readonly newest = new Map<string, BucketEntry>();
   /** The newest entries that are not after the moment. Without a moment, it is `newest`. */
   readonly atMoment: Map<string, BucketEntry>;
@@ -47,7 +51,7 @@ export class BucketContents {
   readonly beforeDeletion = new Map<string, BucketEntry>();
   /** The last delete marker of each key, even if a value has followed it. */
   readonly lastMarker = new Map<string, BucketEntry>();
-  /** The number of chunks, by nuid. */
+  /** The number of chunks by nuid, which is the id that the chunks of one object share. */
   readonly chunks = new Map<string, number>();
   /** The nuids of objects that Relight has replaced or deleted. */
   readonly replaced = new Set<string>();
@@ -73,10 +77,10 @@ export class BucketContents {
   /** Takes the messages in ascending order, and keeps none of their bytes. A chunk needs no payload. */
   add(passing: PassingMessage): void {
     const { sequence, time } = passing;
-    const isLater = this.#moment !== undefined && (time > this.#moment || time <= (this.origin.since ?? -1n));
+    const isAfterMoment = this.#moment !== undefined && (time > this.#moment || time <= (this.origin.since ?? -1n));
     this.sequences.append(sequence);
-    if (isLater) this.firstLater = Math.min(this.firstLater, sequence);
-    if (this.#kept?.keeps(passing, isLater) === false) {
+    if (isAfterMoment) this.firstLater = Math.min(this.firstLater, sequence);
+    if (this.#kept?.keeps(passing, isAfterMoment) === false) {
       if (time > this.lastWrite) this.lastWrite = time;
       return;
     }
@@ -96,7 +100,7 @@ export class BucketContents {
       this.lastMarker.set(entry.name, entry);
     }
     this.newest.set(entry.name, entry);
-    if (!isLater) this.atMoment.set(entry.name, entry);
+    if (!isAfterMoment) this.atMoment.set(entry.name, entry);
     const replaced = entry.object && fieldOf(message.headers, replacesHeader);
     if (replaced) this.replaced.add(replaced);
   }

@@ -41,7 +41,7 @@ export function keyStart(subject: Uint8Array): number | undefined {
   return bucketEnd > keyPrefix.length && bucketEnd < subject.length - 1 ? bucketEnd + 1 : undefined;
 }
 
-/** The nuid of the object that a subject has the chunks of. */
+/** The id (nuid) of the object that a chunk belongs to. Undefined if the subject is not that of a chunk. */
 export const nuidOf = (subject: string): string | undefined => /^\$O\.[^.]+\.C\.(.+)$/s.exec(subject)?.[1];
 
 /** Undefined for chunks, and for messages that are no part of a bucket. Pure. */

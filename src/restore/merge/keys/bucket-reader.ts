@@ -36,7 +36,7 @@ export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "on
 interface ReaderOptions extends KeysOptions {
   readonly stream: string;
   readonly kind: BucketKind;
-  /** More backups from around a mass deletion. */
+  /** Extra backups from around a mass deletion. They supply its delete markers, and values for the deleted keys. */
   readonly evidenceBackups: readonly BucketBackup[];
   /** `to` in nanoseconds since 1970. */
   readonly moment: bigint | undefined;
@@ -45,7 +45,9 @@ interface ReaderOptions extends KeysOptions {
 type BackupContents = Map<BucketContents, BackupSource>;
 
 interface BucketReading extends Pick<KeysSituation, "live" | "info" | "settled" | "markers"> {
+  /** The contents of `backups`. */
   readonly sources: BackupContents;
+  /** The contents of `evidenceBackups`. */
   readonly evidence: BackupContents;
   readonly mirrors: Map<BucketContents, StreamInfo>;
   /** Downstream streams with newer writes that the plan does not use. */
@@ -86,12 +88,13 @@ export class BucketReader {
     let bucket = await this.#readStream(stream, comparison?.comparing("live"));
 
     const { settled, differing, markers } = comparison?.conclude() ?? {};
-    if (comparison && differing?.all) {
+    if (comparison && differing && differing.all > 0) {
       const onlyDiffering = (): KeptKeys => comparison.differing();
       this.#memory.keys = differing.all;
       sources = await this.#readBackups(onlyDiffering);
       evidence = await this.#readEvidence(onlyDiffering);
       mirrors = await this.#readMirrors(mirrorChoice, onlyDiffering);
+      // If the bucket has none of the differing keys, the empty result of its first pass is already correct.
       if (differing.live > 0) {
         const infoInFirstPass = bucket.info;
         bucket = await this.#readStream(stream, onlyDiffering());
@@ -133,7 +136,8 @@ export class BucketReader {
     const after = moment ?? lastBackedUp;
     if (backups.length === 0) return { names: [], after, ignoredCopies: [] };
 
-    // A mirror has the markers of a mass deletion too, and `to` and `select` ask for the backup's values.
+    // Mirrors supply values only if the latest ones are wanted: `to`, `select` and a backup of another installation ask
+    // for the backup's values. After a mass deletion a mirror is of no use, because it has copied the deletions.
     const wantsLatest = !to && !select && !deletions?.length && !isForeign;
     // A mirror that serves the bucket's reads has to be reverted to the point in time as well.
     const mustBeReverted = ({ config }: StreamInfo): boolean =>
@@ -141,6 +145,7 @@ export class BucketReader {
     const names = copiesWithLaterWrites(stream, streams, after)
       .filter((copy) => isExactMirror(copy) && (wantsLatest || mustBeReverted(copy)))
       .map(({ config }) => config.name);
+    // The restore may overwrite newer values in the copies that supply none, so the plan warns about those.
     const earliest = moment !== undefined && moment < lastBackedUp ? moment : lastBackedUp;
     const newerCopies = copiesWithLaterWrites(stream, streams, earliest);
     return { names, after, ignoredCopies: newerCopies.filter((copy) => !wantsLatest || !isExactMirror(copy)) };
@@ -154,6 +159,7 @@ export class BucketReader {
     return new Map(mirrors.map(({ contents, info }) => [contents, info]));
   }
 
+  /** Reads the bucket or a mirror. `after`: only writes after this time, in nanoseconds since 1970. Default: all. */
   async #readStream(
     name: string,
     filter: KeptKeys | undefined,

@@ -61,13 +61,14 @@ export class BucketWriter {
    */
   async writeEntry(tail: string, headers: Uint8Array, payload: Uint8Array): Promise<NotWritten> {
     const subject = this.#entryPrefix + tail;
+    // An attempt without a reply may have been stored. One that the server rejected as busy was not.
     let mayBeStored = false;
-    let isBusy = false;
+    let wasRejectedAsBusy = false;
     // After a timeout, the conflicting revision may be this very write.
     const resolveConflict = async (): Promise<NotWritten> =>
       mayBeStored && (await this.#isLast(subject, payload)) ? undefined : changedMeanwhile;
     const write = async (): Promise<NotWritten> => {
-      isBusy = false;
+      wasRejectedAsBusy = false;
       // With a strict mirror, a lookup replaces the condition that the key is new.
       const unconditional = this.#options.hasStrictMirror ? withoutExpectingNew(headers) : undefined;
       if (unconditional && (await getMessage(this.#api, this.#info.config.name, { last_by_subj: subject }))) {
@@ -78,12 +79,12 @@ export class BucketWriter {
         return await resolveConflict();
       }
       if (!error || !busyCodes.includes(error.err_code)) return toFailure(error);
-      isBusy = true;
+      wasRejectedAsBusy = true;
       throw new RelightError("TIMEOUT", `the server is still busy: ${error.description}`);
     };
     const isRetryable = (error: unknown): boolean => {
       if (!isRelightError(error, ...unknownOutcomeCodes) || this.#api.connection.isClosed()) return false;
-      mayBeStored ||= !isBusy;
+      mayBeStored ||= !wasRejectedAsBusy;
       return true;
     };
     return await retry(this.#context, timings.election, write, isRetryable);

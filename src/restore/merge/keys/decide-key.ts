@@ -47,11 +47,16 @@ function valueToRestore(wanted: OldEntry | undefined, { to, live }: KeysSituatio
   return hadExpired && !isStillStored ? undefined : wanted;
 }
 
+/**
+ * `old` is the value that the key should have, if any. An entry without a fingerprint is a delete marker. `bring-back`
+ * restores a key that has no value, and `change-back` overwrites a live value.
+ */
 function chooseAction(key: string, old: OldEntry | undefined, history: KeyHistory, situation: KeysSituation): Action {
   const current = situation.live.newest.get(key);
   const hasValue = current?.fingerprint !== undefined;
   const mayOverwrite = situation.to !== undefined || wasRolledBack(current, history.wanted.get(key)?.entry, situation);
   if (!old) {
+    // The key was purged from the bucket, but a mirror serves it until it receives a delete marker.
     if (history.onlyInMirrors.has(key)) return "delete";
     if (!hasValue) return "absent";
     return mayOverwrite ? "delete" : "newer";
@@ -61,7 +66,8 @@ function chooseAction(key: string, old: OldEntry | undefined, history: KeyHistor
     // A purge can remove the chunks of an object and leave its metadata.
     return situation.live.isWhole(current) ? "unchanged" : restoreUnlessExpired(old, situation);
   }
-  if (!mayOverwrite && !history.deleted.has(current)) return "newer";
+  const isDeletedByAccident = history.deleted.has(current);
+  if (!mayOverwrite && !isDeletedByAccident) return "newer";
   return hasValue ? "change-back" : restoreUnlessExpired(old, situation);
 }
 
@@ -90,12 +96,13 @@ function classifySkipped(key: string, action: Skipped, history: KeyHistory, { li
   return isStateKnown && current?.fingerprint !== valueBeforeLoss ? "rewritten" : action;
 }
 
+/** Why a planned change must not or cannot be made. Undefined if it can go ahead. */
 function findReasonAgainst(
   write: KeyWrite,
   { gap, deleted }: KeyHistory,
   situation: KeysSituation,
 ): string | undefined {
-  // An unknown write may have given any key its value, so no key is deleted while there is a gap.
+  // A gap means that some writes before the point in time are unknown. They may have set any key, so none is deleted.
   if (gap && !write.old) {
     return gap.isBeforeBackups
       ? "no backup is old enough to contain the value"

@@ -19,9 +19,14 @@ interface ClassifiedKey {
   readonly deletion: DetectedDeletion;
 }
 
+/** If several mass deletions classify the same key, the highest rank wins. */
 const causeRank: Readonly<Record<MarkerCause, number>> = { unrelated: 0, uncertain: 1, accident: 2 };
 
-/** The keys that the mass deletions of a plan took, by name. */
+/**
+ * Knows which keys were removed by a mass deletion (the "accident"), and which the application deleted on purpose. Each
+ * mass deletion was detected in the sequence range (`after`, `upTo`]. It may have begun as early as `earliest`, and may
+ * have continued past `upTo`.
+ */
 export class DeletedByAccident {
   readonly #deletions: readonly DetectedDeletion[];
   readonly #keys = new Map<string, ClassifiedKey>();
@@ -67,6 +72,7 @@ export class DeletedByAccident {
   warnings(planned: readonly PlannedKey[], kind: BucketKind): readonly string[] {
     const hasMarkers = this.#deletions.some(({ after, upTo }) => upTo > after);
     const restored = planned.filter(({ action }) => action === "bring-back");
+    // Revision 0 means that the live bucket has no entry for the key.
     const undated = restored.filter(({ key, revision }) => revision === 0 && !this.#keys.has(key));
     const continued = restored.flatMap(({ key }) => {
       const { marker, deletion } = this.#keys.get(key) ?? {};
@@ -97,11 +103,14 @@ export class DeletedByAccident {
   }
 }
 
-/** The last delete marker of each key in any of the places. Pure. */
-export function lastMarkers(places: readonly BucketContents[], hadValue: (name: string) => boolean): DeleteMarker[] {
+/** The last delete marker of each key in any of the contents. Pure. */
+export function lastMarkers(
+  allContents: readonly BucketContents[],
+  hadValue: (name: string) => boolean,
+): DeleteMarker[] {
   const markers = new Map<string, DeleteMarker>();
-  for (const place of places) {
-    for (const [name, { sequence, time }] of place.lastMarker) {
+  for (const contents of allContents) {
+    for (const [name, { sequence, time }] of contents.lastMarker) {
       if (sequence <= (markers.get(name)?.sequence ?? 0)) continue;
       markers.set(name, { name, sequence, timeMs: Number(time / 1_000_000n), hadValue: hadValue(name) });
     }

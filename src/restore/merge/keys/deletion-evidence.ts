@@ -52,7 +52,10 @@ export async function findDeletionEvidence(
   return { deletions, backups: extra.map((source) => ({ source })) };
 }
 
-/** A loss without markers may be the start of a deletion that continues with markers. Pure. */
+/**
+ * A loss without markers may be the start of a deletion that continues with markers. Returns an empty range at the end
+ * of the last backup before the loss, so that the markers after it are examined. Pure.
+ */
 export function deletionAfterLoss(backups: readonly BucketBackup[]): readonly DetectedDeletion[] {
   const states = backups.flatMap(({ source, isAfterLoss }) => {
     if (!(source instanceof RepositorySource)) return [];
@@ -70,6 +73,7 @@ async function* entriesIn(repository: Repository, snapshots: readonly SnapshotNa
   }
 }
 
+/** The first backup after `start` that reaches `sequence`. */
 async function firstBackupThrough(
   repository: Repository,
   snapshots: readonly SnapshotName[],
@@ -83,7 +87,10 @@ async function firstBackupThrough(
   return undefined;
 }
 
-/** Walks back from `start` for about an hour, while each backup has new delete markers. */
+/**
+ * Finds the backup from before the deletions began. It walks back from `start` for about an hour, while each backup has
+ * new delete markers. Undefined if that leads to no earlier backup.
+ */
 async function backupBeforeDeletions(
   repository: Repository,
   snapshots: readonly SnapshotName[],
@@ -96,7 +103,7 @@ async function backupBeforeDeletions(
     if (entry.lastSequence === oldest.lastSequence) continue;
     const previous = await repository.readRecord(entry.record).catch(unlessUnreadable);
     if (!previous) break;
-    // Deletions that were a loss of their own have been undone or released, or are still open.
+    // Stop at an earlier loss, such as a reported fall in the key count. It is undone or released separately.
     const followsLoss =
       record.keyLevel?.fall?.isReported || record.before.some(({ takenAt }) => takenAt >= previous.takenAt);
     if (followsLoss || deletionsAfter(record.segments, record.live, previous.through) === 0) break;

@@ -35,7 +35,10 @@ const minPauseMs = 5 * 60_000;
 
 /**
  * Finds which keys a mass deletion took, by name and by the server's times of their markers. A backup only counts keys,
- * so new keys can hide the start or the end of a deletion from it. Pure.
+ * so new keys can hide the start or the end of a deletion from it.
+ *
+ * The longest run of bulk deletions in the detected range is taken as the accident. The markers before and after it are
+ * classified by how closely they follow its pace. Pure.
  */
 export function classifyMarkers(
   markers: readonly DeleteMarker[],
@@ -46,17 +49,21 @@ export function classifyMarkers(
   const detected = sorted.filter(({ sequence }) => sequence > after && sequence <= upTo);
   const later = sorted.filter(({ sequence }) => sequence > upTo);
   if (detected.length === 0) {
-    // If its markers are gone, nothing shows when the deletion ended. If it never had any, only bulk can continue it.
-    const suspects = upTo > after ? later : inBatches(withValue(later), minBatchMs);
+    // If the deletion's markers were removed, nothing shows when it ended, so every later marker is suspect. After a
+    // loss that left no markers, only deletions in bulk are.
+    const hadMarkers = upTo > after;
+    const suspects = hadMarkers ? later : inBatches(withValue(later), minBatchMs);
     return new Map(suspects.map((marker) => [marker, "uncertain"]));
   }
 
   const paceMs = medianBatchMs(withValue(detected));
-  const batchMs = Math.max(minBatchMs, maxSlowdown * paceMs);
-  const pauseMs = Math.max(minPauseMs, batchMs);
-  const bulk = new Set([earlier, withValue(detected), withValue(later)].flatMap((group) => inBatches(group, batchMs)));
+  const maxBulkBatchMs = Math.max(minBatchMs, maxSlowdown * paceMs);
+  const pauseMs = Math.max(minPauseMs, maxBulkBatchMs);
+  const bulk = new Set(
+    [earlier, withValue(detected), withValue(later)].flatMap((group) => inBatches(group, maxBulkBatchMs)),
+  );
   const detectedBulk = detected.filter((marker) => bulk.has(marker));
-  const run = detectedBulk.length > 0 ? largestRun(detectedBulk, Math.max(hourMs, batchMs)) : detected;
+  const run = detectedBulk.length > 0 ? largestRun(detectedBulk, Math.max(hourMs, maxBulkBatchMs)) : detected;
   const startMs = (run[0] as DeleteMarker).timeMs;
   const endMs = (run.at(-1) as DeleteMarker).timeMs;
   const accident = { startMs, endMs, paceMs, pauseMs, bulk };
@@ -108,6 +115,7 @@ function* classifyLater(markers: readonly DeleteMarker[], accident: Accident): C
 function* classifyEarlier(markers: readonly DeleteMarker[], accident: Accident): Classified {
   const { paceMs, pauseMs, bulk } = accident;
   let { startMs } = accident;
+  // Bulk deletions before a pause may be an earlier part of the accident, so they extend the uncertain period.
   let bulkStartMs = startMs;
   for (const marker of markers.toReversed()) {
     if (startMs - marker.timeMs <= paceMs) {

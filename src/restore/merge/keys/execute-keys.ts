@@ -157,7 +157,7 @@ function awaitsDecision({ stream, kind, keys }: KeysPlan): RelightError | undefi
   );
 }
 
-/** Whether a mirror of the account would test the writes' conditions again. Throws what listing the streams throws. */
+/** Whether a mirror would recheck the expected revision of each write. Throws what listing the streams throws. */
 export async function hasStrictMirror(api: JetStreamApi, stream: string): Promise<boolean> {
   if (!versionRules(api.serverVersion).mirrorTestsExpectations) return false;
   const { streams = [] } = (await api.streams().catch(ignoring("PERMISSION_DENIED"))) ?? {};

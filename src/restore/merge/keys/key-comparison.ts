@@ -10,28 +10,44 @@ import { userHeaders } from "./entry-headers.ts";
 import type { KeysSituation } from "./keys-situation.ts";
 import { RewrittenKeys } from "./rewritten-keys.ts";
 
-/** The flags of a key. "Old" is its newest entry in the backups, and "live" its newest one in the bucket. */
+/** Where entries are read from. The live bucket must be scanned last, because it is compared with the others. */
+type EntrySource =
+  /** A backup, unless it is known to follow the loss. */
+  | "backup"
+  /** A backup from after the loss. */
+  | "later backup"
+  /** An extra backup from around a mass deletion. Only its delete markers matter here. */
+  | "evidence"
+  | "mirror"
+  | "live";
+
+/**
+ * The flags of a key. They describe three of its entries, each of which is a value or a delete marker:
+ * - Wanted: the candidate for a restore, which is the newest entry in the backups and mirrors. With a point in time, it
+ *   is the newest up to that time, and may also come from the live bucket's history.
+ * - Before the loss: the newest entry in the sources of the type "backup".
+ * - Live: the newest entry in the bucket.
+ */
 const Has = {
-  old: 1,
-  oldValue: 2,
-  live: 4,
+  wantedEntry: 1,
+  wantedValue: 2,
+  liveEntry: 4,
   liveValue: 8,
-  /** The live entry has the old value. For a point in time, it must also be the same revision. */
-  sameValue: 16,
-  /** The old entry is later than the live one. */
-  laterBackup: 32,
+  /** The live entry has the wanted checksum. For a point in time, it must also be the same revision. */
+  sameAsWanted: 16,
+  /** The live entry is older than the wanted one, as after a server has returned with an old disk. */
+  rolledBack: 32,
   /** Only the full history can decide: a deletion may be undone, times are out of order, or a mirror is newer. */
   doubt: 64,
-  /** The result: the plan must look at it. */
+  /** The result of the first pass: the second pass must keep the key's entries. */
   difference: 128,
-  /** The newest entry before the loss is a value, and the live entry has that value. */
+  /** The entry before the loss is a value. */
   valueBeforeLoss: 256,
+  /** The live entry has that value. */
   sameAsBeforeLoss: 512,
-  /** Any backup before the loss has a value for it. */
-  hadValue: 1024,
+  /** Any revision before the loss is a value, even if a delete marker followed it. */
+  anyValueBeforeLoss: 1024,
 } as const;
-
-type Origin = "backup" | "later backup" | "evidence" | "mirror" | "live";
 
 /** What the comparison needs of one message. */
 interface Revision extends Pick<PassingMessage, "sequence" | "time"> {
@@ -50,66 +66,76 @@ export interface ComparedKeys {
 }
 
 /**
- * Finds the keys of a KV bucket that may need a write, so that a plan for millions of keys fits in memory. The first
- * pass sees each backup, then each mirror, then the live bucket. The second keeps the entries of only the keys that
- * differ, for `planKeys`. A "reading" is one pass over one of those origins.
+ * Finds the keys of a KV bucket that may need a write, so that a plan for millions of keys fits in memory:
+ * 1. The first pass scans each source through `comparing`, which records only flags and checksums.
+ * 2. `conclude` counts the keys that need no write, and flags the others.
+ * 3. The second pass scans the sources through `differing`, which keeps the flagged keys' entries for `planKeys`.
  *
- * Each key is a row number in typed arrays, which takes about 50 bytes plus its name.
+ * In the methods, `key` is a row number in typed arrays. A key takes about 50 bytes plus its name. `to` is the point in
+ * time ("the moment") to revert to. Without it, only lost keys are restored.
  */
 export class KeyComparison implements Disposable {
   readonly #situation: Pick<KeysSituation, "to" | "deletions" | "isForeign" | "selection">;
   readonly #keys = new SubjectTable();
   #flags = new Uint16Array(256);
-  #oldSequence = new Float64Array(256);
-  #oldTime = new BigInt64Array(256);
-  #oldChecksum = new Uint32Array(256);
+  #wantedSequence = new Float64Array(256);
+  #wantedTime = new BigInt64Array(256);
+  #wantedChecksum = new Uint32Array(256);
   #checksumBeforeLoss = new Uint32Array(256);
-  /** The readings that have given the old entry, and that have last seen the key. They count from 1. */
-  #oldReading = new Uint16Array(256);
-  #lastReading = new Uint16Array(256);
-  #readings = 0;
+  /** The scan that supplied the wanted entry. Scans are numbered from 1. */
+  #wantedScan = new Uint16Array(256);
+  /** The scan that last saw the key, so that each scan counts a key only once. */
+  #lastScan = new Uint16Array(256);
+  #scanCount = 0;
+  /** The last delete marker of each key since the first mass deletion began. */
   readonly #lastMarkers = new Map<number, Pick<DeleteMarker, "sequence" | "timeMs">>();
 
   constructor(situation: Pick<KeysSituation, "to" | "deletions" | "isForeign" | "selection">) {
     this.#situation = situation;
   }
 
-  /** The filter for the first pass over one origin. It keeps no entry. */
-  comparing(origin: Origin): KeptKeys {
+  /** The filter for the first pass over one source. It keeps no entry. */
+  comparing(source: EntrySource): KeptKeys {
     const { to, deletions = [] } = this.#situation;
+    // Without mass deletions this is Infinity, so no marker is recorded.
     const deletionsStart = Math.min(...deletions.map(({ after, earliest = after }) => earliest));
-    // The live history supplies old values only for a point in time.
-    const suppliesOldValues = origin !== "evidence" && (origin !== "live" || to !== undefined);
-    return this.#reading((key, reading, message, isLater) => {
+    // The live history supplies wanted entries only for a point in time.
+    const suppliesWanted = source !== "evidence" && (source !== "live" || to !== undefined);
+    return this.#startScan((key, scan, message, isAfterMoment) => {
       const revision = toRevision(message);
       const { sequence, time, isMarker } = revision;
       if (isMarker && sequence > (this.#lastMarkers.get(key)?.sequence ?? deletionsStart)) {
         this.#lastMarkers.set(key, { sequence, timeMs: Number(time / 1_000_000n) });
         this.#setFlag(key, Has.doubt);
       }
-      if (!isMarker && origin === "backup") this.#setFlag(key, Has.hadValue);
-      if (isLater && origin === "mirror") this.#setFlag(key, Has.doubt);
-      if (!isLater && suppliesOldValues) this.#recordOld(key, revision, reading, origin);
-      if (origin === "live") this.#recordLive(key, revision);
+      if (!isMarker && source === "backup") this.#setFlag(key, Has.anyValueBeforeLoss);
+      if (isAfterMoment && source === "mirror") this.#setFlag(key, Has.doubt);
+      if (!isAfterMoment && suppliesWanted) this.#recordWanted(key, revision, scan, source);
+      if (source === "live") this.#recordLive(key, revision);
       return false;
     });
   }
 
-  #recordOld(key: number, { sequence, time, isMarker, checksum }: Revision, reading: number, origin: Origin): void {
-    const oldTime = this.#oldTime[key] as bigint;
-    const isNewer = time > oldTime || (time === oldTime && sequence > (this.#oldSequence[key] as number));
-    if (this.#hasFlag(key, Has.old) && !isNewer) {
-      // Within one origin, this means that the timestamps are out of order.
-      if (this.#oldReading[key] === reading) this.#setFlag(key, Has.doubt);
+  #recordWanted(
+    key: number,
+    { sequence, time, isMarker, checksum }: Revision,
+    scan: number,
+    source: EntrySource,
+  ): void {
+    const wantedTime = this.#wantedTime[key] as bigint;
+    const isNewer = time > wantedTime || (time === wantedTime && sequence > (this.#wantedSequence[key] as number));
+    if (this.#hasFlag(key, Has.wantedEntry) && !isNewer) {
+      // Within one source, this means that the timestamps are out of order.
+      if (this.#wantedScan[key] === scan) this.#setFlag(key, Has.doubt);
       return;
     }
-    this.#setFlag(key, Has.old);
-    this.#setFlag(key, Has.oldValue, !isMarker);
-    this.#oldSequence[key] = sequence;
-    this.#oldTime[key] = time;
-    this.#oldChecksum[key] = checksum;
-    this.#oldReading[key] = reading;
-    if (origin === "backup") {
+    this.#setFlag(key, Has.wantedEntry);
+    this.#setFlag(key, Has.wantedValue, !isMarker);
+    this.#wantedSequence[key] = sequence;
+    this.#wantedTime[key] = time;
+    this.#wantedChecksum[key] = checksum;
+    this.#wantedScan[key] = scan;
+    if (source === "backup") {
       this.#setFlag(key, Has.valueBeforeLoss, !isMarker);
       this.#checksumBeforeLoss[key] = checksum;
     }
@@ -117,14 +143,15 @@ export class KeyComparison implements Disposable {
 
   #recordLive(key: number, { sequence, time, isMarker, checksum }: Revision): void {
     const { to, isForeign } = this.#situation;
-    const oldSequence = this.#oldSequence[key] as number;
-    const oldTime = this.#oldTime[key] as bigint;
-    const isSameRevision = sequence === oldSequence && time === oldTime;
-    this.#setFlag(key, Has.live);
+    const wantedSequence = this.#wantedSequence[key] as number;
+    const wantedTime = this.#wantedTime[key] as bigint;
+    const isSameRevision = sequence === wantedSequence && time === wantedTime;
+    this.#setFlag(key, Has.liveEntry);
     this.#setFlag(key, Has.liveValue, !isMarker);
     // Without a point in time the key is left alone either way, so a checksum collision can only change a count.
-    this.#setFlag(key, Has.sameValue, checksum === this.#oldChecksum[key] && (!to || isSameRevision));
-    this.#setFlag(key, Has.laterBackup, !isForeign && sequence < oldSequence && time < oldTime);
+    this.#setFlag(key, Has.sameAsWanted, checksum === this.#wantedChecksum[key] && (!to || isSameRevision));
+    // The revisions of backups from another installation cannot be compared with the live ones.
+    this.#setFlag(key, Has.rolledBack, !isForeign && sequence < wantedSequence && time < wantedTime);
     this.#setFlag(key, Has.sameAsBeforeLoss, !isMarker && checksum === this.#checksumBeforeLoss[key]);
   }
 
@@ -144,22 +171,22 @@ export class KeyComparison implements Disposable {
     const differing = { all: 0, live: 0 };
     const rewritten = new RewrittenKeys();
     for (let key = 0; key < this.#keys.size; key++) {
-      if (!this.#hasFlag(key, Has.old | Has.live | Has.doubt)) continue;
+      if (!this.#hasFlag(key, Has.wantedEntry | Has.liveEntry | Has.doubt)) continue;
       if (!selection.isAll && !selection.has(this.#keys.text(key))) continue;
       const outcome = classifyKey(this.#flags[key] as number, to !== undefined);
       if (outcome === "differs") {
         this.#setFlag(key, Has.difference);
         differing.all++;
-        if (this.#hasFlag(key, Has.live)) differing.live++;
+        if (this.#hasFlag(key, Has.liveEntry)) differing.live++;
       } else if (outcome === "rewritten") {
         rewritten.add(this.#keys.text(key));
         settled.newer++;
-      } else if (outcome) {
+      } else if (outcome !== "absent") {
         settled[outcome]++;
       }
     }
     const markers = Array.from(this.#lastMarkers, ([key, marker]) => {
-      const hadValue = this.#hasFlag(key, Has.hadValue);
+      const hadValue = this.#hasFlag(key, Has.anyValueBeforeLoss);
       return { ...marker, name: this.#keys.text(key), hadValue };
     });
     return { settled: { ...settled, ...rewritten.field }, differing, markers };
@@ -167,45 +194,53 @@ export class KeyComparison implements Disposable {
 
   /** The filter for the second pass. It ignores keys that were created since the first. */
   differing(): KeptKeys {
-    return this.#reading((key) => this.#hasFlag(key, Has.difference));
+    return this.#startScan((key) => this.#hasFlag(key, Has.difference));
   }
 
   /** Frees the columns explicitly, because the contents that were read keep a reference to the comparison. */
   [Symbol.dispose](): void {
     this.#keys.free();
     this.#lastMarkers.clear();
-    freeColumns(this.#flags, this.#oldSequence, this.#oldTime, this.#oldChecksum, this.#oldReading, this.#lastReading);
+    freeColumns(
+      this.#flags,
+      this.#wantedSequence,
+      this.#wantedTime,
+      this.#wantedChecksum,
+      this.#wantedScan,
+      this.#lastScan,
+    );
     freeColumns(this.#checksumBeforeLoss);
   }
 
-  #reading(keeps: (key: number, reading: number, ...entry: Parameters<KeptKeys["keeps"]>) => boolean): KeptKeys {
-    const reading = ++this.#readings;
-    const kept = {
+  /** The filter for one scan of a source. `visit` gets each entry with its row, and returns whether to keep it. */
+  #startScan(visit: (key: number, scan: number, message: PassingMessage, isAfterMoment: boolean) => boolean): KeptKeys {
+    const scan = ++this.#scanCount;
+    const filter = {
       leftOut: 0,
-      keeps: (...[message, isLater]: Parameters<KeptKeys["keeps"]>): boolean => {
+      keeps: (message: PassingMessage, isAfterMoment: boolean): boolean => {
         const { subject } = message;
         const start = keyStart(subject);
         if (start === undefined) return false;
         const key = this.#keys.number(subject, start, subject.length - start);
         if (key === this.#flags.length) this.#grow();
-        const isKept = keeps(key, reading, message, isLater);
-        if (!isKept && this.#lastReading[key] !== reading) kept.leftOut++;
-        this.#lastReading[key] = reading;
+        const isKept = visit(key, scan, message, isAfterMoment);
+        if (!isKept && this.#lastScan[key] !== scan) filter.leftOut++;
+        this.#lastScan[key] = scan;
         return isKept;
       },
     };
-    return kept;
+    return filter;
   }
 
   #grow(): void {
     const size = 2 * this.#flags.length;
     this.#flags = grown(this.#flags, new Uint16Array(size));
-    this.#oldSequence = grown(this.#oldSequence, new Float64Array(size));
-    this.#oldTime = grown(this.#oldTime, new BigInt64Array(size));
-    this.#oldChecksum = grown(this.#oldChecksum, new Uint32Array(size));
+    this.#wantedSequence = grown(this.#wantedSequence, new Float64Array(size));
+    this.#wantedTime = grown(this.#wantedTime, new BigInt64Array(size));
+    this.#wantedChecksum = grown(this.#wantedChecksum, new Uint32Array(size));
     this.#checksumBeforeLoss = grown(this.#checksumBeforeLoss, new Uint32Array(size));
-    this.#oldReading = grown(this.#oldReading, new Uint16Array(size));
-    this.#lastReading = grown(this.#lastReading, new Uint16Array(size));
+    this.#wantedScan = grown(this.#wantedScan, new Uint16Array(size));
+    this.#lastScan = grown(this.#lastScan, new Uint16Array(size));
   }
 }
 
@@ -215,16 +250,34 @@ function toRevision({ sequence, time, headers, payload }: PassingMessage): Revis
   return { sequence, time, isMarker, checksum: crc32(payload, hasHeaders ? crc32(userHeaders(headers)) : 0) };
 }
 
-/** Undefined: the key neither had a value nor has one. It must agree with `planKeys` unless it answers "differs". */
-function classifyKey(
-  flags: number,
-  isPointInTime: boolean,
-): "differs" | "unchanged" | "newer" | "rewritten" | undefined {
+/** Every outcome but `differs` is final, and must equal what `decideKey` would return for the key. */
+type Outcome =
+  /** It may need a write. */
+  | "differs"
+  /** It has no value, and should have none. */
+  | "absent"
+  | "unchanged"
+  /** It was written after the backup, and is left alone. */
+  | "newer"
+  /** Like `newer`, and it had another value before the loss. The report names these keys. */
+  | "rewritten";
+
+function classifyKey(flags: number, isPointInTime: boolean): Outcome {
   const has = (flag: number): boolean => (flags & flag) > 0;
-  if (has(Has.doubt) || has(Has.laterBackup)) return "differs";
-  if (!isPointInTime && has(Has.valueBeforeLoss) && has(Has.live) && !has(Has.sameAsBeforeLoss)) return "rewritten";
-  if (!has(Has.oldValue) && !has(Has.liveValue)) return undefined;
-  if (has(Has.oldValue) && has(Has.liveValue) && has(Has.sameValue))
-    return isPointInTime || has(Has.valueBeforeLoss) ? "unchanged" : "newer";
-  return has(Has.live) && !isPointInTime ? "newer" : "differs";
+  // In these cases even a key with a live entry may need a write, which the rules below would miss.
+  if (has(Has.doubt) || has(Has.rolledBack)) return "differs";
+
+  const isAbsent = !has(Has.wantedValue) && !has(Has.liveValue);
+  const hasWantedValue = has(Has.wantedValue) && has(Has.liveValue) && has(Has.sameAsWanted);
+  if (isPointInTime) {
+    if (isAbsent) return "absent";
+    return hasWantedValue ? "unchanged" : "differs";
+  }
+
+  // Only lost keys are restored, so a key with a live entry needs no write. It remains to decide how it is counted.
+  if (!has(Has.liveEntry)) return isAbsent ? "absent" : "differs";
+  // This rule comes first: if a backup after the loss has the rewrite, the key would look absent or unchanged.
+  if (has(Has.valueBeforeLoss) && !has(Has.sameAsBeforeLoss)) return "rewritten";
+  if (isAbsent) return "absent";
+  return hasWantedValue && has(Has.valueBeforeLoss) ? "unchanged" : "newer";
 }

@@ -69,7 +69,10 @@ function supersedes(entry: BucketEntry, previous: OldEntry | undefined): boolean
   return entry.sequence > previous.entry.sequence || !previous.from.isWhole(previous.entry);
 }
 
-/** Gives each key of a mass deletion its last value before that, which a history or another backup may have. */
+/**
+ * Updates `wanted` with the last value that each key had before a mass deletion. That value may be an older revision
+ * behind a delete marker, or be in one of the extra backups from around the deletion (`evidence`).
+ */
 function addValuesBeforeDeletion(
   wanted: Map<string, OldEntry>,
   situation: KeysSituation,

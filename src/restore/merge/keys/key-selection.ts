@@ -25,6 +25,7 @@ export class KeySelection {
     return this.#tests.size === 0;
   }
 
+  /** Whether the name is selected. It also records which patterns have matched, for `refusal`. */
   has(name: string): boolean {
     let isSelected = this.isAll;
     for (const [pattern, test] of this.#tests) {

@@ -15,7 +15,8 @@ export interface MomentGap {
 /**
  * Checks whether the bucket's state at a point in time is fully known. The last backup before that time is the base.
  * Every sequence from the base up to the first write after that time must be in a backup or in the live history.
- * Returns undefined if that holds. `backups`: oldest first. Pure.
+ * Returns undefined if that holds. `backups`: oldest first. `isRestoredSince`: the live bucket was rebuilt after
+ * that time. Pure.
  */
 export function momentGap(
   backups: readonly BucketContents[],
@@ -25,9 +26,11 @@ export function momentGap(
 ): MomentGap | undefined {
   if (backups.some(({ origin }) => origin.isOfMoment)) return undefined;
   const base = backups.findLast((backup) => canBeBase(backup, to));
-  const since = base?.origin.takenAt && `after the backup of ${timeText(base.origin.takenAt)}`;
+  const since = base?.origin.takenAt;
+  const period = since ? `after the backup of ${timeText(since)}` : "before the oldest backup";
 
-  // Sequences are comparable only within one incarnation of the bucket. A restore changes the creation time too.
+  // Sequences are comparable only within one incarnation of the bucket. The creation time identifies it, unless the
+  // bucket was restored before the point in time, because a restore can change that time too.
   const { created } = (base ?? backups[0] ?? live).origin;
   const isBaseRestored = base?.origin.restoredThrough !== undefined;
   const isSameIncarnation = ({ origin }: BucketContents): boolean =>
@@ -36,22 +39,23 @@ export function momentGap(
   const comparable = backups.filter(isSameIncarnation);
   if (isLiveComparable) comparable.push(live);
 
+  // Unknown writes can be counted only if something shows how far the sequences had advanced by the point in time.
   const coversTime =
     isLiveComparable || comparable.some((backup) => hasLaterWrite(backup) || backup.origin.isAfterMoment);
   if (since && !coversTime) {
     return {
-      since: base?.origin.takenAt,
+      since,
       isBeforeBackups: false,
-      warning: `writes made ${since} may be missing, because the bucket was later ${isRestoredSince ? "restored" : "recreated"}`,
+      warning: `writes made ${period} may be missing, because the bucket was later ${isRestoredSince ? "restored" : "recreated"}`,
     };
   }
   const count = countUnknownWrites(comparable, base ? completeThrough(base) : 0);
   if (count === 0) return undefined;
   return {
-    since: base?.origin.takenAt,
+    since,
     isBeforeBackups: !since,
     warning:
-      `${countText(count, "write")} ${since || "before the oldest backup"} ${count === 1 ? "is" : "are"} missing from both the backups and the bucket history. ` +
+      `${countText(count, "write")} ${period} ${count === 1 ? "is" : "are"} missing from both the backups and the bucket history. ` +
       "Affected keys may get an older value than they had at the specified time",
   };
 }

@@ -27,6 +27,7 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
   const { kind, info, to, selection, settled } = situation;
   const history = new KeyHistory(situation);
   const changes: KeyWrite[] = [];
+  // `settled` counts the keys that a first pass found to need no write. They are not in the history.
   const counts = { unchanged: settled?.unchanged ?? 0, newer: settled?.newer ?? 0 };
   const rewritten = new RewrittenKeys(settled?.rewritten);
   for (const key of history.keys()) {
@@ -91,8 +92,9 @@ function purgeDoubts(writes: readonly KeyWrite[], { backups, live }: KeysSituati
     if (!old || old.from === live || old.from.origin.isOfMoment) return false;
     const { entry, from } = old;
     const [next = live] = backups.slice(backups.indexOf(from) + 1);
-    const isOlder = Date.parse(from.origin.takenAt ?? "") < to.getTime();
-    return isOlder && !next.newest.has(entry.name);
+    const isBackupBeforeTime = Date.parse(from.origin.takenAt ?? "") < to.getTime();
+    const vanishedWithoutMarker = !next.newest.has(entry.name);
+    return isBackupBeforeTime && vanishedWithoutMarker;
   };
   const { length } = writes.filter(isInDoubt);
   return length > 0

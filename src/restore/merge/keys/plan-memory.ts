@@ -10,11 +10,13 @@ const mebibyte = 2 ** 20;
 const reserveOf = (oldSpace: number): number => Math.max(0.4 * oldSpace, 48 * mebibyte);
 /** The heap is looked at after about so many bytes of entries. */
 const checkedEveryBytes = 2 * mebibyte;
-/** Roughly what an entry takes beside its name, and how much of a payload may stay as an object's description. */
+/** The approximate heap size of an entry, without its name. */
 const entryBytes = 300;
+/** How much of a payload is assumed to stay in memory, as an object's metadata. */
 const descriptionBytes = 8 * 1024;
-/** Measured: what a plan adds to the entries for each key, and what a key with a long name can take in all. */
+/** Measured: the heap that planning adds for each key. */
 const plannedKeyBytes = 250;
+/** Measured: the total for a key with a long name. It sizes the heap that the error suggests. */
 const wholeKeyBytes = 1_500;
 
 /**
@@ -49,7 +51,7 @@ export class PlanMemory {
     };
   }
 
-  /** Throws RESTORE_REFUSED unless a plan for so many keys fits. */
+  /** Throws RESTORE_REFUSED unless the heap has space to plan this many keys. Zero checks only the current usage. */
   requireRoom(plannedKeys: number): void {
     this.#uncheckedBytes = 0;
     const oldSpace = oldSpaceBytes();

@@ -37,6 +37,7 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   const { to, isForeign } = options;
   const kind = requireBucketKind((await api.streamInfo(stream)).config);
   const selection = new KeySelection(kind, options.keys);
+  // Extra backups from around a mass deletion show which keys it removed.
   const { deletions, backups: evidenceBackups } = await findDeletionEvidence(options.backups, deletionsToUndo(options));
   // The chunks and the metadata of objects depend on each other, so an object store is read in one pass and kept whole.
   using comparison = kind === "key-value" ? new KeyComparison({ isForeign, deletions, to, selection }) : undefined;

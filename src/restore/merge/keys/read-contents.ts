@@ -42,6 +42,7 @@ export const backupFeed =
         garbage.used(batch.kernels.bytes.length);
       }
     };
+    // The callback cannot wait, so it queues copies. They are passed on each time the source yields.
     for await (const _ of source.read((batch) => waiting.push(copyOfBatch(batch)), options)) await useWaiting();
     await useWaiting();
   };
@@ -150,6 +151,7 @@ export async function readLiveContents(
   const reading = { signal, further: maxFurther };
   const methods = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
   if (kind === "objects" && methods.includes("consumer")) {
+    // Only a consumer can read headers without payloads. The server counts the chunks that such a scan may have missed.
     const chunks = new ObjectChunks(api, config.name);
     for (const nuid of await readObjectMetadata(api, info, reading, add)) {
       const count = await chunks.count(nuid);

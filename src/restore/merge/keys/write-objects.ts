@@ -18,8 +18,8 @@ interface Upload {
   readonly object: ObjectMeta;
   readonly nuid: string;
   readonly hash: Hash;
-  sent: number;
-  answered: number;
+  chunksSent: number;
+  chunksSettled: number;
   bytes: number;
   failure: NotWritten;
 }
@@ -105,7 +105,7 @@ class ObjectWrites {
           const upload = uploads.get(write) ?? this.#begin(write);
           uploads.set(write, upload);
           await this.#sendChunk(upload, payload);
-          if (upload.sent < (upload.object.chunks ?? 0)) continue;
+          if (upload.chunksSent < (upload.object.chunks ?? 0)) continue;
           uploads.delete(write);
           waiting.delete(nuid);
         }
@@ -118,18 +118,28 @@ class ObjectWrites {
     const object = write.old?.entry.object ?? {};
     const nuid = newNuid();
     this.#uncommitted.add(nuid);
-    return { write, object, nuid, hash: createHash("sha256"), sent: 0, answered: 0, bytes: 0, failure: undefined };
+    return {
+      write,
+      object,
+      nuid,
+      hash: createHash("sha256"),
+      chunksSent: 0,
+      chunksSettled: 0,
+      bytes: 0,
+      failure: undefined,
+    };
   }
 
   #sendChunk(upload: Upload, payload: Uint8Array): Promise<void> {
-    upload.sent++;
+    upload.chunksSent++;
     upload.bytes += payload.length;
     upload.hash.update(payload);
     return this.#window.start(payload.length, async () => {
+      // After a failure, the remaining chunks are counted but not published, so that the upload still ends.
       const refused =
         upload.failure ?? (await this.#run.writer.writeChunk(this.chunks.subjectOf(upload.nuid), payload));
       upload.failure ??= refused;
-      if (++upload.answered === upload.object.chunks) await this.#commit(upload);
+      if (++upload.chunksSettled === upload.object.chunks) await this.#commit(upload);
     });
   }
 
