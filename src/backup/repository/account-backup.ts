@@ -44,7 +44,7 @@ export interface AccountOptions extends BackupSelection {
 /** How many streams are stored in parallel. Small ones mostly wait for round trips. */
 const concurrency: Readonly<Record<Lane, number>> = { heavy: 1, large: 4, small: 12 };
 const smallBytes = 256 * 1024;
-/** Beside a follower, streams with more new bytes than this take turns, as each holds its segments in memory. */
+/** In low-memory mode (`isLean`), streams with more new bytes than this are stored one at a time. */
 const heavyBytes = 4 * 1024 * 1024;
 /** Up to this share of an account's streams, requests by name cost less than a list. */
 const maxShareByName = 0.25;
@@ -70,7 +70,8 @@ export class AccountBackup {
   /** The streams that have no result yet, by name, the largest first. */
   readonly #remaining = new Map<string, { readonly info: StreamInfo; readonly phase: ReadPhase }>();
   readonly #results: StreamInRun[] = [];
-  readonly #held: AccountInRun["blocked"][number][] = [];
+  /** Streams whose consumers an unfinished restore has paused. */
+  readonly #withHeldConsumers: AccountInRun["blocked"][number][] = [];
   #isRelisted = false;
 
   private constructor(account: string, listing: AccountStreams, options: AccountOptions) {
@@ -142,7 +143,7 @@ export class AccountBackup {
       vanished,
       isLoadChecked,
       unlisted,
-      blocked: [...blocked, ...this.#held],
+      blocked: [...blocked, ...this.#withHeldConsumers],
     };
   }
 
@@ -153,10 +154,12 @@ export class AccountBackup {
   /** The current states of the streams. One that is missing from the result has to be requested by itself. */
   async #refresh(context: StoreContext, phase: ReadPhase): Promise<ReadonlyMap<string, SeenStream>> {
     const { listed, shard } = this.#options;
+    // A safety backup is given its streams (`listed`), and an account that failed to list is not asked again.
     const mayList = listed === undefined && this.unlisted === undefined;
+    if (!mayList) return new Map();
     const isListCheaper = this.#streamsOf(phase).length > maxShareByName * this.present.length;
-    // The first list after the positions also finds the streams that workers have created for their results.
-    if (!mayList || (this.#isRelisted && !isListCheaper)) return new Map();
+    // The first refresh lists regardless of cost, to find streams that were created while the consumers were read.
+    if (this.#isRelisted && !isListCheaper) return new Map();
     const takenAt = context.now();
     const list = await context.session.api.streams(inShard(this.account, shard)).catch(ignoring());
     if (list === undefined) return new Map();
@@ -189,10 +192,12 @@ export class AccountBackup {
     this.#remaining.delete(stream);
     if (stored) this.#addResult({ account, stream, status: "stored", ...stored });
 
-    // A killed restore may have left consumers on hold. It also postpones its stream, so check those too.
-    const mayBeHeld = !isSafety && (stored?.isHeld ?? true);
+    // A killed restore may have left consumers paused. A postponed stream has no result that tells, so ask the server.
+    const isPostponed = stored === undefined;
+    const mayBeHeld = !isSafety && (isPostponed || stored.isHeld);
     const unfinished = mayBeHeld && (await unfinishedWithConsumers(context.session.api, info));
-    if (unfinished && unfinished.kind === "held") this.#held.push({ account, stream, run: unfinished.run });
+    if (unfinished && unfinished.kind === "held")
+      this.#withHeldConsumers.push({ account, stream, run: unfinished.run });
   }
 
   /** If the work fails, the stream is failed or postponed, and the others continue. Throws CANCELLED. */
@@ -241,7 +246,7 @@ function newBytes({ account, run }: StoreContext, info: StreamInfo): number {
 
 function laneOf(context: StoreContext, info: StreamInfo): Lane {
   if (context.run.messages.isLean && newBytes(context, info) > heavyBytes) return "heavy";
-  // Each snapshot takes some 20 MiB of memory, and one keeps the threads busy.
+  // The first backup of a large stream may use a server snapshot. That takes some 20 MiB and keeps the threads busy.
   const isNew = !context.run.known.has(keyOf({ account: context.account, stream: info.config.name }));
   if (isNew && suitsBlocks(context.session.api, info)) return "heavy";
   return info.state.bytes > smallBytes ? "large" : "small";

@@ -15,10 +15,13 @@ export class AccountServers {
 
   /** Runs a part of an account's work. If a standalone server has restarted since the first part began, the account's server is unknown. */
   async track<Result>({ account, session }: NamedSession, work: () => Promise<Result>): Promise<Result> {
-    const before = this.#servers.has(account) ? this.#servers.get(account) : findStreamServer(session.api);
+    const isFirstPart = !this.#servers.has(account);
+    const initialServer = isFirstPart ? findStreamServer(session.api) : this.#servers.get(account);
+    // The server counts as unknown until it is confirmed below, so also if the work throws.
     this.#servers.set(account, undefined);
     const result = await work();
-    if (before?.isClustered || before?.id === findStreamServer(session.api)?.id) this.#servers.set(account, before);
+    const isConfirmed = initialServer?.isClustered || initialServer?.id === findStreamServer(session.api)?.id;
+    if (isConfirmed) this.#servers.set(account, initialServer);
     return result;
   }
 

@@ -26,7 +26,7 @@ export interface BackupSelection {
   /** Names such as "ORDERS" or "APP/ORDERS"; default: all. */
   readonly streams?: readonly string[] | undefined;
   readonly exclude?: readonly string[] | undefined;
-  /** A further test for each listed stream. Unlike `exclude`, it hides no stream that is gone. */
+  /** An additional filter. Unlike with `exclude`, a stream that it rejects is still reported if it vanishes. */
   readonly isCovered?: ((stream: Pick<StreamEntry, "account" | "stream">) => boolean) | undefined;
   /** Only the streams of this shard. No other stream counts as gone. */
   readonly shard?: Shard | undefined;
@@ -35,7 +35,7 @@ export interface BackupSelection {
   /** Streams that are deleted on purpose. A confirmed deletion is not a loss, and the backups expire. */
   readonly expectDeletions?: readonly string[] | undefined;
   readonly allowEmpty?: boolean | undefined;
-  /** Only these streams, as they were a moment ago. The account is not listed, so no other stream counts as gone. */
+  /** For a safety backup: only these streams. The account is not listed, so no other stream counts as gone. */
   readonly listed?: readonly StreamInfo[] | undefined;
   /** Streams that are known from another source than the backups. They are requested by name if listing fails. */
   readonly knownStreams?: ((account: string) => readonly string[]) | undefined;
@@ -67,7 +67,7 @@ export interface AccountStreams {
   readonly witnesses?: readonly StreamInfo[] | undefined;
   /** The server has confirmed that none of `vanished` merely failed to load. */
   readonly isLoadChecked?: boolean | undefined;
-  /** Streams of the account whose subjects a restore has set aside, selected or not. */
+  /** Streams that reject publishes because of a restore, selected or not. `run`: whether that restore still runs. */
   readonly blocked: readonly (Pick<StreamEntry, "account" | "stream"> & Pick<UnfinishedRestore, "run">)[];
   /** Set if the account could not be listed. `present` then has only the known streams, and none counts as vanished. */
   readonly unlisted?: Unexpected | undefined;
@@ -119,14 +119,14 @@ export async function accountStreams(
   const { session, account } = context;
   const accountEntries = [...lastEntries.values()].filter((entry) => entry.account === account);
   const list = await listStreams(context, accountEntries, selection);
-  const { streams, offline, others = [], notFound = [], listError } = list;
+  const { streams, offline, others: inOtherShards = [], notFound = [], listError } = list;
   const notFoundEntries = accountEntries.filter(({ stream }) => notFound.includes(stream));
   const orphanedNames = await findOrphanedNames(context, notFoundEntries);
-  const missing = list.missing.filter((stream) => !orphanedNames.has(stream));
-  const isEmpty = streams.length + missing.length + others.length === 0;
+  const unresponsive = list.missing.filter((stream) => !orphanedNames.has(stream));
+  const isEmpty = streams.length + unresponsive.length + inOtherShards.length === 0;
   if (isEmpty && !mayBeEmpty(accountEntries, selection)) throw await noStreams(session.api);
 
-  const present = new Set([...streams.map(({ config }) => config.name), ...missing, ...others]);
+  const present = new Set([...streams.map(({ config }) => config.name), ...unresponsive, ...inOtherShards]);
   const isAbsent = (entry: StreamEntry): boolean =>
     !present.has(entry.stream) && isInShard(entry, shard) && !exclude.some((name) => matchesStreamName(entry, name));
   // Only a complete list proves that a stream is gone.
@@ -145,7 +145,7 @@ export async function accountStreams(
     streams: streams.filter(({ config }) => isWanted(config.name)).sort(largestFirst),
     isWanted,
     silent: [
-      ...missing.filter(isWanted).map((stream) => failure(stream, silentStream(stream, offline[stream]))),
+      ...unresponsive.filter(isWanted).map((stream) => failure(stream, silentStream(stream, offline[stream]))),
       ...Array.from(notLoaded.streams, (stream) => failure(stream, failedToLoad({ ...notLoaded.location, stream }))),
     ],
     present: [...present].map((stream) => ({ account, stream })),
@@ -167,7 +167,7 @@ async function listStreams(
   const knownStreams = knownStreamsOf(account, entries, selection);
   const list = await listReachableStreams(session.api, knownStreams, inShard(account, selection.shard));
   // Race: a shard reads the names in pages, and a deletion between two pages hides another stream.
-  const mayHaveSkipped = list.others && !list.listError && lacksOneOf(entries, list);
+  const mayHaveSkipped = list.others && !list.listError && lacksBackedUpStream(entries, list);
   return mayHaveSkipped ? await listReachableStreams(session.api, knownStreams) : list;
 }
 
@@ -225,7 +225,7 @@ async function findOrphanedNames(
   return orphanedNames;
 }
 
-function lacksOneOf(entries: readonly StreamEntry[], { streams, missing }: StreamList): boolean {
+function lacksBackedUpStream(entries: readonly StreamEntry[], { streams, missing }: StreamList): boolean {
   const names = new Set([...streams.map(({ config }) => config.name), ...missing]);
   return entries.some(({ stream, vanishedAt }) => vanishedAt === null && !names.has(stream));
 }

@@ -17,8 +17,8 @@ interface Options extends Context, BackupSelection {
 }
 
 /**
- * Finds the accounts of a run, and returns its options with keys in the place of the accounts' names. Throws USAGE,
- * and what a survey throws.
+ * Finds the accounts of a run. Also returns the options after {@link resolvePatternAccounts}. Throws USAGE, and the
+ * errors of the survey, which discovers a site's accounts through the system account.
  */
 export async function accountsOfRun<RunOptions extends Options>(
   repository: Repository,
@@ -27,7 +27,7 @@ export async function accountsOfRun<RunOptions extends Options>(
 ): Promise<readonly [AccountsOfRun, RunOptions]> {
   if ("survey" in source) {
     const site = await SiteAccounts.find(repository, source, options.signal);
-    // One empty account is no sign of a wrong user here.
+    // An empty account normally suggests wrong credentials, but not when all accounts are backed up.
     return [site, { ...resolvePatternAccounts(options, site.names), allowEmpty: true, knownStreams: site.streamsOf }];
   }
   const accounts = await nameAccounts([source].flat());
@@ -67,7 +67,10 @@ export async function accountsOfRun<RunOptions extends Options>(
   return [sessionAccounts, resolvePatternAccounts(options, names)];
 }
 
-/** Puts keys in the place of the accounts' names in a selection. Throws USAGE for a name of several accounts. */
+/**
+ * Replaces the account name in patterns such as "APP/ORDERS" with the account's key, under which its backups are
+ * stored. Throws USAGE if a name is ambiguous.
+ */
 export const resolvePatternAccounts = <RunOptions extends BackupSelection>(
   options: RunOptions,
   names: AccountNames,

@@ -30,8 +30,8 @@ export function readerOf({ path, cipher }: ArchiveFile): ReadArchive {
 export class ArchiveReading implements RunningCheck {
   readonly #inspector: ArchiveInspector;
   readonly #done: Promise<CheckedArchive>;
-  #written = 0;
-  #state: "written" | "complete" | "cancelled" = "written";
+  #availableBytes = 0;
+  #state: "growing" | "complete" | "cancelled" = "growing";
   #wake: (() => void) | undefined;
   failed = false;
 
@@ -55,7 +55,7 @@ export class ArchiveReading implements RunningCheck {
 
   /** The file now has `bytes` bytes. */
   available(bytes: number): void {
-    this.#written = bytes;
+    this.#availableBytes = bytes;
     this.#wake?.();
   }
 
@@ -79,8 +79,13 @@ export class ArchiveReading implements RunningCheck {
     const piece = new Uint8Array(pieceBytes);
     for (let position = 0; ; ) {
       if (this.#state === "cancelled") throw new RelightError("CANCELLED", "archive read cancelled");
-      if (position < this.#written) {
-        const { bytesRead } = await file.read(piece, 0, Math.min(pieceBytes, this.#written - position), position);
+      if (position < this.#availableBytes) {
+        const { bytesRead } = await file.read(
+          piece,
+          0,
+          Math.min(pieceBytes, this.#availableBytes - position),
+          position,
+        );
         if (bytesRead === 0) throw new RelightError("FILE_SYSTEM", `${path} was truncated while being read`);
         const decrypted = cipher?.apply(piece.subarray(0, bytesRead), position);
         position += bytesRead;

@@ -48,7 +48,7 @@ export type { StreamInRun } from "./account-backup.ts";
 export type { FailedAccount } from "./named-accounts.ts";
 
 export interface RepositoryBackupOptions extends Context, BackupSelection, ProgressOptions {
-  /** A restore is about to change the streams, so `latest` must not mean what this run stores. */
+  /** This is the safety backup before a restore, which the snapshot argument `latest` must not select. */
   readonly isSafety?: true | undefined;
   /** That restore is a replacement. */
   readonly beforeReplacing?: true | undefined;
@@ -157,6 +157,7 @@ async function storeAndCommit(
   await progress.settled();
 
   const missing = await classifyMissingStreams(context, { visited, servers, followed, connection });
+  // A restore that began during this run may be what blocks a stream. `splitBlockedStreams` has to know of it.
   if (visited.done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
   const postponed = [...restores.postponed.values()];
   const notFound = reportStreamsNotFound(context, visited, options);
@@ -172,6 +173,7 @@ async function storeAndCommit(
     accounts,
     present: visited.present,
     results: resultsBeforeRepack,
+    // Without entries, nothing is repacked.
     entries: isForRestore(options) ? [] : buildSnapshotEntries(run.known, resultsBeforeRepack, missing, started),
     withinMs: options.repack ? 0 : context.compareWithinMs,
   });

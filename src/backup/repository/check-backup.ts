@@ -57,7 +57,7 @@ export async function checkBackup(
   const slice = isInDoubt ? whole : dueSlice(record, entry, { now, withinMs: context.compareWithinMs });
   const { compared } = slice;
   const dueRanges = slice.first <= slice.last ? [slice] : [];
-  const ranges = [...dueRanges, ...leavingRanges(context, record, slice)];
+  const ranges = [...dueRanges, ...rangesToRepack(context, record, slice)];
   if (ranges.length === 0) return { kind: "unread", compared };
   try {
     const { other: divergence } = isInDoubt ? await compareEnd(context, record, info) : {};
@@ -76,12 +76,13 @@ export async function checkBackup(
     if (!isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
     // This stream can only be read through a server snapshot, so defer the comparison until all of it is due.
     const isDue = slice.last === record.through || context.leaving !== undefined;
+    // Resetting the cursor `next` keeps the skipped slice due.
     return isDue ? { kind: "unconfirmed" } : { kind: "unread", compared: { ...compared, next: slice.first } };
   }
 }
 
-/** The runs of adjacent segments that a repack has to move, outside the slice. Pure. */
-function leavingRanges({ leaving }: StoreContext, { segments }: StreamRecord, slice: Range): readonly Range[] {
+/** The runs of adjacent segments outside the slice that are in `leaving.packs`, the packs being repacked. Pure. */
+function rangesToRepack({ leaving }: StoreContext, { segments }: StreamRecord, slice: Range): readonly Range[] {
   if (!leaving) return [];
   const ranges: { first: number; last: number }[] = [];
   for (const [index, { pack, first, last }] of segments.entries()) {
@@ -103,6 +104,7 @@ async function compareRanges(
   const { leaving, run } = context;
   const replaced = new Map<Segment, Segment[]>();
   const replace = async (stored: Segment, current: readonly CutSegment[]): Promise<void> => {
+    // `run.survivors` keeps rewritten old messages in separate packs from new ones.
     const writer = leaving?.packs.has(stored.pack) ? leaving.writer : run.survivors;
     replaced.set(stored, []);
     for (const { content, marks: _marks, ...metadata } of current) {
@@ -140,15 +142,16 @@ async function compareRanges(
 }
 
 /**
- * Whether the backup is at fault for the messages that it lacks. Otherwise a restore or a crash has resurrected them.
- * Only a backup that was never compared can be: it may have trusted a lagging replica, or equal counts.
+ * The server has old messages that the backup lacks. Returns true if the backup missed them, and false if they were
+ * deleted and then resurrected by a restore or a crash. Only a backup that was never fully compared can have missed
+ * any: it may have read a lagging replica, or taken equal counts for equal sequences.
  */
 function wereMissed({ entry, record }: LastBackup, { state }: StreamInfo): boolean {
   if (entry.compared?.at) return false;
-  const isShort = record.live.countUpTo(record.exactThrough ?? record.through) < record.state.messages;
+  const storedFewerThanReported = record.live.countUpTo(record.exactThrough ?? record.through) < record.state.messages;
   const retained = record.live.count - record.live.countUpTo(state.first_seq - 1);
-  const countsLookRight = retained + state.last_seq - record.through === state.messages;
-  return isShort || countsLookRight;
+  const countsHideDifference = retained + state.last_seq - record.through === state.messages;
+  return storedFewerThanReported || countsHideDifference;
 }
 
 function differenceOf(

@@ -46,6 +46,7 @@ interface ReadStream {
   readonly hasDiverged: boolean;
 }
 
+/** The last stored state before `purges`: a backup, or a state from the log of a continuous backup. */
 interface StateBefore extends LastBackup {
   readonly purges: readonly [AuditEvent, ...AuditEvent[]];
   /** A restore lies between this state and the purge, and may have changed the sequences. */
@@ -131,6 +132,7 @@ function describeLoss(
   return { note: { code: "messages-lost", text, backupAt, audit }, pinned };
 }
 
+/** Whether a queue has shrunk so much that a purge could explain it as well as acknowledgements. */
 function mayHidePurge({ last: { record }, stored: { info } }: ReadStream): boolean {
   const total = record.state.messages + (info.state.last_seq - record.state.last_seq);
   return removesAcknowledged(info.config) && isLargeLoss(total - info.state.messages, total);
@@ -165,8 +167,9 @@ async function findStateBefore(
     );
     const countsBefore = restore?.after ?? countsOf(state.record);
     const countsAfter = hasDiverged ? countsOf(last.record) : current;
-    const [first, ...later] = confirmedPurges(purges.slice(index), countsBefore, countsAfter);
-    if (first === purge) return { ...state, purges: [first, ...later], wasRestored: restore !== undefined };
+    const [oldestConfirmed, ...later] = confirmedPurges(purges.slice(index), countsBefore, countsAfter);
+    // If only later purges are confirmed, a later iteration finds the state before those.
+    if (oldestConfirmed === purge) return { ...state, purges: [purge, ...later], wasRestored: restore !== undefined };
   }
   return undefined;
 }

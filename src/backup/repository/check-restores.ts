@@ -59,17 +59,21 @@ export async function checkRestores(
   if (hasOldMessagesBeyondRestore) return { kind: "none" };
 
   const verdict = await evaluateStream(withMessageTimes(context, current), expectRestored(lastRestore.after));
-  // If all restored messages were overwritten or acknowledged since, the creation time decides.
+  // "back": the stream matches the restore. "unproven": no restored message is left to compare, for example because all
+  // were acknowledged, so the creation time decides.
   const isRestoredStream =
     verdict === "back" || (verdict === "unproven" && isMadeBy(lastRestore, info.created, record.created));
   const isIntact =
     isRestoredStream && !findLoss(estimateRestoredRecord(lastRestore.after, record, current), current, context);
   if (isIntact) {
+    // The server has confirmed these restores, even those that were recorded as going to other servers.
     const all = restores.map((restore) => ({ ...restore, isElsewhere: false }));
     // A restore that has rewritten the stream explains more than a later one that has only published to it.
     return { kind: "confirmed", last: all.findLast((restore) => !onlyPublishes(restore)) ?? lastRestore, all };
   }
 
+  // The stream is not as the restore left it. That is a loss only if the restore put messages on this site, and either
+  // this is the restored stream or the restore would otherwise close an open loss.
   if (onThisSite.length === 0 || lastRestore.after.messages === 0) return { kind: "none" };
   if (!isRestoredStream && !undoesOpenLoss(restores, entry)) return { kind: "none" };
   const text = `the stream has lost messages since it was restored on ${timeText(lastRestore.at)}`;

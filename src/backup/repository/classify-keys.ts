@@ -54,6 +54,7 @@ export async function classifyKeys(
   if (!count) return { level: last?.record.keyLevel };
   const currentCount = { ...count, at: context.now() };
   if (!last || streamMatcher(context.expectPurges)(last.record)) return { level: firstLevel(currentCount) };
+  // `level.fall` tracks a drop in the key count that is still in progress, across backups.
   const previous = lastLevelOf(last);
   // An undo shows that the drop was an accident, so it must not become the bucket's usual level.
   const isUndone = context.restores.since(last.entry).length > 0;
@@ -82,7 +83,8 @@ async function describeDeletion(
   const noun = info.config.name.startsWith("OBJ_") ? "objects" : "keys";
   const text = `${groupDigits(deletion.deleted)} of ${groupDigits(deletion.of)} ${noun} were deleted, far more than usual for this bucket`;
   const spansBackups = deletion.backup.takenAt !== last.entry.takenAt;
-  // A backup from during the deletion may be the only one with some keys. That can be this one, if the count is newer.
+  // A backup taken during the deletion may be the only one with some keys. The keys are counted after the messages are
+  // stored, so if the count has seen later sequences, the current backup is such a backup.
   let backupDuringDeletion: string | undefined;
   if (count.through > current.through) backupDuringDeletion = current.takenAt;
   else if (spansBackups) backupDuringDeletion = last.entry.takenAt;

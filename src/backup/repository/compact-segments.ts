@@ -17,8 +17,8 @@ const maxBytes = 256 * 1024 * 1024;
 const groupBytes = 2 * 1024 * 1024;
 
 /**
- * Returns the segments for a new record. It drops segments without live messages, and rewrites sparse ones. A prune
- * frees the old segments once no snapshot refers to them.
+ * Returns the segments for a new record. It drops those without live messages, and rewrites sparse ones: segments that
+ * are mostly deleted, or whose pack is mostly unused. A prune frees the old ones once no snapshot refers to them.
  */
 export async function compactSegments(context: StoreContext, stored: StoredMessages): Promise<readonly Segment[]> {
   const { live, info } = stored;
@@ -26,8 +26,9 @@ export async function compactSegments(context: StoreContext, stored: StoredMessa
   // Limits are about to remove the rest of the oldest pack anyway.
   const longLived = hasRetentionLimits(info.config) ? needed.filter(({ pack }) => pack !== needed[0]?.pack) : needed;
   const sparsePacks = await context.packUsage.sparsePacks(longLived);
+  const isFromEarlierRun = ({ pack }: Segment): boolean => context.run.isUsable(pack);
   const isSparse = (segment: Segment): boolean =>
-    context.run.isUsable(segment.pack) && (sparsePacks.has(segment.pack) || liveShare(segment, live) < sparseShare);
+    isFromEarlierRun(segment) && (sparsePacks.has(segment.pack) || liveShare(segment, live) < sparseShare);
   const replacements = new Map<Segment, readonly Segment[]>();
   let bytes = 0;
   for (const { segments, liveBytes } of groupSparseSegments(needed, live, isSparse)) {
@@ -35,6 +36,7 @@ export async function compactSegments(context: StoreContext, stored: StoredMessa
     bytes += liveBytes;
     const written = await rewriteSegments(context, stored, segments);
     if (written === undefined) continue;
+    // The new segments take the place of the group's first one, and the others are dropped.
     for (const segment of segments) replacements.set(segment, segment === segments[0] ? written : []);
   }
   return needed.flatMap((segment) => replacements.get(segment) ?? segment);
@@ -90,5 +92,6 @@ export async function rewriteSegments(
     room: async () => void (await Promise.all([store.room(), observer?.room()])),
   };
   await unlessTooLarge(readFromSequence(session, endingAt(info, last), first, { sink, signal }));
-  return store.taken.count === live.countUpTo(last) - live.countUpTo(first - 1) ? await store.finish() : undefined;
+  const expectedCount = live.countUpTo(last) - live.countUpTo(first - 1);
+  return store.taken.count === expectedCount ? await store.finish() : undefined;
 }

@@ -1,3 +1,7 @@
+// Compares stored segments with the messages that the stream's leader has now. A segment is a run of consecutive
+// messages, and its name is their hash. Equal hashes prove a match. Different hashes do not prove a mismatch, because
+// messages may have been deleted since, so the segment is then read and compared message by message.
+
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { changedRuns, type Run } from "../../formats/compare-outlines.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
@@ -13,10 +17,11 @@ import type { StoreContext } from "./store-context.ts";
 
 /** What the leader has under some sequences of a backup. */
 export interface SegmentComparison {
+  /** The sequences that the leader delivered. */
   readonly arrived: SequenceRanges;
-  /** Messages whose time, subject, headers or payload differ. Without the key, all that arrived of such a segment. */
+  /** Messages whose time, subject, headers or payload differ. With a write-only key: all messages of such a segment. */
   readonly changed: SequenceRanges;
-  /** The time of the oldest message on the server that the backup lacks or has otherwise; ms since 1970. */
+  /** The time of the oldest message that differs or that the backup lacks, in ms since 1970. Infinity if none. */
   readonly sinceMs: number;
 }
 
@@ -25,21 +30,21 @@ export interface ComparedRange {
   readonly first: number;
   readonly last: number;
   /**
-   * Gets the server's messages of a segment that cannot be compared: it has lost messages since, and the key cannot
-   * read it or it is damaged. Without this function, such a segment throws.
+   * Called with the server's messages if the comparison of a segment is inconclusive: the hashes differ, and the stored
+   * segment is damaged, archived, or unreadable with a write-only key. Without this callback, the read error is thrown.
    */
   readonly onUnreadable?: ((stored: Segment, current: readonly CutSegment[]) => Promise<void>) | undefined;
-  /** Gets the server's messages of each other segment, after the comparison. */
+  /** Called with the server's messages after each conclusive comparison, whether or not they match. */
   readonly onCompared?: ComparedRange["onUnreadable"];
   readonly onMessages?: ((count: number) => void) | undefined;
 }
 
+/** One message in the form that `changedRuns` compares: a run of length one, whose `name` is its hash. */
+type HashedMessage = Run & { readonly time: bigint };
+
 type Context = Pick<StoreContext, "session" | "repository" | "signal">;
 
-/**
- * Reads stored messages again from the leader, and compares them. A segment's name is a hash of its messages, so only
- * segments that have lost messages, or that differ, are read from the repository. Throws what reading throws.
- */
+/** Reads a range of sequences from the leader, and compares it with the record. Throws what reading throws. */
 export async function compareSegments(
   context: Context,
   { record, info }: { readonly record: StreamRecord; readonly info: StreamInfo },
@@ -69,6 +74,7 @@ export class SegmentComparer implements SegmentComparison {
   /** A stack of the segments still to compare, with the next one on top. */
   readonly #remaining: Segment[];
   readonly #cutter: SegmentCutter;
+  /** The server's messages for the segment on top of that stack. */
   #current: CutSegment[] = [];
   #reader: SegmentReader | undefined;
   /** Segments are compared one after another, while the next ones arrive. */
@@ -83,7 +89,7 @@ export class SegmentComparer implements SegmentComparison {
     this.#live = live;
     this.#range = range;
     this.#remaining = segments.filter(({ first, last }) => last >= range.first && first <= range.last).reverse();
-    // Another release may have cut the stored segments elsewhere.
+    // Cut only at the stored boundaries. Another release may have chosen them by different rules.
     this.#cutter = new SegmentCutter(repository.hash, (segment) => this.#current.push(segment), { onlyOnFlush: true });
   }
 
@@ -136,23 +142,35 @@ export class SegmentComparer implements SegmentComparison {
 
   async #compare(stored: Segment, current: readonly CutSegment[]): Promise<void> {
     const { onUnreadable, onCompared } = this.#range;
-    if (current.length === 1 && current[0]?.name === stored.name) return await onCompared?.(stored, current);
-    const content = await this.#read(stored);
-    const currentCount = current.reduce((sum, { messages }) => sum + messages, 0);
-    // A write-only key cannot read the segment, but another hash for as many messages still proves a difference.
-    const differsByHash = !this.#repository.readsMessages && currentCount === stored.messages;
-    if (content === undefined && !differsByHash) return await onUnreadable?.(stored, current);
-    const arrived = this.#hashMessages(current.map((piece) => piece.content));
-    for (const run of changedRuns(this.#hashMessages(content ? [content] : []), arrived)) {
-      this.changed.append(run.first);
-      this.#differsSince(run.time);
+    const hasSameHash = current.length === 1 && current[0]?.name === stored.name;
+    if (hasSameHash) return await onCompared?.(stored, current);
+
+    const storedContent = await this.#read(stored);
+    const currentContents = current.map(({ content }) => content);
+    if (storedContent !== undefined) {
+      this.#recordChanges(changedRuns(this.#hashMessages([storedContent]), this.#hashMessages(currentContents)));
+      return await onCompared?.(stored, current);
     }
-    await onCompared?.(stored, current);
+
+    const isWriteOnly = !this.#repository.readsMessages;
+    const hasSameCount = current.reduce((sum, { messages }) => sum + messages, 0) === stored.messages;
+    if (isWriteOnly && hasSameCount) {
+      // No deletion explains the different hash, so a message has changed. This key cannot tell which, so all count.
+      this.#recordChanges(this.#hashMessages(currentContents));
+      return await onCompared?.(stored, current);
+    }
+    await onUnreadable?.(stored, current);
   }
 
-  /** Hashes each message, as a run of length one for `changedRuns`. */
-  #hashMessages(contents: readonly Uint8Array[]): readonly (Run & { readonly time: bigint })[] {
-    const runs: (Run & { readonly time: bigint })[] = [];
+  #recordChanges(messages: readonly HashedMessage[]): void {
+    for (const { first: sequence, time } of messages) {
+      this.changed.append(sequence);
+      this.#differsSince(time);
+    }
+  }
+
+  #hashMessages(contents: readonly Uint8Array[]): readonly HashedMessage[] {
+    const runs: HashedMessage[] = [];
     this.#reader ??= new SegmentReader();
     for (const content of contents) {
       this.#reader.read(content, (batch) => {

@@ -43,8 +43,8 @@ export const wholeSlice = ({ through }: StreamRecord, now: string): Slice => ({
 });
 
 /**
- * Chooses the segments that would be overdue at the next backup, if that comes after the same time as this one. The
- * slice is empty if none is due. Pure.
+ * Chooses the segments that would be overdue at the next backup, assuming that the interval between backups stays the
+ * same. If none is due, the slice is empty (`last < first`). Pure.
  */
 export function dueSlice(record: StreamRecord, entry: StreamEntry, { now, withinMs }: SliceTimes): Slice {
   if (withinMs === 0) return wholeSlice(record, now);

@@ -24,8 +24,9 @@ type ArchivedState = NonNullable<ArchivedConsumer["state"]>;
 type StateContext = Context & { readonly session: Session };
 
 /**
- * Adds each consumer's unacknowledged messages, if that is worth a server snapshot. Other consumers resume at their
- * carried states or their acknowledgement floors. `hasMoved`: the consumers differ from those of the last backup.
+ * Adds each consumer's unacknowledged messages, if that is worth a server snapshot. Without them, a restored consumer
+ * resumes from an older exact state (`carriedState`), or from its acknowledgement floor. `hasMoved`: the consumers
+ * differ from those of the last backup.
  */
 export async function readConsumerStates(
   context: StateContext,

@@ -29,7 +29,10 @@ export async function findConsumersAhead(
   return await until(context, timings.leaderCatchesUp, recheck, (names) => names.length === 0);
 }
 
-/** What is wrong with the consumers of a stream, or undefined. `ahead`: those that are ahead now. Pure. */
+/**
+ * The warning about consumers that skip messages, if any. `ahead`: those that are beyond the stream's end now.
+ * `former`: the record's history of consumers, which includes those that were ahead earlier. Pure.
+ */
 export function skippingText(ahead: readonly string[], former: readonly FormerConsumer[] = []): string | undefined {
   const names = [...new Set([...ahead, ...former.filter(({ cause }) => cause === "ahead").map(({ name }) => name)])];
   if (names.length === 0) return undefined;

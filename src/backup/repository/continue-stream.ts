@@ -6,7 +6,7 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { hashMessage, type KeyedHash, marked } from "../../repository/snapshots/keyed-hash.ts";
+import { marked as endMarkCount, hashMessage, type KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
 import { endingAt, readFromSequence } from "./read-messages.ts";
@@ -20,7 +20,7 @@ export interface Continuation {
   readonly from: number;
   /** Messages up to this sequence are only compared, not stored. */
   readonly keptThrough: number;
-  /** The marked message that vouches for the kept ones, or 0 if the stream has none of those any more. */
+  /** The sequence of the newest marked message that the stream still has, or 0. It vouches for the kept segments. */
   readonly anchor: number;
 }
 
@@ -55,7 +55,7 @@ export function continuationOf(lastRecord: StreamRecord, live: SequenceRanges): 
 export class ContinuityCheck {
   readonly #lastRecord: StreamRecord;
   readonly #marks: ReadonlyMap<number, string>;
-  readonly #last: number;
+  readonly #lastToCheck: number;
   readonly #hash: KeyedHash;
   /** No message of the backup was published after this time, in ns. */
   readonly #backupTimeNs: bigint;
@@ -67,11 +67,12 @@ export class ContinuityCheck {
   constructor(lastRecord: StreamRecord, hash: KeyedHash) {
     this.#lastRecord = lastRecord;
     this.#marks = new Map(lastRecord.marks.map(({ sequence, mark }) => [sequence, mark]));
-    this.#last = Math.max(lastRecord.through, ...this.#marks.keys());
+    this.#lastToCheck = Math.max(lastRecord.through, ...this.#marks.keys());
     this.#hash = hash;
     // Take the later of the server's and the store's time, because either clock can be wrong.
     const lastMs = Date.parse(lastRecord.state.last_ts);
     const ms = lastMs > 0 ? Math.max(lastMs, Date.parse(lastRecord.takenAt)) : Number.MAX_SAFE_INTEGER;
+    // Without a time for the last message, the maximum disables the check by time.
     this.#backupTimeNs = BigInt(ms + 1) * 1_000_000n;
   }
 
@@ -79,7 +80,7 @@ export class ContinuityCheck {
   messages(batch: EntryBatch): void {
     const { sequence: sequences, timestamp } = batch.rows;
     const { live, state, stream } = this.#lastRecord;
-    for (let row = 0; row < batch.count && (sequences[row] as number) <= this.#last; row++) {
+    for (let row = 0; row < batch.count && (sequences[row] as number) <= this.#lastToCheck; row++) {
       const sequence = sequences[row] as number;
       const mark = this.#marks.get(sequence);
       if (mark !== undefined && hashMessage(batch, row, this.#hash) !== mark) {
@@ -142,7 +143,7 @@ export async function compareEnd(
   let live = record.live;
   // The older marks may be far back, so they are read only if the last ones are gone.
   const fromOldestMark = marks[0]?.sequence ?? through + 1;
-  const fromNewestMarks = marks.at(-marked)?.sequence ?? fromOldestMark;
+  const fromNewestMarks = marks.at(-endMarkCount)?.sequence ?? fromOldestMark;
   for (const from of new Set([fromNewestMarks, fromOldestMark])) {
     const arrived = new SequenceRanges();
     const messages = (batch: EntryBatch): void => {

@@ -69,7 +69,8 @@ export function decideBackup(run: RunFacts, inspection: StreamInspection, readin
     isContinued: continued !== undefined,
     at: takenAt,
   });
-  // After a rollback or a restore, the sequences in a carried state may belong to other messages.
+  // A consumer's `carriedState` lists acknowledgements from an earlier backup. After a rollback or a restore, its
+  // sequences may belong to other messages.
   const keepsHistory = continued !== undefined && restores.length === 0;
 
   const record: StreamRecord = {
@@ -124,8 +125,11 @@ function decideLossesAndPins(inspection: StreamInspection, reading: Reading) {
     losses = [...new Set([purges.loss.note.backupAt, ...losses])].sort().reverse();
     pins = addPurgePin(pins, purges.loss.pinned);
   }
+  // A loss expires once `max_age` would have removed its messages anyway.
   const openLosses = losses.filter((time) => !inspection.expired.has(time));
-  const dropsPins = inspection.hasSpentPins && openLosses.length === 0 && !history?.pinned;
+  // Pins that are past their time limit ("spent") are dropped together, unless a loss is open or this run adds a pin.
+  const hasNewPin = history?.pinned !== undefined;
+  const dropsPins = inspection.hasSpentPins && openLosses.length === 0 && !hasNewPin;
   return { openLosses, pins: dropsPins ? [] : withoutExpiredHistory(pins, losses, inspection.expired) };
 }
 
@@ -140,6 +144,7 @@ function pinnedBackups(
 
   // Older pins list their own packs. A damaged record is truncated, so only its entry still lists all packs.
   const packs = isWhole ? packsOfRecord({ ...record, before: [] }) : lastEntry.packs;
+  // `start` is set if a mass deletion of keys began before the last backup. It is the backup before that deletion.
   const backup = history.start ?? {
     record: lastEntry.record,
     packs,
@@ -171,7 +176,7 @@ function addPurgePin(pins: readonly EarlierStream[], added: EarlierStream): read
 
 /** How far the rolling comparison with the server has got. Messages that were just read count as compared. */
 function comparedAfter({ stored, checked, merged }: Reading, started: string): Compared {
-  const keepsOldMessages = !stored.isAllRead && checked && "compared" in checked;
+  const keepsOldMessages = !stored.isAllRead && (checked?.kind === "unread" || checked?.kind === "confirmed");
   const compared = keepsOldMessages ? checked.compared : comparedInFull(started);
   return merged.differs ? markComparisonOverdue(compared) : compared;
 }

@@ -65,16 +65,27 @@ const hasAnomaly = ({ notes }: History, { isContinued }: HistoryFacts): boolean 
 
 /** What a run reports of a stream, whether its last backup is pinned, and which losses stay open. Pure. */
 export function decideHistory(last: LastBackup, facts: HistoryFacts, restores: CheckedRestores): History {
-  const { entry, record } = last;
   const unexplained = withoutRestores(last, facts);
   if (restores.kind === "none") return unexplained;
+  // The restored messages are gone again. Report that, unless the comparison has already pinned the last backup.
   if (restores.kind === "lost") return unexplained.pinned ? unexplained : { ...unexplained, notes: [restores.loss] };
 
-  const { last: restore, all } = restores;
+  return withConfirmedRestores(last, facts, restores, unexplained);
+}
+
+/** Removes from `unexplained` what the restores account for. */
+function withConfirmedRestores(
+  last: LastBackup,
+  facts: HistoryFacts,
+  { last: restore, all }: Extract<CheckedRestores, { kind: "confirmed" }>,
+  unexplained: History,
+): History {
+  const { entry, record } = last;
   const isUndone = (time: string): boolean => all.some(({ undoes }) => undoes.includes(time));
   // A restore of "latest" from a lagging copy of the repository may have used an outdated backup. That is a loss.
   const missedLastBackup =
     restore.isOfLatest && !entry.isSafety && restore.backups.some((time) => time < record.takenAt);
+  // An append or a revert of keys only publishes, so it cannot explain missing or changed messages.
   const isDeliberateRewrite = !onlyPublishes(restore) && !missedLastBackup;
   const explainsChanges = isUndone(entry.takenAt) || isDeliberateRewrite;
   if (!explainsChanges)
@@ -87,6 +98,7 @@ export function decideHistory(last: LastBackup, facts: HistoryFacts, restores: C
   const isPinned = hasAnomaly(unexplained, facts) || restore.action === "merge" || isStillOpen;
   if (!isPinned) return { notes: [], beforeLosses };
 
+  // A tail restore leaves out the older messages on purpose, and its reason says so.
   const tail = isStillOpen && tailOf(facts.tails, entry.takenAt);
   const reason = tail ? tailText(tail) : `the stream was restored on ${timeText(restore.at)}`;
   const pinned = { isContinued: continuesAfter(restore, last, facts), reason, restoredAt: restore.at };
@@ -110,6 +122,7 @@ function withoutRestores({ entry, record }: LastBackup, facts: HistoryFacts): Hi
   const messageLoss =
     checked?.kind === "diverged" ? divergenceLoss(record, info, checked.reason) : (facts.lost ?? facts.followedLoss);
 
+  // A memory stream is expected to lose its messages when its server restarts, so that opens no loss.
   const wasDeleted = entry.vanishedAt !== null && !entry.isRestart;
   const mayBeRestart = messageLoss && !wasDeleted && facts.restores.length === 0;
   const restartNotes = mayBeRestart && lostAtRestart(record, { serverId, now, kind: messageLoss.code as LossKind });

@@ -26,7 +26,7 @@ export interface StreamInspection extends ComparedStream, Omit<Positions, "readA
   readonly checked: CheckedBackup | undefined;
   /** The losses whose messages `max_age` would have removed by now, by the time of the backup before each. */
   readonly expired: ReadonlySet<string>;
-  /** The new record drops the pinned backups, unless it pins another one. Only with retention per stream. */
+  /** The pins, which protect earlier backups from prunes, are past their time limit. Only with retention per stream. */
   readonly hasSpentPins?: boolean | undefined;
   /** The restores since the last backup. */
   readonly restores: readonly RestoreRecord[];
@@ -57,9 +57,11 @@ export function unchangedEntry(
   const { lastEntry, intact, checked, ahead, expired, restores } = inspection;
   if (!lastEntry || !intact?.isWhole || !inspection.isUnchanged) return undefined;
   const { record } = intact;
+  // "unread": no comparison was due. A comparison that had to replace segments returns a different record.
   const needsNoRepair = checked?.kind === "unread" || (checked?.kind === "confirmed" && checked.record === record);
   if (!needsNoRepair) return undefined;
 
+  // A consumer that is newly found beyond the stream's last sequence has to be added to the record.
   const isRecordedAsAhead = (consumer: string): boolean | undefined =>
     record.former?.some(({ name, cause }) => name === consumer && cause === "ahead");
   if (!ahead.every(isRecordedAsAhead)) return undefined;

@@ -52,7 +52,9 @@ export function sizeDisagrees(lastRecord: StreamRecord, stored: StoredMessages):
   if (added.messages < live.above(lastRecord.through).count) return false;
   const expectedBytes = lastRecord.state.bytes + added.bytes;
   const isNoneGone = info.state.messages === lastRecord.state.messages + added.messages;
-  return isNoneGone ? info.state.bytes !== expectedBytes : info.state.bytes >= expectedBytes && expectedBytes > 0;
+  if (isNoneGone) return info.state.bytes !== expectedBytes;
+  // Messages were deleted, so the stream must be smaller than that sum.
+  return info.state.bytes >= expectedBytes && expectedBytes > 0;
 }
 
 /** An imported backup has its times in milliseconds. */

@@ -23,7 +23,7 @@ type Named = Pick<StreamEntry, "account" | "stream">;
 /** What a run has seen of the account of a missing or recreated stream. */
 export interface AccountObservation {
   readonly server?: StreamServer | undefined;
-  /** The account's streams. Undefined if they are no evidence that a cluster has kept its metadata. */
+  /** The account's remaining streams, which can show that a cluster has kept its metadata. Undefined if they cannot. */
   readonly witnesses?: readonly StreamInfo[] | undefined;
 }
 
@@ -50,6 +50,7 @@ export class ExpectedDeletions {
   readonly #doubts = new Map<string, string>();
   readonly #snapshots = new Map<string, Promise<Snapshot | undefined>>();
   #snapshotNames: Promise<readonly SnapshotName[]> | undefined;
+  /** A cache, valid until the listing in `reports` is refreshed. */
   #events: { readonly reports: unknown; readonly byStream: Promise<Map<string, AuditEvent[]>> } | undefined;
   /** The last backups of the streams that were deleted as expected. Some of the names may be in use again. */
   readonly confirmed: StreamEntry[] = [];
@@ -151,7 +152,8 @@ export class ExpectedDeletions {
       return { entry, createdMs: Date.parse(info.created), created: info.created, hasSameRaftGroup };
     });
 
-    // Each candidate costs a record read, so take a few with the same Raft group and a few newer ones.
+    // A survivor with its old Raft group shows that the cluster is no restored copy. One that is newer than the missing
+    // stream shows that it was not rolled back. Each candidate costs a record read, so take a few of both kinds.
     candidates.sort((a, b) => Number(b.hasSameRaftGroup) - Number(a.hasSameRaftGroup) || a.createdMs - b.createdMs);
     const missingCreatedMs = Date.parse(last.record.created);
     const newer = candidates.filter(({ createdMs }) => createdMs > missingCreatedMs);

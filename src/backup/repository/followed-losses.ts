@@ -56,22 +56,30 @@ export class FollowedLosses {
    */
   async lastBackup(context: StoreContext, listed: StreamInfo | undefined, last: StreamEntry): Promise<Baseline> {
     const state = this.#states.get(keyOf(last));
-    if (!state?.entry.record.followed || context.restores.isBusy(last)) return { entry: last };
+    const hasFollowedState = state?.entry.record.followed !== undefined;
+    if (!hasFollowedState || context.restores.isBusy(last)) return { entry: last };
     const loss = await findFollowedLoss(context, listed, state).catch(unlessUnreadable);
     if (!loss) return { entry: last, loss };
-    return { entry: await preserveFollowedState(context, last, loss.diverged !== undefined), loss };
+    return { entry: await preserveFollowedState(context, last, { isGone: loss.diverged !== undefined }), loss };
   }
 
   /** The last backup of a stream that is gone. Throws the store's errors. */
   async lastBackupOfVanished(context: Storing, last: StreamEntry): Promise<StreamEntry> {
     return this.#states.get(keyOf(last))?.entry.record.followed
-      ? await preserveFollowedState(context, last, true)
+      ? await preserveFollowedState(context, last, { isGone: true })
       : last;
   }
 }
 
-/** A damaged log must not stop a backup. `verify` reports it. */
-async function preserveFollowedState(context: Storing, last: StreamEntry, isGone: boolean): Promise<StreamEntry> {
+/**
+ * Stores the followed state as an ordinary backup. `isGone`: the stream was deleted, recreated or rolled back. Falls
+ * back to `last` if the key is write-only or the log is damaged, which must not stop a backup.
+ */
+async function preserveFollowedState(
+  context: Storing,
+  last: StreamEntry,
+  { isGone }: { readonly isGone: boolean },
+): Promise<StreamEntry> {
   if (!context.repository.readsMessages) return last;
   const stored = await retryIfForgotten(() => storeNewest(context, last, isGone)).catch(unlessUnreadable);
   return stored ?? last;
@@ -90,10 +98,12 @@ async function findFollowedLoss(
   const current = await seeStream(session, entry.stream, now, context);
   const compared = await unlessTooLarge(compareEnd(context, followedRecord, current.info));
 
-  // The follower saw a rollback, but the messages that proved it may be overwritten by now.
+  // Trust a rollback that the follower has logged, unless the stream still has the last followed message. The messages
+  // that proved the rollback may be overwritten by now.
   const hasLastMarkedMessage = compared?.live.has(followedRecord.marks.at(-1)?.sequence ?? 0);
   const rollbackInLog = end?.wentBack && !hasLastMarkedMessage ? end.reason : undefined;
-  // The stream may have grown again since it was listed. With several replicas, a new leader may only have lagged.
+  // The earlier listing can show a rollback that new messages have hidden since. That counts only with one replica,
+  // because otherwise a new leader may just have lagged.
   const rollbackInList = listed?.config.num_replicas === 1 ? otherStream(followedRecord, listed) : undefined;
   const diverged = compared?.other ?? rollbackInList ?? rollbackInLog;
   if (diverged !== undefined) return { followed, diverged };

@@ -20,9 +20,11 @@ export function keptProgress(
   selection: BackupSelection,
 ): KeptProgress | undefined {
   const failed = new Set(backup?.snapshot.unexpected.filter(({ code }) => code === "failed").map(keyOf));
+  const hasRunFailed = backup === undefined;
+  const hasAccountFailed = (account: string): boolean => failed.has(keyOf({ account, stream: "*" }));
   const hasFailed = ({ account, stream }: Named): boolean =>
     isSelected({ account, stream }, selection) &&
-    (!backup || failed.has(keyOf({ account, stream })) || failed.has(keyOf({ account, stream: "*" })));
+    (hasRunFailed || hasAccountFailed(account) || failed.has(keyOf({ account, stream })));
   const parts = kept.parts.filter(hasFailed).map(({ account, stream, segments }) => {
     const committedPacks = new Set(known.get(keyOf({ account, stream }))?.packs);
     return {

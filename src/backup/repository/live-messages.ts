@@ -57,6 +57,7 @@ export async function readExactly(
     if (reading > 0) observed = await seeStream(session, first.info.config.name, now, { signal, clock });
     const exact = await exactState(session, observed, { known, now });
     if (exact === undefined) return undefined;
+    // Fast path for a full read of a large stream: take as much as possible from a server snapshot.
     if (next === 0 && suitsBlocks(session.api, exact.info))
       next = await readBlocks({ signal, clock }, session, exact, sink);
     await readFromSequence(session, exact.info, next, { sink, signal });
@@ -90,11 +91,12 @@ export async function listedState(
   observed: SeenStream,
   now: () => string,
 ): Promise<ExactState | undefined> {
-  const isListed = !hasGaps(observed.info.state) || observed.info.state.deleted !== undefined;
-  const takenAt = isListed ? observed.takenAt : now();
-  const info = isListed ? observed.info : await streamWithDeleted(session.api, observed.info);
-  const live = info && messagesThere(info.state);
-  return info && live?.count === info.state.messages ? { info, takenAt, live } : undefined;
+  const needsDeletedList = hasGaps(observed.info.state) && observed.info.state.deleted === undefined;
+  const takenAt = needsDeletedList ? now() : observed.takenAt;
+  const info = needsDeletedList ? await streamWithDeleted(session.api, observed.info) : observed.info;
+  if (!info) return undefined;
+  const live = messagesThere(info.state);
+  return live.count === info.state.messages ? { info, takenAt, live } : undefined;
 }
 
 /** The stream as its leader has it now. Throws STREAM_OFFLINE if it gets no leader, and what the API throws. */

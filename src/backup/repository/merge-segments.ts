@@ -31,12 +31,12 @@ export async function mergeSegments(
   const newSegments = segments.filter((segment) => !isFromEarlierRun(segment));
   mergeBudget.earn(newSegments.reduce((sum, { bytes }) => sum + bytes, 0));
 
-  const expiring =
+  const expiringCount =
     hasRetentionLimits(info.config) && live.first > lastRecord.live.first ? expiringShare * live.count : 0;
   const mayMerge = (segment: Segment): boolean =>
     isFromEarlierRun(segment) &&
     segment !== segments.at(-1) &&
-    live.countUpTo(segment.first - 1) >= expiring &&
+    live.countUpTo(segment.first - 1) >= expiringCount &&
     // The work is lost if a message is deleted meanwhile, which is likely where that has just happened.
     liveShare(segment, live) === liveShare(segment, lastRecord.live);
   const replacements = new Map<Segment, readonly Segment[]>();
@@ -48,7 +48,7 @@ export async function mergeSegments(
     if (!mergeBudget.spend(group.liveBytes)) break;
     const merged = await mergeGroup(context, stored, group.segments);
     differs = merged === "differs";
-    if (typeof merged === "string") break;
+    if (merged === "differs" || merged === "failed") break;
     // The merged segments take the place of the first one, and the others are dropped.
     for (const segment of group.segments) replacements.set(segment, segment === group.segments[0] ? merged : []);
   }
@@ -61,6 +61,7 @@ async function mergeGroup(
   stored: Pick<StoredMessages, "info" | "live">,
   segments: readonly Segment[],
 ): Promise<readonly Segment[] | "differs" | "failed"> {
+  // A segment that cannot be compared is replaced without a check, so `onUnreadable` has nothing to do.
   const range = { first: 0, last: Number.POSITIVE_INFINITY, onUnreadable: async () => {} };
   const comparer = new SegmentComparer(context, { segments, live: stored.live }, range);
   try {

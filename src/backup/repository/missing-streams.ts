@@ -41,7 +41,8 @@ export async function classifyMissingStreams(
 ): Promise<MissingStreams> {
   const { repository, restores, deletions, now } = context;
   const missing = [...visited.done.flatMap((account) => account.vanished), ...visited.vanished];
-  // Only listed accounts have evidence. A running server can drop a whole account without deleting any stream.
+  // A server that has kept running can confirm a deletion, but only in an account that was listed: it can also drop a
+  // whole account without any stream being deleted.
   const observations = new Map(
     visited.done.map(({ account, witnesses }) => [account, { server: servers.find(account), witnesses }]),
   );

@@ -47,6 +47,7 @@ export interface AccountsOfRun {
 export type AccountWork = Pick<AccountStreams, "present" | "unlisted">;
 
 export interface Visited<Result> extends Pick<AccountStreams, "present"> {
+  /** The results of the accounts in which the work succeeded. */
   readonly done: readonly Result[];
   readonly accounts: readonly Pick<NamedSession, "account">[];
   readonly failedAccounts: readonly FailedAccount[];
@@ -108,7 +109,7 @@ export function missingStreamFailures(
     });
 }
 
-/** Reports the streams that have vanished since the last backup. `maybeNotLoaded`: see `possibleLoadFailures`. */
+/** Reports the newly vanished streams. `maybeNotLoaded`: those that the server may merely have failed to load. */
 export const vanishedSince = (
   vanished: readonly StreamEntry[],
   maybeNotLoaded?: ReadonlySet<string>,

@@ -128,7 +128,10 @@ export class ObjectVersions {
   }
 }
 
-/** Other descriptions may still be in the stream, because nats.js updates and renames without a rollup. */
+/**
+ * Whether `last` has made this version's chunks obsolete, by a new upload or a deletion. An older description of the
+ * same chunks is not replaced: nats.js updates and renames without a rollup, so it may still be in the stream.
+ */
 const isReplaced = ({ chunkCount, chunkSubject }: Version, last: Version): boolean =>
   chunkCount > 0 && (chunkSubject !== last.chunkSubject || last.chunkCount === 0);
 

@@ -17,7 +17,7 @@ const minPackBytes = 128 * 1024;
 export class PackUsage {
   readonly #repository: Repository;
   readonly #run: Run;
-  #used: Promise<ReadonlyMap<string, number>> | undefined;
+  #usedBytesByPack: Promise<ReadonlyMap<string, number>> | undefined;
   #otherShardPacks: Promise<ReadonlySet<string>> | undefined;
 
   constructor(repository: Repository, run: Run) {
@@ -27,12 +27,13 @@ export class PackUsage {
 
   /** The sparse ones among the packs of these segments. */
   async sparsePacks(segments: readonly Segment[]): Promise<ReadonlySet<string>> {
+    // With retention per stream, a prune cuts the unused parts out of packs, so nothing has to be rewritten.
     if (this.#run.hasPerStreamRetention) return new Set();
     // First by this stream alone, because the usage of all streams costs one read per record.
     const candidates = [...addBytes(new Map(), segments)].filter(([pack, bytes]) => this.#isSparse(pack, bytes));
     if (candidates.length === 0) return new Set();
-    this.#used ??= this.#readUsed();
-    const used = await this.#used;
+    this.#usedBytesByPack ??= this.#readUsed();
+    const used = await this.#usedBytesByPack;
     const sparse = new Set(candidates.map(([pack]) => pack).filter((pack) => this.#isSparse(pack, used.get(pack))));
     if (sparse.size === 0 || this.#run.shard === undefined) return sparse;
     this.#otherShardPacks ??= this.#readOtherShardPacks();

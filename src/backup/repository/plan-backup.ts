@@ -149,6 +149,7 @@ async function planStream(
   if (intact?.isWhole && isUnchanged) return { how: "unchanged", newMessages: 0 };
   if (!lastEntry || !lastRecord) return { how: "whole", newMessages: state.messages };
 
+  // Set if the stream was rolled back or recreated, and now ends before its last backup.
   const reason = otherStream(lastRecord, info);
   const exact = await exactState(session, observed, { known: lastRecord, now });
   const accountContext = { ...context, session };

@@ -1,5 +1,8 @@
 // Plans a repack. Packs are immutable, so a message that was deleted on the server stays in the repository as long as
 // its pack also holds live messages. A repack copies those to new packs, after which a prune can erase the old one.
+//
+// The work is spread over the runs of a period, and `turn` is this run's share. With retention per stream, a prune also
+// trims unused segments out of packs, so only the packs with partly deleted segments need a repack.
 
 import { lookUpPacks } from "../../repository/packs/pack-objects.ts";
 import { isTrimmed, packIdOf } from "../../repository/packs/trimmed-pack.ts";
@@ -22,7 +25,7 @@ export interface RepackPlan {
   readonly unread: readonly StreamEntry[];
   /** Streams in packs that are overdue, and that the run has no time for. */
   readonly late: readonly StreamEntry[];
-  /** If every pack is due: the streams that have vanished, or keep a backup from before a loss or a restore. */
+  /** Only in a full repack: streams whose old backups keep their packs, because of a loss or a restore. */
   readonly kept: readonly StreamEntry[];
 }
 
@@ -50,8 +53,9 @@ const concurrency = 8;
 const maxLookedUp = 500;
 
 /**
- * Finds the packs that are due and may hold deleted messages. `entries`: those of the new snapshot. A pack does not say
- * what is in it, so every byte counts that is not part of a segment with only live messages. Throws the store's errors.
+ * Finds the packs that are due and may hold deleted messages. `entries`: those of the new snapshot. A pack has no
+ * index, so any byte outside its header and its fully live segments is assumed to be a deleted message. Throws the
+ * store's errors.
  */
 export async function planRepack(
   context: RepackContext,
@@ -61,7 +65,7 @@ export async function planRepack(
   const { repository, run } = context;
   const due = await duePacks(context, entries, turn);
   const isFullRepack = turn.withinMs === 0;
-  const kept = isFullRepack ? entries.filter((entry) => !exists(entry)) : [];
+  const kept = isFullRepack ? entries.filter((entry) => !isOnServer(entry)) : [];
   if (due.size === 0) return { packs: new Set(), moves: [], unread: [], late: [], kept };
 
   await run.flush();
@@ -70,9 +74,12 @@ export async function planRepack(
     streams.size > 0 && (run.hasPerStreamRetention || headBytes + liveBytes < object.bytes);
   const unread: StreamEntry[] = [];
   await forEachRecordUsing(context, entries, due, (entry, record) => {
-    if (record === undefined) return void unread.push(entry);
+    if (record === undefined) {
+      unread.push(entry);
+      return;
+    }
     if (isFullRepack && record.before.length > 0) kept.push(entry);
-    addUses(due, run.hasPerStreamRetention ? withDeletedMessages(record) : record, entry);
+    addUses(due, run.hasPerStreamRetention ? onlyPartlyDeletedSegments(record) : record, entry);
   });
   if (!run.hasPerStreamRetention && [...due.values()].some(mayHoldDeleted)) {
     // After the number of shards was changed, packs also have the streams of other shards.
@@ -114,22 +121,24 @@ async function duePacks(
   entries: readonly StreamEntry[],
   turn: RepackTurn,
 ): Promise<ReadonlyMap<string, PackUse>> {
-  // Even a new pack can have deleted messages: those of the last followed state before a purge.
+  // A full repack includes this run's own packs. They hold deleted messages if the run has saved a continuous backup's
+  // state from before a purge.
   if (turn.withinMs === 0) await context.run.flush();
-  const referenced = [...new Set(entries.filter(exists).flatMap(({ packs }) => packs))];
+  const isRequestedByOperator = (pack: string): boolean => turn.asked?.has(pack) ?? false;
+  const referenced = [...new Set(entries.filter(isOnServer).flatMap(({ packs }) => packs))];
   const objects = await findPackObjects(
     context,
-    referenced.filter((pack) => turn.asked?.has(pack) || hasTurn(pack, turn)),
+    referenced.filter((pack) => isRequestedByOperator(pack) || hasTurn(pack, turn)),
   );
   // A trimmed pack has the time of its trimming, but its messages may be much older.
   const due = objects.filter(
-    (object) => turn.asked?.has(packIdOf(object.name)) || isTrimmed(object) || isOldEnough(object, turn),
+    (object) => isRequestedByOperator(packIdOf(object.name)) || isTrimmed(object) || isOldEnough(object, turn),
   );
   return new Map(due.map((object) => [packIdOf(object.name), { object, liveBytes: 0, streams: new Map() }]));
 }
 
 /** The last backup of a vanished stream stays as it is, because `forget` keeps the snapshot that first had it. */
-const exists = ({ vanishedAt }: StreamEntry): boolean => vanishedAt === null;
+const isOnServer = ({ vanishedAt }: StreamEntry): boolean => vanishedAt === null;
 
 /** Looks up the size and age of packs. Missing packs are left out. */
 async function findPackObjects(
@@ -157,20 +166,19 @@ async function forEachRecordUsing(
   packs: ReadonlyMap<string, PackUse>,
   take: (entry: StreamEntry, record: StreamRecord | undefined) => void,
 ): Promise<void> {
-  const users = entries.filter((entry) => exists(entry) && entry.packs.some((pack) => packs.has(pack)));
+  const users = entries.filter((entry) => isOnServer(entry) && entry.packs.some((pack) => packs.has(pack)));
   await inParallel(users, concurrency, async (entry) => {
     signal?.throwIfAborted();
     take(entry, await repository.readRecord(entry.record).catch(unlessUnreadable));
   });
 }
 
-/** Where prunes trim packs, they drop the pieces that nothing names. Only a segment with deleted messages has to move. */
-const withDeletedMessages = (record: StreamRecord): StreamRecord => ({
+const onlyPartlyDeletedSegments = (record: StreamRecord): StreamRecord => ({
   ...record,
   segments: record.segments.filter((segment) => countIn(segment, record.live) < segment.messages),
 });
 
-/** `entry`: set if the run can move the stream. */
+/** Adds a record's segments to the usage of their packs. Omit `entry` for a stream that this run cannot move. */
 function addUses(packs: ReadonlyMap<string, PackUse>, { segments, live }: StreamRecord, entry?: StreamEntry): void {
   for (const segment of segments) {
     const use = packs.get(segment.pack);

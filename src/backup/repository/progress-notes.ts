@@ -27,39 +27,39 @@ export interface ProgressOptions extends Context {
   readonly onRead?: ReadListener | undefined;
   /** The minimum time between checkpoints, in milliseconds. Default: 2,000. */
   readonly noteEveryMs?: number | undefined;
-  /** Makes the run a background job: it reads on only when this has resolved, and holds less in memory. */
+  /** Makes the run a background job: it awaits this before it reads more, and uses low-memory writers (`isLean`). */
   readonly giveWay?: (() => Promise<unknown>) | undefined;
 }
 
 /** Writes checkpoints while a run goes on and at its end, so that the next run can resume. */
 export class ProgressNotes {
   readonly #run: Run;
-  readonly #entries: StreamEntry[] = [];
+  readonly #completedEntries: StreamEntry[] = [];
+  /** For each unfinished stream, a function that returns a record of what is stored so far. */
   readonly #parts = new Map<string, () => StreamRecord | undefined>();
-  #expected = 0;
-  /** Stored since the last checkpoint, and in all. */
+  #expectedBytes = 0;
   #bytesSinceCheckpoint = 0;
-  #totalBytes = 0;
+  #storedBytes = 0;
   #hasEnded = false;
-  readonly #storing = new Set<Promise<unknown>>();
+  readonly #segmentWrites = new Set<Promise<unknown>>();
   readonly #signal: AbortSignal | undefined;
-  readonly #isConfirmed: () => boolean;
-  #read = 0;
+  readonly #isSameSite: () => boolean;
+  #readBytes = 0;
   readonly #onRead: ReadListener | undefined;
   readonly #giveWay: ProgressOptions["giveWay"];
-  #writing: Promise<void> | undefined;
+  #checkpointWrite: Promise<void> | undefined;
   readonly #everyMs: number;
   readonly #clock: Clock;
   #lastCheckpointAt: number;
 
-  /** `isConfirmed`: whether the servers are still known to be those of the site. */
+  /** `isSameSite`: whether the servers are still known to be those of the site. */
   constructor(
     run: Run,
     { onRead, giveWay, noteEveryMs = minIntervalMs, clock, signal }: ProgressOptions,
-    isConfirmed: () => boolean,
+    isSameSite: () => boolean,
   ) {
     this.#signal = signal;
-    this.#isConfirmed = isConfirmed;
+    this.#isSameSite = isSameSite;
     this.#clock = clockOf({ clock });
     this.#lastCheckpointAt = this.#clock.monotonic();
     this.#run = run;
@@ -71,17 +71,17 @@ export class ProgressNotes {
 
   /** Adds to the estimated number of bytes to read. */
   expect(bytes: number): void {
-    this.#expected += bytes;
+    this.#expectedBytes += bytes;
   }
 
   /** Counts bytes that were read. */
   read(bytes: number): void {
-    this.#read += bytes;
-    this.#onRead?.(this.#read, Math.max(this.#read, this.#expected));
+    this.#readBytes += bytes;
+    this.#onRead?.(this.#readBytes, Math.max(this.#readBytes, this.#expectedBytes));
   }
 
   get #stepBytes(): number {
-    return Math.max(minStepBytes, this.#expected * stepShare);
+    return Math.max(minStepBytes, this.#expectedBytes * stepShare);
   }
 
   /** The longest part of a stream that this run has stored. */
@@ -103,61 +103,66 @@ export class ProgressNotes {
    * checkpoint if it has findings that would be lost, or if it may have been read from another site.
    */
   finish(entry: StreamEntry, hasFindings: boolean): void {
-    if (hasFindings || !this.#isConfirmed()) {
+    if (hasFindings || !this.#isSameSite()) {
+      // An empty attempt freezes the part that is stored so far.
       this.begin(entry, () => undefined);
       return;
     }
     this.#parts.delete(keyOf(entry));
-    this.#entries.push(entry);
+    this.#completedEntries.push(entry);
   }
 
   get #progress(): RunProgress {
-    return { entries: [...this.#entries], parts: [...this.#parts.values()].flatMap((part) => part() ?? []) };
+    return { entries: [...this.#completedEntries], parts: [...this.#parts.values()].flatMap((part) => part() ?? []) };
   }
 
   /** The last checkpoint waits for this segment, because it has been read already. The promise must not reject. */
   storing(segment: Promise<unknown>): void {
-    this.#storing.add(segment);
-    void segment.then(() => this.#storing.delete(segment));
+    this.#segmentWrites.add(segment);
+    void segment.then(() => this.#segmentWrites.delete(segment));
   }
 
+  /** Counts bytes that were stored, and starts a checkpoint in the background if one is due. */
   stored(bytes: number): void {
     this.#bytesSinceCheckpoint += bytes;
-    this.#totalBytes += bytes;
+    this.#storedBytes += bytes;
     const isDue =
       this.#bytesSinceCheckpoint >= this.#stepBytes &&
       this.#clock.monotonic() - this.#lastCheckpointAt >= this.#everyMs;
-    if (!isDue || this.#writing || this.#hasEnded) return;
+    if (!isDue || this.#checkpointWrite || this.#hasEnded) return;
     this.#bytesSinceCheckpoint = 0;
-    this.#writing = this.#run
+    this.#checkpointWrite = this.#run
       .note(this.#progress)
       // If the store is failing, writing the messages ends the run.
       .catch(() => {})
       .finally(() => {
-        this.#writing = undefined;
+        this.#checkpointWrite = undefined;
         this.#lastCheckpointAt = this.#clock.monotonic();
       });
   }
 
   /** Resolves when the last checkpoint is recent enough to read on. */
   async room(): Promise<void> {
-    while (this.#writing && this.#bytesSinceCheckpoint > stepsAhead * this.#stepBytes) await this.#writing;
+    while (this.#checkpointWrite && this.#bytesSinceCheckpoint > stepsAhead * this.#stepBytes)
+      await this.#checkpointWrite;
     await this.#giveWay?.();
   }
 
   /** Resolves when nothing is being written. */
   async settled(): Promise<void> {
-    await this.#writing;
+    await this.#checkpointWrite;
   }
 
   /** Ends the run, with a last checkpoint of what it has not committed. Never rejects. */
   async end(): Promise<void> {
     this.#hasEnded = true;
-    const last = Promise.all(this.#storing).then(() =>
-      this.#totalBytes < minCheckpointBytes ? undefined : this.#progress,
+    const last = Promise.all(this.#segmentWrites).then(() =>
+      this.#storedBytes < minCheckpointBytes ? undefined : this.#progress,
     );
     const ended = new AbortController();
     const ending = this.#run.end(last).finally(() => ended.abort());
-    await (this.#signal?.aborted ? this.#clock.sleep(afterCancelMs, ended.signal) : ending);
+    // A cancelled run waits for the checkpoint too, but only up to a timeout.
+    if (this.#signal?.aborted) await this.#clock.sleep(afterCancelMs, ended.signal);
+    else await ending;
   }
 }

@@ -41,6 +41,7 @@ export async function readBySnapshot<Sink extends MessageSink & { readonly taken
   const { path } = directory;
   const stream = info.config.name;
   const estimated = await estimateLive(session, info);
+  // `startReading` runs once per attempt, and updates these two. A sink that already has messages cannot be reused.
   let sink = openSink();
   let cipher: ArchiveFile["cipher"];
   const startReading = (file: ArchiveFile, live: SequenceRanges): ArchiveReading => {

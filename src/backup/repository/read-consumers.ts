@@ -52,7 +52,10 @@ export async function readConsumers({ api }: Pick<Session, "api">, request: Cons
   return { consumers, missing, ...(unlistedConsumers > 0 && { unlistedConsumers }) };
 }
 
-/** A consumer that has not moved keeps its exact state. One that has moved on carries it forward. */
+/**
+ * `exactState` lists a consumer's pending messages, which the API does not report. It stays valid if the consumer has
+ * not moved. Otherwise it may be kept as `carriedState`, because what was acknowledged then is still acknowledged.
+ */
 function withStoredState(live: ConsumerInfo, stored: StoredConsumer | undefined): StoredConsumer {
   if (stored === undefined || live.num_ack_pending === 0) return live;
   const { exactState, carriedState: _carried, stateRequestedAt, ...storedInfo } = stored;

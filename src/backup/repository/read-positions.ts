@@ -59,6 +59,7 @@ export async function validatePositions(
     consumerRequest(context, info, async () => early.consumers),
   );
   const consumers = earliestPositions(early.consumers, late.consumers);
+  // A consumer stays ahead only if its early position was kept.
   const ahead = early.ahead.filter((name) =>
     consumers.some((kept) => kept.name === name && early.consumers.includes(kept)),
   );

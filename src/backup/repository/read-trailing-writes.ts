@@ -64,13 +64,13 @@ export async function readTrailingWrites(
 }
 
 /**
- * Reads the messages published since the last pass. `until` ends the pass early. Returns whether the reader has
+ * Reads the messages published since the last pass. `stoppingSink` ends the pass early. Returns whether the reader has
  * caught up, in which case it has the replacement of every message that it missed.
  */
 async function readPass(
   context: StoreContext,
   { sink, through, info: { config } }: ReadStream,
-  until?: MessageSink & { readonly isDone: boolean },
+  stoppingSink?: MessageSink & { readonly isDone: boolean },
 ): Promise<boolean> {
   const { session, signal, now } = context;
   const clock = clockOf(context);
@@ -79,11 +79,12 @@ async function readPass(
   let deadline: number | undefined;
   const isEnough = (sequence: number): boolean => {
     if (sequence >= info.state.last_seq) deadline ??= clock.monotonic() + overtimeMs;
-    return until?.isDone || clock.monotonic() > (deadline ?? Number.POSITIVE_INFINITY);
+    return stoppingSink?.isDone || clock.monotonic() > (deadline ?? Number.POSITIVE_INFINITY);
   };
+  // How many messages past the end may be read. To catch up with overwritten keys, only the deadline limits that.
   const further = overwritesMessages(config) ? 2 ** 32 : 0;
   const hasReachedEnd = await readFromSequence(session, info, last + 1, {
-    sink: until ?? sink,
+    sink: stoppingSink ?? sink,
     signal,
     further,
     isEnough,
@@ -97,17 +98,24 @@ async function readPass(
 async function readKeys(context: StoreContext, read: ReadStream): Promise<string | undefined> {
   const { session, signal } = context;
   const { sink, info, through } = read;
-  const except = new Set<string>();
-  sink.writes.subjects = except;
-  if (await readPass(context, read)) return undefined;
+  // The sink adds each subject that arrives from here on.
+  const receivedSubjects = new Set<string>();
+  sink.writes.subjects = receivedSubjects;
+  const hasCaughtUp = await readPass(context, read);
+  if (hasCaughtUp) return undefined;
+
+  // The publishers are faster than a sequential read, so fetch the remaining keys by subject.
   const batcher = new EntryBatcher(Kernels.create(), (batch) => sink.messages(batch));
   const after = Math.max(through, sink.taken.last);
-  const hasAll = await readBySubject(session.api, info, { except, after, sink: batcher, signal }).catch(
-    (error: unknown) => {
-      if (isRelightError(error, "PERMISSION_DENIED") || session.api.isMetaOutage(error)) return false;
-      throw error;
-    },
-  );
+  const hasAll = await readBySubject(session.api, info, {
+    except: receivedSubjects,
+    after,
+    sink: batcher,
+    signal,
+  }).catch((error: unknown) => {
+    if (isRelightError(error, "PERMISSION_DENIED") || session.api.isMetaOutage(error)) return false;
+    throw error;
+  });
   batcher.flush();
   return hasAll
     ? undefined
@@ -150,6 +158,7 @@ async function finishBatch(context: StoreContext, read: ReadStream): Promise<str
     : undefined;
 }
 
+/** `position` counts from 1 within an atomic batch, so that many messages of the batch must have arrived. */
 function lastBatchHasGap({ writes, taken }: StreamSink): boolean {
   const { sequence, position } = writes.last;
   return taken.above(sequence - position).count < position;
@@ -160,17 +169,17 @@ function upToCommit(sink: StreamSink, overwrites: boolean): MessageSink & { read
   const { sequence } = sink.writes.last;
   let hasGap = overwrites && lastBatchHasGap(sink);
   let next = sequence + 1;
-  const until = {
+  const stoppingSink = {
     isDone: false,
     room: () => sink.room(),
     messages: (batch: EntryBatch): void => {
       let count = 0;
-      for (; count < batch.count && !until.isDone; count++) {
+      for (; count < batch.count && !stoppingSink.isDone; count++) {
         hasGap ||= overwrites && batch.rows.sequence[count] !== next++;
-        until.isDone = !hasGap && !placeInBatch(batch, count).isOpen;
+        stoppingSink.isDone = !hasGap && !placeInBatch(batch, count).isOpen;
       }
       sink.messages({ ...batch, count });
     },
   };
-  return until;
+  return stoppingSink;
 }

@@ -146,7 +146,7 @@ class StreamMover {
   async #hasLeftOldPacks(entry: StreamEntry): Promise<boolean> {
     const newEntry = this.moved.get(keyOf(entry))?.entry;
     if (!newEntry) return false;
-    return this.#options.repository.readsMessages || !(await needsOneOf(this.#options, newEntry, this.#packs));
+    return this.#options.repository.readsMessages || !(await hasSegmentsIn(this.#options, newEntry, this.#packs));
   }
 }
 
@@ -168,18 +168,20 @@ async function fromRepository(
     await progress.room();
   }
   const segments = record.segments.flatMap((segment) => replaced.get(segment) ?? segment);
-  // A record without index pages gets none here, because the first release can read it.
-  const written = await storeRecord(run, { ...record, segments }, record.pages ? 0 : Number.POSITIVE_INFINITY);
+  // A record that lists its segments inline stays that way, because the first release cannot read index pages.
+  const inlineAllowance = record.pages ? 0 : Number.POSITIVE_INFINITY;
+  const written = await storeRecord(run, { ...record, segments }, inlineAllowance);
   return { entry: { ...entry, record: written.record, packs: written.packs }, unexpected: [] };
 }
 
 /** The stream may have lost messages since it was stored, so this is a further backup of it. */
 async function fromServer(context: StoreContext, entry: StreamEntry): Promise<Moved | undefined> {
   const state = await seeStream(context.session, entry.stream, context.now, context);
+  // `context.leaving` makes the backup rewrite the old packs' segments. The infinite period defers routine comparisons.
   return await storeStream({ ...context, compareWithinMs: Number.POSITIVE_INFINITY }, state, { entry });
 }
 
-async function needsOneOf(
+async function hasSegmentsIn(
   { repository }: RepackContext,
   entry: StreamEntry,
   packs: ReadonlySet<string>,

@@ -48,7 +48,7 @@ export class RestoreWatch {
   tails = restoredTails([]);
   /** Streams that this run leaves as they were at their last backups. */
   readonly postponed = new Map<string, Named>();
-  /** Restored copies that somebody has deleted. They are no loss, and leave the backups. */
+  /** Deleted streams that were only copies, restored under another name. New snapshots drop them without a loss. */
   readonly deletedCopies: StreamEntry[] = [];
 
   constructor(repository: Repository, options: WatchOptions) {
@@ -95,11 +95,14 @@ export class RestoreWatch {
     await this.refresh();
     const missing = unlisted.filter((entry) => !this.postpones(entry));
     const expected = await Array.fromAsync(readAhead(missing, 8, isExpected));
+    const wasRestoredHere = (entry: StreamEntry): boolean => this.since(entry).some(this.#isOnThisSite);
+    // `vanishedAt: null` means that no run has reported the loss yet.
     const gone = missing
       .filter((_entry, index) => !expected[index])
-      .map((entry) => (this.since(entry).some(this.#isOnThisSite) ? { ...entry, vanishedAt: null } : entry));
+      .map((entry) => (wasRestoredHere(entry) ? { ...entry, vanishedAt: null } : entry));
     const newlyMissing = gone.filter(({ vanishedAt }) => vanishedAt === null);
-    // A copy that vanishes with other streams was not deleted on purpose.
+    // Deleting a copy that was restored under another name loses nothing. But if any other stream has vanished with it,
+    // the deletion was probably not deliberate, and all count as lost.
     if (newlyMissing.length === 0 || !(await areSpareCopies(this.#repository, newlyMissing, this.reports))) return gone;
     this.deletedCopies.push(...newlyMissing);
     return gone.filter(({ vanishedAt }) => vanishedAt !== null);
@@ -129,7 +132,7 @@ export class RestoreWatch {
     for (let attempt = 1; attempt <= maxListAttempts; attempt++) {
       const reports = await listReports(this.#repository);
       const running = await readUnderWay(this.#repository, reports, new Date(this.#options.now()));
-      // A notice was renewed or withdrawn after the listing, which therefore lacks its successor.
+      // Race: a restore has renewed or removed its in-progress report since the listing, so list again.
       if (running === undefined) continue;
       for (const { account, streams } of running.filter(this.#isOnThisSite)) {
         for (const stream of streams) this.#busy.add(keyOf({ account, stream }));

@@ -22,12 +22,12 @@ export class SegmentStore {
   readonly #writer: PieceWriter;
   readonly #existingByName: ReadonlyMap<string, Segment>;
   readonly #cutter: SegmentCutter;
-  readonly #stored: Promise<Segment>[] = [];
+  readonly #allWrites: Promise<Segment>[] = [];
   readonly #progress: Progress | undefined;
   /** The segments in order. An element is undefined until its segment is stored. */
   readonly #placed: ({ readonly segment: Segment; readonly marks: readonly MessageMark[] } | undefined)[] = [];
-  readonly #waiting = new Set<Promise<Segment>>();
-  /** The marks at the ends of the last two segments. */
+  readonly #pendingWrites = new Set<Promise<Segment>>();
+  /** The marks at the ends of the last two segments. A mark is a message hash by which a backup recognizes a stream. */
   #cutMarks: readonly (readonly MessageMark[])[] = [];
 
   /** `known`: segments from earlier runs, which are not stored again. */
@@ -49,10 +49,11 @@ export class SegmentStore {
   /** Backpressure: resolves when more messages can be accepted. Throws the store's errors. */
   async room(): Promise<void> {
     const limit = this.#writer.isLean ? 1 : maxPendingWrites;
-    while (this.#waiting.size >= limit) await Promise.race(this.#waiting);
+    while (this.#pendingWrites.size >= limit) await Promise.race(this.#pendingWrites);
     await this.#progress?.room();
   }
 
+  /** The sequences received so far, including those that are not written yet. */
   get taken(): SequenceRanges {
     return this.#cutter.taken;
   }
@@ -79,7 +80,7 @@ export class SegmentStore {
   /** Ends the last segment. Resolves when all segments are stored. */
   async finish(): Promise<readonly Segment[]> {
     this.#cutter.flush();
-    return await Promise.all(this.#stored);
+    return await Promise.all(this.#allWrites);
   }
 
   #store(segment: CutSegment): void {
@@ -90,13 +91,13 @@ export class SegmentStore {
     const stored = existing
       ? Promise.resolve(existing)
       : this.#writer.add(content).then((place) => ({ ...metadata, ...place }));
-    const index = this.#stored.push(stored) - 1;
+    const index = this.#allWrites.push(stored) - 1;
     this.#placed.push(undefined);
-    this.#waiting.add(stored);
+    this.#pendingWrites.add(stored);
     // A failed write stays in the set, so that the next wait throws its error.
     const settled = stored.then(
       (placed) => {
-        this.#waiting.delete(stored);
+        this.#pendingWrites.delete(stored);
         reuse(content);
         this.#placed[index] = { segment: placed, marks };
         if (!existing) this.#progress?.stored(segment.bytes);

@@ -36,23 +36,23 @@ export class SiteAccounts implements AccountsOfRun {
   readonly #survey: SiteSurvey;
   readonly #signal: AbortSignal | undefined;
   /** Stream names by account, from the survey. */
-  readonly #surveyed: ReadonlyMap<string, readonly string[]>;
+  readonly #surveyedStreams: ReadonlyMap<string, readonly string[]>;
   /** The survey, with what the last record knows of the parts that do not answer. */
   readonly #site: RecordedSite;
   /** The ids of the accounts that the site no longer has. */
-  readonly #deleted: ReadonlySet<string>;
+  readonly #deletedIds: ReadonlySet<string>;
   /** Stream names by account, including those last seen on servers that do not respond. */
-  readonly #recorded: ReadonlyMap<string, readonly string[]>;
+  readonly #recordedStreams: ReadonlyMap<string, readonly string[]>;
   readonly names: AccountNames;
 
   private constructor(source: SiteSource, survey: SiteSurvey, site: RecordedSite, signal: AbortSignal | undefined) {
     this.#source = source;
     this.#survey = survey;
     this.#signal = signal;
-    this.#deleted = new Set(site.accounts.filter(({ vanishedAt }) => vanishedAt).map(({ id }) => id));
-    this.#surveyed = streamsOfSite({ accounts: survey.accounts.filter(({ id }) => !this.#deleted.has(id)) });
+    this.#deletedIds = new Set(site.accounts.filter(({ vanishedAt }) => vanishedAt).map(({ id }) => id));
+    this.#surveyedStreams = streamsOfSite({ accounts: survey.accounts.filter(({ id }) => !this.#deletedIds.has(id)) });
     this.#site = site;
-    this.#recorded = streamsOfSite(site);
+    this.#recordedStreams = streamsOfSite(site);
     this.names = new AccountNames(site.accounts);
   }
 
@@ -67,10 +67,10 @@ export class SiteAccounts implements AccountsOfRun {
   }
 
   /** The streams of an account that the system account sees, or saw on servers that no longer answer. */
-  readonly streamsOf = (account: string): readonly string[] => this.#recorded.get(account) ?? [];
+  readonly streamsOf = (account: string): readonly string[] => this.#recordedStreams.get(account) ?? [];
 
   async serverTime(): Promise<Date | undefined> {
-    for (const identity of [...this.#surveyed.keys()].slice(0, 3)) {
+    for (const identity of [...this.#surveyedStreams.keys()].slice(0, 3)) {
       await using session = await this.#open(identity).catch(ignoring());
       if (session) return await serverTime(session.api);
     }
@@ -87,16 +87,17 @@ export class SiteAccounts implements AccountsOfRun {
     work: (account: NamedSession) => Promise<Result>,
     { concurrency = accountConcurrency } = {},
   ): Promise<Visited<Result>> {
-    const listed = new Set<string>();
+    const listedAccounts = new Set<string>();
     const vanished: StreamEntry[] = [];
-    const existing = new Set(this.#survey.accounts.map(({ id }) => id).filter((id) => !this.#deleted.has(id)));
+    const existingIds = new Set(this.#survey.accounts.map(({ id }) => id).filter((id) => !this.#deletedIds.has(id)));
+    // A gap is a part of the site that the survey could not see, such as a server that did not respond.
     const failedAccounts: FailedAccount[] = this.#survey.gaps.map(({ about, text }) => {
       return { account: about, error: new RelightError("SITE_INCOMPLETE", text) };
     });
-    failedAccounts.push(...this.#findMisnamedAccounts(existing, selection));
+    failedAccounts.push(...this.#findMisnamedAccounts(existingIds, selection));
 
-    const stored = Map.groupBy(lastEntries.values(), ({ account }) => account);
-    const wanted = this.#accountsToOpen(stored, selection);
+    const backupsByAccount = Map.groupBy(lastEntries.values(), ({ account }) => account);
+    const wanted = this.#accountsToOpen(backupsByAccount, selection);
     const accounts = [...wanted.keys()];
     const { done, failed } = await inEachAccount(
       { signal: this.#signal },
@@ -104,7 +105,7 @@ export class SiteAccounts implements AccountsOfRun {
       async (account) => {
         await using session = await this.#open(account);
         const result = await work({ session, account });
-        listed.add(account);
+        listedAccounts.add(account);
         return result;
       },
     );
@@ -113,22 +114,26 @@ export class SiteAccounts implements AccountsOfRun {
       // A deleted account rejects every login, so only the survey can show that its streams are gone.
       // Servers without a meta leader may not have loaded the account's streams, so they prove nothing.
       if (this.#isEmpty(account) && error.code !== "STREAM_OFFLINE") {
-        vanished.push(...(stored.get(account) ?? []).filter((stream) => isInShard(stream, selection.shard)));
+        vanished.push(...(backupsByAccount.get(account) ?? []).filter((stream) => isInShard(stream, selection.shard)));
       } else failedAccounts.push({ account, error: this.#describeFailure(account, wanted.get(account) ?? [], error) });
     }
 
     const present = done.flatMap((result) => result.present);
-    const hidden = await this.#findHiddenStreams(listed, present, selection);
+    const hidden = await this.#findHiddenStreams(listedAccounts, present, selection);
     failedAccounts.sort((a, b) => (this.names.nameOf(a.account) < this.names.nameOf(b.account) ? -1 : 1));
     return {
       done,
       failedAccounts,
       vanished,
-      accounts: [...wanted.keys(), ...stored.keys()].map((account) => ({ account })),
+      accounts: [...wanted.keys(), ...backupsByAccount.keys()].map((account) => ({ account })),
       goneAccounts: [...new Set(vanished.map(({ account }) => account))].filter(
-        (identity) => !existing.has(splitIdentity(identity).account),
+        (identity) => !existingIds.has(splitIdentity(identity).account),
       ),
-      present: [...present, ...hidden, ...streamsIn(this.#recorded).filter((stream) => !listed.has(stream.account))],
+      present: [
+        ...present,
+        ...hidden,
+        ...streamsIn(this.#recordedStreams).filter((stream) => !listedAccounts.has(stream.account)),
+      ],
       failed: hidden.map((stream) => ({ ...stream, status: "failed", error: hiddenStreamError() })),
     };
   }
@@ -154,7 +159,7 @@ export class SiteAccounts implements AccountsOfRun {
 
   /** A configuration file may name an account "A@B". Without a domain, that reads as the account A in the domain B. */
   #findMisnamedAccounts(ids: ReadonlySet<string>, selection: BackupSelection): FailedAccount[] {
-    return [...this.#surveyed].flatMap(([account, all]) => {
+    return [...this.#surveyedStreams].flatMap(([account, all]) => {
       if (ids.has(splitIdentity(account).account)) return [];
       const streams = all.filter((stream) => isSelected({ account, stream }, selection));
       const error = new RelightError(
@@ -170,7 +175,7 @@ export class SiteAccounts implements AccountsOfRun {
 
   /** The accounts to open, each with the selected streams that it is known to have. */
   #accountsToOpen(
-    stored: ReadonlyMap<string, readonly StreamEntry[]>,
+    backupsByAccount: ReadonlyMap<string, readonly StreamEntry[]>,
     selection: BackupSelection,
   ): Map<string, string[]> {
     const ids = new Set(this.#site.accounts.map(({ id }) => id));
@@ -178,20 +183,22 @@ export class SiteAccounts implements AccountsOfRun {
       vanishedAt ? [] : domains.map(({ domain }) => accountIdentity(id, domain)),
     );
     const wanted = new Map<string, string[]>();
-    for (const account of new Set([...served, ...stored.keys()])) {
+    for (const account of new Set([...served, ...backupsByAccount.keys()])) {
       if (!ids.has(splitIdentity(account).account)) continue;
-      const backedUp = (stored.get(account) ?? []).filter((stream) => !stream.vanishedAt).map(({ stream }) => stream);
-      const surveyed = new Set(this.#surveyed.get(account));
+      const backedUp = (backupsByAccount.get(account) ?? [])
+        .filter((stream) => !stream.vanishedAt)
+        .map(({ stream }) => stream);
+      const surveyed = new Set(this.#surveyedStreams.get(account));
       const streams = [...new Set([...this.streamsOf(account), ...backedUp])].filter((stream) =>
         isSelected({ account, stream }, selection),
       );
       const isExcluded = !isSelected({ account, stream: "*" }, { exclude: selection.exclude });
-      const isUnknown = !this.#isFullySurveyed(account) && served.includes(account) && !isExcluded;
+      const mayHaveUnseenStreams = !this.#isFullySurveyed(account) && served.includes(account) && !isExcluded;
       // Every run notices the streams that are gone, selected or not.
       const hasMissingStreams =
         this.#isFullySurveyed(account) &&
         backedUp.some((stream) => !surveyed.has(stream) && isInShard({ account, stream }, selection.shard));
-      if (streams.length > 0 || isUnknown || hasMissingStreams) wanted.set(account, streams.sort());
+      if (streams.length > 0 || mayHaveUnseenStreams || hasMissingStreams) wanted.set(account, streams.sort());
     }
     return wanted;
   }
@@ -201,18 +208,20 @@ export class SiteAccounts implements AccountsOfRun {
     const { account, domain } = splitIdentity(identity);
     const { gaps, servers } = this.#survey;
     // The leaf node of a deleted account never answers again.
-    if (this.#deleted.has(account)) return gaps.length === 0;
+    if (this.#deletedIds.has(account)) return gaps.length === 0;
     return gaps.length === 0 && servers.some((server) => server.jetstream !== null && server.domain === domain);
   }
 
   #isEmpty(identity: string): boolean {
-    return this.#isFullySurveyed(identity) && !this.#surveyed.has(identity);
+    return this.#isFullySurveyed(identity) && !this.#surveyedStreams.has(identity);
   }
 
   #describeFailure(identity: string, streams: readonly string[], error: RelightError): RelightError {
     const { domain } = splitIdentity(identity);
     const isCutOff =
-      isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT") && !this.#surveyed.has(identity) && domain !== null;
+      isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT") &&
+      !this.#surveyedStreams.has(identity) &&
+      domain !== null;
     const why = isCutOff ? `JetStream domain ${domain} did not respond` : error.message;
     const which = `failed to back up ${countText(streams.length, "stream")} (${shortNameList(streams)}). Cause: `;
     return new RelightError(error.code, `${streams.length > 0 ? which : ""}${why}`, {
@@ -224,13 +233,14 @@ export class SiteAccounts implements AccountsOfRun {
 
   /** Selected streams that their account did not list, although the system account saw them before and after. */
   async #findHiddenStreams(
-    listed: ReadonlySet<string>,
+    listedAccounts: ReadonlySet<string>,
     present: readonly Named[],
     selection: BackupSelection,
   ): Promise<Named[]> {
     const presentKeys = new Set(present.map(keyOf));
-    const lacking = streamsIn(this.#surveyed).filter(
-      (stream) => listed.has(stream.account) && !presentKeys.has(keyOf(stream)) && isSelected(stream, selection),
+    const lacking = streamsIn(this.#surveyedStreams).filter(
+      (stream) =>
+        listedAccounts.has(stream.account) && !presentKeys.has(keyOf(stream)) && isSelected(stream, selection),
     );
     if (lacking.length === 0) return [];
     const secondSurvey = await this.#source

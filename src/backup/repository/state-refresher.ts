@@ -46,6 +46,7 @@ export class StateRefresher {
     const fetchedByName = new Map(fetched?.map((consumer) => [consumer.name, consumer]));
     const polled = await readConsumers(session, request);
     const consumers = polled.consumers.map((consumer) => withCarriedState(consumer, fetchedByName.get(consumer.name)));
+    // Race: if another snapshot has finished during this poll, keep it for the next one.
     if (this.#fetched === fetched) this.#fetched = undefined;
     if (this.#isDue(session, info, consumers)) void this.#refresh(session, info, consumers);
     this.#previousPoll = consumers;
@@ -55,7 +56,7 @@ export class StateRefresher {
   #isDue(session: Session, info: FollowedInfo, consumers: readonly StoredConsumer[]): boolean {
     const now = this.#clock.monotonic();
     if (now < this.#dueAt || now < (slots.get(session)?.freeAt ?? now)) return false;
-    // A floor that moves would pass the new state before the next poll.
+    // Only stuck consumers benefit. An acknowledgement floor that advances would soon make the fetched state obsolete.
     const previousFloors = new Map(this.#previousPoll.map(({ name, ack_floor }) => [name, ack_floor.stream_seq]));
     const stuck = consumers.filter(
       ({ name, ack_floor, num_ack_pending }) =>

@@ -11,7 +11,10 @@ interface FollowedState {
   readonly entry: StreamEntry;
   /** The backup that it builds on. */
   readonly base: Pick<StreamEntry, "takenAt" | "lastSequence">;
-  /** The server has lost that history. The results of its last acknowledgements may be lost too, so those are left out. */
+  /**
+   * The stream was deleted, recreated or rolled back. The latest acknowledgements are then left out, because what the
+   * consumers published in response may be lost too.
+   */
   readonly isGone: boolean;
 }
 
@@ -30,7 +33,7 @@ export async function storeFollowedState(
   const store = new SegmentStore(run.messages, repository.hash, { known: [] });
   const only = state.live.above(kept.at(-1)?.last ?? 0);
   for await (const _segment of reader.read((batch) => store.messages(batch), { only, signal })) await store.room();
-  // The run's clock may be behind the follower's, and what the run sees next must be later.
+  // The new backup must sort after its base and before this run's next backup, even if the follower's clock is ahead.
   const ms = Math.min(Date.parse(entry.takenAt), Date.parse(now()) - 1);
   const takenAt = new Date(Math.max(ms, Date.parse(base.takenAt) + 1)).toISOString();
   const record = { ...state, takenAt, exactThrough: undefined, segments: [...kept, ...(await store.finish())] };

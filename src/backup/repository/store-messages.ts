@@ -156,6 +156,8 @@ async function readBySequence(
   const through = exact.info.state.last_seq;
   const read = { ...exact, sink, through, live: exact.live.difference(missing) };
   if (missing.count === 0) return await readTrailingWrites(context, read, { hasMissed: false });
+  // Some messages did not arrive. Reading on helps only if they were requested, and newer values can have replaced
+  // them.
   if (!overwritesMessages(exact.info.config) || missing.first < from) return undefined;
   // A message that did not arrive was overwritten only if the leader no longer has it.
   const stillOnLeader = await undelivered(context, exact.info, { arrived: read.live, through });

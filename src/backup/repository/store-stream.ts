@@ -81,7 +81,8 @@ export async function storeStream(
   if (!reading) return undefined;
   const server = { serverVersion: session.api.serverVersion.text, serverId: session.api.connection.info?.server_id };
   const backup = decideBackup({ ...context, stream, ...server }, inspection, reading);
-  const addedBytes = storedBytesOf(reading.stored.segments.filter(({ pack }) => !context.run.isUsable(pack)));
+  const isFromThisRun = ({ pack }: { readonly pack: string }): boolean => !context.run.isUsable(pack);
+  const addedBytes = storedBytesOf(reading.stored.segments.filter(isFromThisRun));
   const { record, packs } = await storeRecord(context.run, backup.record, addedBytes);
   const entry = { ...backup.entry, record, packs };
   const unexpected = collectStreamFindings(inspection, backup.record, reading).map(withStreamName);
@@ -140,8 +141,9 @@ async function resolvePositions(
   const initialPositions = context.positions.get(keyOf({ account: context.account, stream: info.config.name }));
   if (initialPositions && fitsStream(initialPositions, info)) return { positions: initialPositions, state: listed };
 
-  // A safety backup must have every consumer, and a count of 0 does not prove that stored consumers were deleted.
+  // A safety backup must have every consumer, including new ones.
   const needsNewConsumers = context.isSafety && info.state.consumer_count > 0;
+  // If the last backup has consumers, only a list proves that they were deleted. A count of 0 does not.
   const hadNoConsumers = initialPositions === undefined && storedConsumers.length === 0;
   if (hadNoConsumers && !needsNewConsumers)
     return { positions: { consumers: [], missing: [], ahead: [], beforeConsumers: info, readAt: 0 }, state: listed };

@@ -2,7 +2,7 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { overwritesMessages, removesAcknowledged, storedBytes } from "../../jetstream/limit-of.ts";
-import { marked } from "../../repository/snapshots/keyed-hash.ts";
+import { marked as endMarkCount } from "../../repository/snapshots/keyed-hash.ts";
 import { firstRowAfter, rowsOf } from "../../repository/snapshots/segment-reader.ts";
 import type { MessageMark, Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { bytesAbove } from "./bytes-above.ts";
@@ -62,7 +62,8 @@ export class StreamSink implements MessageSink {
     const { segments, marks } = this.#store.placed;
     const through = segments.at(-1)?.last;
     // The next run checks only the end of a checkpoint, so new messages must not follow old ones that are unconfirmed.
-    if (through === undefined || (check?.confirmed ?? 0) < plan.anchor) return undefined;
+    const areKeptSegmentsConfirmed = (check?.confirmed ?? 0) >= plan.anchor;
+    if (through === undefined || !areKeptSegmentsConfirmed) return undefined;
     return {
       account,
       stream: info.config.name,
@@ -86,12 +87,13 @@ export class StreamSink implements MessageSink {
     const { check, known, plan } = this.#base;
     check?.messages(batch);
     this.writes.messages(batch);
+    // A batch has up to three parts: old messages that are only verified, old ones that are stored again, and new ones.
     const firstStoredRow = firstRowAfter(batch, plan.keptThrough);
     const firstNewRow = Math.max(firstStoredRow, check && known ? firstRowAfter(batch, known.through) : 0);
     this.#store.messages(rowsOf(batch, firstStoredRow, firstNewRow));
     if (firstNewRow === batch.count) return;
     if (this.#survivorMarks === undefined) {
-      this.#survivorMarks = this.#store.marks.slice(-marked);
+      this.#survivorMarks = this.#store.marks.slice(-endMarkCount);
       this.cut();
     }
     const added = rowsOf(batch, firstNewRow, batch.count);
@@ -141,7 +143,7 @@ const isLargeAppendOnly = (info: StreamInfo, known: StreamRecord | undefined): b
   bytesAbove(info, known?.through ?? 0) >= lastingBytes;
 
 const lastLiveMarks = (marks: readonly MessageMark[], live: SequenceRanges): readonly MessageMark[] =>
-  inOrder(marks.filter(({ sequence }) => live.has(sequence))).slice(-2 * marked);
+  inOrder(marks.filter(({ sequence }) => live.has(sequence))).slice(-2 * endMarkCount);
 
 const inOrder = (marks: readonly MessageMark[]): readonly MessageMark[] =>
   [...new Map(marks.map((mark) => [mark.sequence, mark])).values()].sort((a, b) => a.sequence - b.sequence);

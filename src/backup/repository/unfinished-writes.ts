@@ -3,7 +3,7 @@ import { batchPlaceOf, headerFields, type PlaceInBatch } from "../../formats/hea
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { ObjectVersions } from "./object-versions.ts";
 
-const alone: PlaceInBatch = { position: 1, isOpen: false };
+const outsideBatch: PlaceInBatch = { position: 1, isOpen: false };
 
 /** Watches a reading for writes that it may have caught halfway: atomic batches, objects and overwritten keys. */
 export class UnfinishedWrites {
@@ -11,7 +11,7 @@ export class UnfinishedWrites {
   /** Undefined if the stream is not an object store. */
   readonly objects: ObjectVersions | undefined;
   /** The last message that arrived. */
-  last: PlaceInBatch & { readonly sequence: number } = { sequence: 0, ...alone };
+  last: PlaceInBatch & { readonly sequence: number } = { sequence: 0, ...outsideBatch };
   /** The subjects that arrived since this was set. */
   subjects: Set<string> | undefined;
 
@@ -27,7 +27,7 @@ export class UnfinishedWrites {
     for (let row = 0; this.subjects && row < count; row++) {
       this.subjects.add(Buffer.from(kernels.bytes.buffer, rows.offset[row], rows.nameLength[row]).toString());
     }
-    const place = this.#hasBatches ? placeInBatch(batch, count - 1) : alone;
+    const place = this.#hasBatches ? placeInBatch(batch, count - 1) : outsideBatch;
     this.last = { sequence: rows.sequence[count - 1] as number, ...place };
   }
 }

@@ -3,6 +3,11 @@
 // No single attribute proves that: server ids change at each restart, and names and addresses get reused. So the rules
 // combine them with the kinship, which is the result of comparing the live streams with the site's backups. A stay is a
 // period in which the site ran on one set of server processes.
+//
+// By `kinship.kind`, the live streams have the last backed-up messages ("continues"), have since deleted them ("lost"),
+// or end before them ("behind"). Those three are related. "fork" (same start, then other messages) and "foreign" are
+// contrary, and "nothing" is inconclusive. `sharedUntil` is the time of the newest common message. `isInPlace` means
+// that a stream is still in the cluster that had it at the backup.
 
 import { compareNames, type SeenServer, shareAddress, sharePlace, shareProcess } from "../../jetstream/seen-server.ts";
 import { isStillThere, type KnownSite, type Question, serversOf } from "../../repository/known-site.ts";
@@ -31,6 +36,7 @@ export interface Evidence {
   hasSnapshots(from: string, until?: string): Promise<boolean>;
 }
 
+/** What the caller knows about the servers, beyond what they and the backups show. */
 export interface Testimony {
   /** The operator has specified this site's name for the servers. */
   readonly isNamed?: boolean | undefined;
@@ -38,7 +44,10 @@ export interface Testimony {
   readonly isRestored?: boolean | undefined;
 }
 
-/** Applies the table in docs/design/sites.md to one site. Throws what `evidence` throws. */
+/**
+ * The first rule that applies decides. Servers that the site has left, or that return after a failover, are checked
+ * before resemblance, because they resemble the site too. See docs/design/sites.md. Throws what `evidence` throws.
+ */
 export async function classifySite(
   site: KnownSite,
   live: Servers,
@@ -72,6 +81,7 @@ function classifyByResemblance(
   const hasNoAddress = recorded.every(({ addresses }) => addresses.length === 0);
   const hasNoName = recorded.every(({ name }) => name === undefined);
   const isAnonymous = hasNoAddress && hasNoName && site.stays.some(({ isGuessed }) => isGuessed);
+  // `sharePlace` is wider than `shareAddress`: it also accepts a common peer that both clusters announce.
   const isAtAddress = sharePlace(recorded, live) || (hasNoAddress && nameMatch === "same");
 
   // After a move, the site's name is no longer enough, because the old servers' cron jobs use it too.

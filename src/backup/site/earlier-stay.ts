@@ -1,5 +1,9 @@
 // Detects servers that return after other servers have taken over their site, for example the old primary after a
 // failover. A site's history is a list of stays, oldest first: one for each set of server processes that it has run on.
+//
+// By `kinship.kind`, the live streams have the last backed-up messages ("continues"), have since deleted them ("lost"),
+// or end before them ("behind"). Those three are related. Contrary streams had other messages, and "nothing" is
+// inconclusive. `isInPlace` means that a stream is still in the cluster that had it at the backup.
 
 import {
   areRivals,
@@ -34,6 +38,7 @@ export async function findEarlierStay(search: StaySearch): Promise<number | unde
   const sameProcessStay = stayWithProcess(search);
   if (sameProcessStay !== undefined) {
     const successors = serversOf({ stays: stays.slice(sameProcessStay + 1) });
+    // Rivals cannot be one site at the same time: two standalone servers, or two processes with the same name.
     if (areRivals(live, successors)) return sameProcessStay;
   }
 
@@ -84,6 +89,7 @@ async function matchByData(search: StaySearch): Promise<number | undefined> {
 /** The stays whose backups are worth comparing with the live streams, the most likely first. */
 function* candidateStays(search: StaySearch): Generator<number> {
   const { stays, kinship } = search;
+  // The servers have the latest messages, and nothing indicates another cluster.
   if (kinship.kind === "continues" && kinship.isSameCluster === undefined) return;
 
   const recognizedStay = stayWithProcess(search) ?? stayAtFormerAddress(search);
@@ -102,7 +108,7 @@ function* candidateStays(search: StaySearch): Generator<number> {
 function lacksHistoryAfter(search: StaySearch, index: number): boolean {
   const { kinship } = search;
   if (isContrary(kinship) || kinship.kind === "behind" || kinship.isSameCluster === false) return true;
-  // Servers that share no message from after their stay have lost nothing: other servers stored the missing data.
+  // Missing messages look deleted. But without a common message from after their stay, the servers never had them.
   return kinship.kind === "nothing" || (kinship.kind === "lost" && !sharesMessageAfter(search, index));
 }
 

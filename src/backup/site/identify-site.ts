@@ -1,7 +1,8 @@
 // The entry point of site detection. A site is one NATS installation, and has its own backup history in a repository.
 //
 // `placeServers` chooses the site. This file then updates that site's note: its stays (the server processes that it has
-// run on), and any question that the operator has to answer, such as which of two clusters is the real one.
+// run on), and any question that the operator has to answer. The main question is a claim: servers that may or may not
+// be an existing site are backed up separately until the operator decides.
 
 import { isRelightError, RelightError } from "../../errors.ts";
 import { type SeenServer, shareAddress } from "../../jetstream/seen-server.ts";
@@ -77,6 +78,7 @@ export async function identifySite(
       return await applyPlacement(search, await placeServers(search), request);
     } catch (error) {
       if (purpose !== "agent" || !isRelightError(error, "SITE_MISMATCH")) throw error;
+      // An agent must keep backing up, so it retries without the configured name and records that name as a question.
       return await applyPlacement(search, await placeServers({ ...search, name: undefined }), request, name);
     }
   });
@@ -108,10 +110,12 @@ async function applyPlacement(
   if (!isRestore || claim?.displacedAt) {
     site = { ...site, question: await decideQuestion(repository, resultFor(site), placement, request, wrongName) };
   }
-  const hasChanged = JSON.stringify(site) !== JSON.stringify(before) || site.version === 0;
+  const hasNoNote = site.version === 0;
+  const hasChanged = JSON.stringify(site) !== JSON.stringify(before) || hasNoNote;
   if (!hasChanged || request.dryRun || listFailure) return resultFor(site);
 
   const save = async (): Promise<void> => {
+    // Sites of earlier releases are known only from their snapshots. Write their notes first.
     await noteGuessedSites(repository, sites, site);
     if (replaced) await takeServers(repository, site, replaced);
     site = await writeSite(repository, site);
@@ -133,6 +137,7 @@ async function siteWithServers(
   const { repository, servers } = search;
   const isRestore = search.purpose === "restore";
   const base = assigned?.site ?? (await blankSite(search, name));
+  // The same processes only extend the last stay, which keeps its start time. That saves the requests for a new one.
   const since = isStillThere(base, servers) ? "" : await timeOfStay(repository, base, dryRun);
   const hasSiteData = assigned !== undefined && sharesMessages(assigned);
   const isRestored = replaced !== undefined || (isRestore && !hasSiteData);
@@ -153,10 +158,11 @@ async function siteWithServers(
 async function decideQuestion(
   repository: Repository,
   identified: FoundSite,
-  { claim, name, lookalike }: Placement,
+  placement: Placement,
   { purpose, preferred }: SiteRequest,
   wrongName: string | undefined,
 ): Promise<Question | undefined> {
+  const { claim, name } = placement;
   const since = currentDate().toISOString();
   if (claim) {
     const { displacedAt, hasRunAllAlong } = claim;
@@ -164,7 +170,8 @@ async function decideQuestion(
   }
 
   const { question } = identified.site;
-  // By giving the servers a new name, the operator confirms that they are a separate site.
+  // By giving the servers a new name, the operator confirms that they are a separate site. That is not enough if they
+  // were the other site until its current servers displaced them.
   const isAnswered = name !== undefined && name !== identified.before?.name && !question?.displacedAt;
   if (question?.kind === "claim" && !isAnswered) return question;
   if (wrongName !== undefined)
@@ -172,7 +179,18 @@ async function decideQuestion(
   const isNameCorrected = question?.kind === "name" && purpose === "agent";
   if (question && !isAnswered && !isNameCorrected) return question;
 
-  if (purpose !== "agent") return undefined;
+  return purpose === "agent"
+    ? await askAboutNewSite(repository, identified, placement, { preferred, since })
+    : undefined;
+}
+
+/** An agent has no terminal for a notice, so it records a question if it unexpectedly backs up a different site. */
+async function askAboutNewSite(
+  repository: Repository,
+  identified: FoundSite,
+  { name, lookalike }: Placement,
+  { preferred, since }: { readonly preferred: number | undefined; readonly since: string },
+): Promise<Question | undefined> {
   if (lookalike) return { kind: "new", since, site: lookalike.id };
   if (name !== undefined) return undefined;
   const previousSite = findPreviousSite(identified, preferred);

@@ -75,7 +75,7 @@ export class LiveSite implements AsyncDisposable {
     return sample;
   }
 
-  /** See `runningServers`. The system account asks if there is one: a site may have no account with a stream. */
+  /** The ids of the servers that respond. It asks through the system account if the source has one. */
   async runningServers(awaited: readonly string[]): Promise<readonly string[]> {
     const source = this.#source;
     const [connection] = connectionsOf(source);

@@ -1,5 +1,8 @@
 // Finds the site that best matches the connected servers. `classify-site.ts` evaluates each site on its own, and this
-// file ranks the results. A match's kinship says how the live streams relate to that site's backups.
+// file ranks the results. A match's `kind` says that the servers are the site ("site"), may be it ("claim"), or that it
+// was moved away from them ("left"). Its kinship says how the live streams relate to the site's backups: for example,
+// they have the last backed-up messages ("continues"), or have since deleted them ("lost"). `displacedAt` is set if the
+// servers were the site until others took over.
 
 import { isRelightError, type RelightError } from "../../errors.ts";
 import {
@@ -81,6 +84,7 @@ export class SiteMatcher {
     const inUse: Match[] = [];
     for (const match of tied) {
       const { site } = match;
+      // Skip a site whose own claim to another one was dismissed (dormant) or is still open.
       if (site.isDormant || site.question?.kind === "claim") continue;
       if (await hasBackups(this.#repository, site)) inUse.push(match);
     }

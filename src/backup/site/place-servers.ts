@@ -75,8 +75,8 @@ async function mayBeRestartedCopy({ repository, sites, servers }: Search, { site
   const copies = sites.filter((candidate) => !candidate.ended && candidate.restoredFrom?.includes(site.number));
   for (const copy of copies) {
     const restoredAt = (await restoresFrom(repository, site, copy)).at(-1)?.at;
-    const isExplained = restoredAt && (kinship.sharedUntil ?? 0) <= Date.parse(restoredAt);
-    if (isExplained && !(await hasBackupSince(repository.ofSite(copy), restoredAt))) return true;
+    const hasOnlyRestoredMessages = restoredAt && (kinship.sharedUntil ?? 0) <= Date.parse(restoredAt);
+    if (hasOnlyRestoredMessages && !(await hasBackupSince(repository.ofSite(copy), restoredAt))) return true;
   }
   return false;
 }
@@ -118,6 +118,7 @@ async function placeInNamedSite(search: Search, named: KnownSite): Promise<Place
   const rival = isPlaceholder ? undefined : other;
   const belongsTo = ({ site }: Match): RelightError =>
     mismatch(named, servers, `the servers belong to site ${site.name}`, site);
+  // If the named site was restored from the rival's backups, having the rival's messages proves nothing.
   const wasRestoredFromOther = other && (await mayBeRestartedCopy({ ...search, sites: [named] }, other));
   if (rival && !wasRestoredFromOther && outweighsName(rival, named, servers)) throw belongsTo(rival);
 
@@ -144,6 +145,7 @@ async function findBetterMatch({ sites, matcher, preferred }: Search, named: Kno
 
 /** Whether the servers have the rival's process ids, its messages, or server names that only the rival has. */
 function outweighsName(rival: Match, named: KnownSite, servers: readonly SeenServer[]): boolean {
+  // A match has no kinship (the comparison of messages) only if the process ids were enough.
   const isSameProcess = rival.kinship === undefined;
   if (isSameProcess || sharesMessages(rival)) return true;
   return hasSameNames(rival.site, servers) && !hasSameNames(named, servers);
@@ -185,7 +187,9 @@ async function placeUnderNewName(search: Search, name: string, match: Match | un
   const lastBackup = (await repository.ofSite(site).snapshots({ newest: true })).at(-1)?.time.toISOString() ?? "";
   // A rehearsal at the site's own address counts as the site from its restore on.
   if (stay?.isRestored && lastBackup < stay.since) return { name, lookalike: site };
+  // Only the same processes, or an evident restart of them, are that site. Other servers become a new one.
   const isRunning = isStillThere(site, servers);
+  // A guessed stay comes from the snapshots of an earlier release, which record no address.
   const isAtAddress = stay?.isGuessed || shareAddress(serversOf(site), servers);
   const hasOtherNames = compareNames(serversOf(site), servers) === "different";
   const isRestarted = sharesMessages(match) && isAtAddress && !hasOtherNames;

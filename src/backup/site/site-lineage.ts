@@ -18,7 +18,15 @@ import { type KinshipContext, type Relation, relationOf } from "./stream-lineage
 
 /** How the live streams relate to the backups of a site. */
 export interface Kinship {
-  /** `no-backups`: the site has no stream to compare with. */
+  /**
+   * - `continues`: the streams have the last backed-up messages.
+   * - `lost`: they had them, but messages or streams are gone.
+   * - `behind`: they end before the backups.
+   * - `fork`: they began like the backups, but then had other messages.
+   * - `foreign`: they are unrelated to the backups.
+   * - `nothing`: the comparison is inconclusive.
+   * - `no-backups`: the site has no stream to compare with.
+   */
   readonly kind: Exclude<Relation, "earlier"> | "no-backups";
   /** Proven by a shared Raft group, which no restore keeps, or by a known process. Undefined without evidence. */
   readonly isSameCluster?: boolean | undefined;
@@ -105,8 +113,10 @@ export async function siteLineage(
 
   let cluster = identifyByRaftGroups(backups, accounts);
   const sharesRaftGroup = cluster.isSameCluster || cluster.isLeftCluster;
-  // A recreated stream gets a new Raft group in the same cluster, so different groups are not conclusive.
-  if (!sharesRaftGroup && isLatest && !live.servers[0]?.peers) {
+  const announcesPeers = live.servers[0]?.peers !== undefined;
+  // A recreated stream gets a new Raft group in the same cluster, so different groups are not conclusive. A cluster
+  // that announces its peers is recognized by their addresses instead.
+  if (!sharesRaftGroup && isLatest && !announcesPeers) {
     cluster = { ...cluster, ...(await identifyByProcesses(repository, live)) };
   }
 
@@ -228,8 +238,12 @@ const mostRecentlyWrittenFirst = (a: { readonly info: StreamInfo }, b: { readonl
   Date.parse(b.info.state.last_ts) - Date.parse(a.info.state.last_ts);
 
 /** Whether the run has listed the streams of servers. Imports, releases and safety snapshots have not. */
-const isBackup = ({ server, site, blocked }: Snapshot): boolean =>
-  blocked !== undefined || (site === undefined && server !== "");
+function isBackup({ server, site, blocked }: Snapshot): boolean {
+  // A run records `blocked`, even if empty, whenever it has listed an account.
+  const hasListedAccounts = blocked !== undefined;
+  const isFromEarlierRelease = site === undefined && server !== "";
+  return hasListedAccounts || isFromEarlierRelease;
+}
 
 function overallRelation(accounts: readonly AccountComparison[]): Kinship["kind"] {
   const streams = accounts.flatMap((account) => account.streams);
@@ -240,6 +254,7 @@ function overallRelation(accounts: readonly AccountComparison[]): Kinship["kind"
   // It takes a majority, because the operator may have replaced single streams by hand.
   if (count("foreign") > related) return "foreign";
   if (related === 0) return accounts.some(({ hasUnknownStreams }) => hasUnknownStreams) ? "foreign" : "nothing";
+  // "earlier" is like "behind", but without a common message to prove the relation.
   if (count("behind") + count("earlier") > 0) return "behind";
 
   const hasAllStreams = count("foreign") === 0 && !accounts.some(({ hasMissingStreams }) => hasMissingStreams);

@@ -13,6 +13,7 @@ const limits = { stays: 8, servers: 16, addresses: 8, left: 32 };
 /** Extends the last stay with the connected servers, or appends a new stay. Pure. */
 export function withStay(stays: readonly Stay[], current: Stay, kinship: Kinship | undefined): readonly Stay[] {
   const last = stays.at(-1);
+  // The client is connected to another cluster, but sees the streams in the cluster that had them (`isInPlace`).
   const isBehindGateway = kinship?.isInPlace && compareNames(last?.servers ?? [], current.servers) === "different";
   const isSameStay = last && (shareProcess(last.servers, current.servers) || kinship?.isSameCluster || isBehindGateway);
   // A guessed stay was derived from snapshots of an older release. The first servers that match them replace it.
@@ -58,8 +59,8 @@ function joinServers(recorded: Servers, live: Servers): Servers {
 }
 
 /**
- * Moves a site to the servers of `current`, and records all others as left. Their cluster peers and leaf nodes remain
- * part of the site, as far as `targetStays`, the earlier stays of those servers, list them. Pure.
+ * Moves a site to the servers of `current`, and records its other servers in `left`. `targetStays` are the earlier
+ * stays of the new servers. The cluster peers and leaf nodes in those stays become part of the site too. Pure.
  */
 export function leavingOthers(site: KnownSite, current: Stay, targetStays: readonly Stay[]): KnownSite {
   const isMember = (server: SeenServer): boolean => {

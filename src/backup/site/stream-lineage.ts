@@ -61,12 +61,13 @@ export async function relationOf(
 ): Promise<StreamKinship> {
   const isEmpty = info.state.messages === 0;
   if (!isEmpty && record.live.count > 0) {
-    // Without a creation time, only matching messages can confirm the stream.
+    // Blank the record's creation time, so that only matching messages can confirm the stream.
     const end = await compareEnd({ signal: undefined, ...context }, { ...record, created: "" }, info);
     if (end.other === undefined) return { relation: "continues", sharedUntil: Date.parse(record.state.last_ts) };
   }
   // A mirror gets messages with old times whenever it catches up.
   const message = info.config.mirror ? undefined : await lastMessageBy(context, info, backedUpMs);
+  // Three values: true, false, or undefined if there is no such message or the backup cannot tell.
   const isInBackup = message && (await hasMessage(context.repository, record, message));
   const lacksEnd = message !== undefined && (await lacksEndOf(context, record, info, message));
   if (isInBackup) {
