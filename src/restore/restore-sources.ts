@@ -95,7 +95,7 @@ function checkSingleStreamFlags(choices: Choices, streamCount: number): void {
   }
 }
 
-/** Completes the results of {@link restoreSources}. */
+/** Completes the results of {@link restoreSources}: waits until workers, the clients of the consumers, have resumed. */
 export const awaitWorkersOf = (
   { signal, onEvent }: EventContext<RestoreEvent>,
   results: readonly StreamRestoreResult[],
@@ -136,6 +136,7 @@ export async function openRecord(
   const record = await RunRecord.open(context, request);
   const earlier = record.earlier.map(({ head, lines }) => ({ since: head.since, lines }));
   const journal = session && (await StreamJournal.open(context, session.api, earlier, record));
+  // Without a journal, any earlier run can be resumed. `lines` has the streams that the run recorded.
   record.resume(({ lines }) => !journal || lines.some(({ stream }) => journal.finished.has(stream)));
   const { times, continues } = record;
   context.onEvent?.({ kind: "recorded", times, continues, finished: journal?.finished.size });

@@ -2,6 +2,7 @@
 export const swapFiles: readonly string[] = [
   "src/restore/swap/next-step.ts",
   "src/restore/swap/server-steps.ts",
+  "src/restore/swap/opening.ts",
   "src/restore/swap/block-publishers.ts",
   "src/restore/swap/contested-name.ts",
   "src/restore/swap/stream-mark.ts",

@@ -28,6 +28,9 @@ import { Accidents, withLosses } from "./find-accidents.ts";
 import { warnOfMixedRuns } from "./mixed-runs.ts";
 import type { UnprovenRemoval } from "./queue-purges.ts";
 
+// A state is a backup of one stream as of a point in time. An accident is a loss that an undo can revert, such as a
+// purge or a deletion. An entry with `vanishedAt` is the last backup of a stream that was deleted afterwards.
+
 /** What to restore from a repository into one account. */
 export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks">, Pick<StreamSelection, "onExpired"> {
   /** `restore` creates or replaces streams. `undo` is a merge that reverts the latest loss of one stream. */
@@ -61,6 +64,10 @@ export interface ChosenBackups {
   /** Set if an undo has found no accident in a queue, and cannot rule out a purge. */
   readonly unproven?: UnprovenRemoval | undefined;
   readonly consumerAccident?: ConsumerAccident | undefined;
+  /**
+   * Restore options that follow from the selection. `endsLoss`: record the loss as resolved even if no message is
+   * restored. `evenIfConsumed`: restore queue messages that consumers may already have processed.
+   */
   readonly choices: Pick<Choices, "consumer" | "bucket" | "endsLoss" | "evenIfConsumed" | "limits">;
 }
 
@@ -84,7 +91,7 @@ export async function chooseBackups(
   if (request.purpose === "undo") return await chooseForUndo(repository, session, base);
   if (request.purpose === "restore") return base;
   if (isLatestMerge(request)) return { ...base, states: await withLosses(repository, session, states) };
-  return { ...base, states: await withLeftByRepair(repository, session, states) };
+  return { ...base, states: await withInterruptedMerge(repository, session, states) };
 }
 
 /**
@@ -99,7 +106,7 @@ export const statesToMerge = (
 ): Promise<readonly StreamState[]> =>
   isLatest
     ? withLosses(repository, session, states, { isOffline: true })
-    : withLeftByRepair(repository, session as Session, states);
+    : withInterruptedMerge(repository, session as Session, states);
 
 /**
  * The first half of {@link chooseBackups}, which asks no server. Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, NO_STREAMS,
@@ -111,6 +118,7 @@ export async function selectBackups(repository: Repository, request: BackupReque
   let gone: readonly StreamEntry[] = [];
   const matches = await selectStreams(repository, {
     snapshot,
+    // For a consumer, `at` selects its position and not the backup of the stream.
     at: request.consumer === undefined ? at : undefined,
     latestAt,
     streams,
@@ -169,7 +177,7 @@ async function chooseForUndo(repository: Repository, session: Session, base: Cho
     return { ...base, consumerAccident: accident, choices: { consumer: undo, endsLoss: false } };
   }
   if (at) {
-    const states = await withLeftByRepair(repository, session, base.states);
+    const states = await withInterruptedMerge(repository, session, base.states);
     const accidents = await findPossibleLoadFailure(repository, session, entry);
     return { ...base, states, accidents, choices: { bucket: { to: at, keys }, evenIfConsumed: true, endsLoss: false } };
   }
@@ -227,10 +235,10 @@ async function findPossibleLoadFailure(
 }
 
 /**
- * Adds the backups of an interrupted merge to a point-in-time merge. They may hold the only copy of the messages of a
- * deleted stream.
+ * Adds the backups of an interrupted merge to a point-in-time merge, if the stream was since repaired (reopened without
+ * finishing that merge). They may hold the only copy of the messages of a deleted stream.
  */
-async function withLeftByRepair(
+async function withInterruptedMerge(
   repository: Repository,
   session: Session,
   states: readonly StreamState[],

@@ -28,7 +28,8 @@ import type { IfExists } from "../plan/restore-plan.ts";
 
 // A site is one NATS installation, and a repository can hold several. A restore has a source site, whose backups it
 // reads, and a target site, which is the connected servers. A claim is an unresolved conflict: other servers look like
-// a known site, and are backed up separately until the operator decides. See docs/design/sites.md.
+// a known site, and are backed up separately until the operator decides. In a claim, `asker` is the site of those
+// servers (the claimant), and `other` is the claimed site. See docs/design/sites.md.
 
 export interface SitesRequest extends Omit<SiteChoice, "addresses"> {
   /** Set if the source site has already been chosen. */
@@ -97,6 +98,7 @@ export async function chooseSites(
   const candidates = preselectedSite ? [preselectedSite] : await pickSites(repository, choice, storedSites);
   const activeSites = await activeCandidates(repository, candidates, storedSites);
   let source = (activeSites[0] ?? candidates[0]) as KnownSite;
+  // `stays` lists the servers that a site has been seen on.
   const isRepositoryEmpty = source.version === 0 && source.stays.length === 0;
   if (isRepositoryEmpty) return { repository: repository.ofSite(source), route: undefined };
 
@@ -114,7 +116,7 @@ export async function chooseSites(
   // `target` is the up-to-date record of the same site. Keep the view of set-aside snapshots that an ID has chosen.
   if (!isAcross) source = { ...target, setAside: source.setAside };
   const claims = openQuestions(sites, source).filter(({ kind }) => kind === "claim");
-  // Only the claimed site can have backups from both sets of servers. The claimant has only its own.
+  // `displacedAt`: the claimant's servers were once backed up as the claimed site, so it has backups of both.
   const mixedHistoryClaim = claims.find(({ other, displacedAt }) => other?.id === target.id && displacedAt);
   const route: Route = {
     from: source.name,
@@ -163,6 +165,7 @@ async function recordTarget(identify: Identify, source: KnownSite, dryRun: boole
   return recorded ?? (await identify({ ...request, dryRun: true }));
 }
 
+/** Throws if the site's previous servers kept running while others were backed up under its name. */
 async function requireUnambiguousHistory(
   repository: Repository,
   sites: readonly KnownSite[],

@@ -159,7 +159,9 @@ async function startOf(
       throw error;
     }
   };
-  const window = choice.tail ? await sequenceAt(windowStart(record, state), needs[0]?.sequence) : undefined;
+  const oldestNeeded = needs[0]?.sequence;
+  // A tail also covers the duplicate window, so that the server still recognises retried publishes.
+  const window = choice.tail ? await sequenceAt(windowStart(record, state), oldestNeeded) : undefined;
   const since = choice.time === undefined ? undefined : await sequenceAt(choice.time);
   // With both --first-seq and --after, a message has to match both.
   const hasExplicitStart = choice.sequence !== undefined || since !== undefined;

@@ -56,6 +56,9 @@ const bulkSearch: QueueSearch = { maxSnapshots: 50, isNamed: false };
  * lowered limit. It is reported if a backup has recorded it, and open until it is undone or released. Others are found
  * by comparing backups with each other and with the live stream.
  *
+ * An interrupted merge is an accident too. It is unfinished, or repaired if its stream accepts messages again without
+ * a restore, as after a manual fix. A queue is a stream that removes acknowledged messages, which can hide a purge.
+ *
  * Accidents are listed newest first. Methods throw the errors of the repository and the API.
  */
 export class Accidents {
@@ -135,10 +138,10 @@ export class Accidents {
     lastBackup: StreamEntry,
   ): Promise<{ readonly loss: FoundAccident | undefined; readonly former: readonly FormerConsumer[] }> {
     const info = await fetchLeaderInfo(this.#search.session, lastBackup.stream);
-    const loss = (await this.#classifiedLosses(lastBackup, info)).find(changesSequences);
-    const isReadable = info && loss?.kind !== "unfinished";
-    const isContinued = !loss || loss.backup < lastBackup.takenAt;
-    return { loss, former: isReadable ? await formerPositions(this.#search, lastBackup, info, isContinued) : [] };
+    const loss = (await this.#lossesAndLoadFailures(lastBackup, info)).find(changesSequences);
+    if (!info || loss?.kind === "unfinished") return { loss, former: [] };
+    const keepsSequencesSinceBackup = !loss || loss.backup < lastBackup.takenAt;
+    return { loss, former: await formerPositions(this.#search, lastBackup, info, keepsSequencesSinceBackup) };
   }
 
   /** The open accidents of a stream. If there are none, it also looks for losses too small to raise an alarm. */
@@ -151,7 +154,7 @@ export class Accidents {
     lastBackup: StreamEntry,
   ): Promise<{ readonly accidents: readonly FoundAccident[]; readonly unproven?: UnprovenRemoval | undefined }> {
     const info = await fetchLeaderInfo(this.#search.session, lastBackup.stream);
-    const losses = await this.#classifiedLosses(lastBackup, info);
+    const losses = await this.#lossesAndLoadFailures(lastBackup, info);
     const loweredLimit = await limitAccident(this.#search, lastBackup, info);
     if (losses.length > 0) {
       const purges = losses.some(changesSequences) ? [] : (await this.#checkQueue(lastBackup, info, bulkSearch)).purges;
@@ -259,8 +262,8 @@ export class Accidents {
     );
     const doubtful = await possibleLoadFailures(repository, isComplete ? [] : unexplained, () => server);
     return accidents.map((loss, index) => {
-      const isLatest = accidents[index - 1]?.stream !== loss.stream;
-      if (!isLatest || loss.kind !== "deleted") return loss;
+      const isNewestOfStream = accidents[index - 1]?.stream !== loss.stream;
+      if (!isNewestOfStream || loss.kind !== "deleted") return loss;
       if (failed.has(loss.stream)) return { ...loss, kind: "failed-to-load", server: location?.server };
       return doubtful.has(keyOf(loss)) && !loss.audit ? { ...loss, mayHaveFailedToLoad: true } : loss;
     });
@@ -279,34 +282,38 @@ export class Accidents {
   }
 
   async #inspectForListing(lastBackup: StreamEntry, info: StreamInfo | undefined, followed: Followed) {
-    const losses = await this.#openLosses(lastBackup, info, followed);
+    const losses = await this.#currentLosses(lastBackup, info, followed);
     const seemsIntact = info !== undefined && losses.length === 0;
     const queue = seemsIntact ? await this.#checkQueue(lastBackup, info, bulkSearch) : undefined;
     const loweredLimit = await limitAccident(this.#search, lastBackup, info, { isListed: true });
     // If the sequences were reset, the undo of the stream repositions its consumers too.
     const keepsSequences = info !== undefined && !losses.some(changesSequences);
-    const lostPositions = keepsSequences ? await formerPositions(this.#search, lastBackup, info, true) : [];
+    const lostPositions = keepsSequences ? await formerPositions(this.#search, lastBackup, info, keepsSequences) : [];
     const restart = seemsIntact ? await restartAccident(this.#search, lastBackup) : undefined;
-    const accidents = queue?.purges ?? losses;
+    const accidents = queue ? queue.purges : losses;
     const streams = withLoweredLimit(restart ? [...accidents, restart] : accidents, loweredLimit);
     const isUnverified = streams.length === 0 && queue?.unproven !== undefined;
     return { streams, consumers: consumerAccidents(lastBackup, lostPositions), isUnverified };
   }
 
   async #lossWithoutAlarm(lastBackup: StreamEntry, info: StreamInfo | undefined): Promise<FoundAccident | undefined> {
+    const includeSmallLosses = true;
     return (
       (await restartAccident(this.#search, lastBackup)) ??
-      (await accidentSinceBackup(this.#search, lastBackup, info, true)) ??
+      (await accidentSinceBackup(this.#search, lastBackup, info, includeSmallLosses)) ??
       (await unreportedAccident(this.#search, lastBackup, namedSearch.maxSnapshots))
     );
   }
 
-  async #classifiedLosses(lastBackup: StreamEntry, info: StreamInfo | undefined): Promise<readonly FoundAccident[]> {
-    return await this.#withLoadFailures(await this.#openLosses(lastBackup, info), info ? [] : [lastBackup]);
+  async #lossesAndLoadFailures(
+    lastBackup: StreamEntry,
+    info: StreamInfo | undefined,
+  ): Promise<readonly FoundAccident[]> {
+    return await this.#withLoadFailures(await this.#currentLosses(lastBackup, info), info ? [] : [lastBackup]);
   }
 
   /** An interrupted merge, or else the loss since the last backup followed by the reported ones. */
-  async #openLosses(
+  async #currentLosses(
     lastBackup: StreamEntry,
     info: StreamInfo | undefined,
     followed?: Followed,
@@ -318,7 +325,8 @@ export class Accidents {
     // A partial restore may have omitted too few messages for the counters to show it.
     const isPartlyRestored =
       info && openLosses(lastBackup, this.#search.since(lastBackup)).includes(lastBackup.takenAt);
-    let latest = await accidentSinceBackup(this.#search, lastBackup, info, false);
+    const includeSmallLosses = false;
+    let latest = await accidentSinceBackup(this.#search, lastBackup, info, includeSmallLosses);
     if (!latest && isPartlyRestored) latest = accident("messages-lost", lastBackup, [{ entry: lastBackup }]);
 
     // A mass deletion that has continued since a backup reported it is still one accident.

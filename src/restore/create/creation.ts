@@ -28,6 +28,10 @@ import type { Sending, SwapContent, SwapOrder } from "../swap/swap-order.ts";
 import { noSafety } from "../swap/swap-safety.ts";
 import { isMarkOf, markFor } from "./creation-mark.ts";
 
+// A transfer that breaks off can leave a partial stream. Where possible, the stream is therefore restored closed (with
+// renamed subjects, so that no publisher reaches it) and with a mark that identifies the backup and the run. A
+// pending-restore note on disk tells the next run about it. An atomic transfer needs no note.
+
 /** What the creations of one job share. */
 export interface CreateJob extends Pick<SwapJob, "session" | "sending" | "archives"> {
   /** Records the restore beforehand, if a crash could leave a partial stream. */
@@ -57,11 +61,13 @@ export async function createStream(
   if (isContinued) await pause(context, timings.cutOffRestoreUnseen.withinMs - elapsedMs);
   const mark = await markFor(session, prepared, pending);
   const content = new Creation(context, session, prepared, mark);
-  const note = isAtomic(prepared)
+  const replacedStream = null;
+  const pendingNote = isAtomic(prepared)
     ? undefined
-    : await pending.note(stream, null, restoredInstead(prepared), { isMarked: mark !== undefined });
+    : await pending.note(stream, replacedStream, restoredInstead(prepared), { isMarked: mark !== undefined });
   const order: SwapOrder = {
     work: "create",
+    // There are no live messages to keep.
     keeps: false,
     isContinued,
     entry: { config: prepared.plan.config, backups: [prepared.source] },
@@ -78,7 +84,7 @@ export async function createStream(
     const done = swapped.sent as ExecutedRestore;
     // Report the state that was verified. Publishers may have added messages since the stream was opened.
     const info = { ...done.info, config: (swapped.info as StreamInfo).config };
-    await note?.remove();
+    await pendingNote?.remove();
     await pending.settle(stream);
     const notes = [
       ...done.outcome.notes,
@@ -94,8 +100,9 @@ export async function createStream(
   } catch (error) {
     // The note must outlive a partial stream. The error already tells the user about that stream.
     const hasLeftover = isRelightError(error) && error.context.left !== undefined;
-    if (hasLeftover) note?.told();
-    else await note?.remove();
+    if (hasLeftover) pendingNote?.told();
+    else await pendingNote?.remove();
+    // The caller retries with the new plan, which must have the real subjects again.
     throw error instanceof PlanChanged ? new PlanChanged(reopened(error.verified)) : error;
   }
 }
@@ -152,6 +159,7 @@ class Creation implements SwapContent {
     const canOpen = this.#mark !== undefined;
     if (!canOpen || mark === this.#mark || !isMarkOf(mark, this.#prepared)) return false;
     const isComplete = info.state.last_seq >= Math.max(1, this.#prepared.plan.expected.streamLastSequence);
+    // A 2.15 cluster may never subscribe to the subjects of a stream whose restore lost its client.
     return isComplete && !(await isDeaf(this.#session, info));
   }
 

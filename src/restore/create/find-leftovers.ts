@@ -21,6 +21,7 @@ export async function findLeftovers(
 
   for (const info of target.streams) {
     const { name } = info.config;
+    // A creation that is still running holds the lock on its name.
     const isInterruptedCreation = holderOf(info).kind === "creating" && !(await job.lock?.isTaken(name));
     if (isInterruptedCreation) leftovers.set(name, info);
   }
@@ -30,7 +31,8 @@ export async function findLeftovers(
     const isInterruptedReplacement = restore.before && !restore.merge && !running;
     if (!isInterruptedReplacement || !wantedNames.includes(stream)) continue;
     const info = targetStreams(target).byName.get(stream);
-    // A cluster may still reserve an unlisted name, or complete the transfer later.
+    // A cluster may still reserve an unlisted name, or complete the transfer later. `target.missing` has the streams
+    // that exist but do not respond, which are checked below.
     const mayBeReserved = !info && target.clustered && !target.missing.includes(stream);
     if (mayBeReserved || holderOf(info).hasOnlyBackup) leftovers.set(stream, info);
   }

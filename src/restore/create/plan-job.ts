@@ -140,6 +140,7 @@ function optionsFor(
 /** Whether the backup must be read now, because its messages determine how much space the stream needs. */
 function needsEarlyVerification({ plan, backup, content }: PreparedRestore, { dryRun }: PlanJobOptions): boolean {
   if (isNameTaken(plan)) return false;
+  // The metadata does not show which messages pass the filters.
   if (content.basis === "rough") return true;
   // A message that cannot be republished causes a refusal. A dry run reads only local archives for this.
   return plan.route === "by-message" && (backup.archive !== undefined || !dryRun);

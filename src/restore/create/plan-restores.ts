@@ -73,6 +73,7 @@ type RestoreTask = StreamTask & { readonly prepared: PreparedRestore };
 
 /** The planned creations and replacements of a job. The scheduler calls `begin`, runs its tasks, and calls `end`. */
 class Restores implements Work {
+  /** These plans need no confirmation from the job. */
   readonly asked = [];
   readonly capacity = totalRestoreWeight;
   readonly #job: RestoreJob;
@@ -122,6 +123,7 @@ class Restores implements Work {
       const isDuplicate = usedKeys.has(key);
       usedKeys.add(key);
       const interruptedSwap = pending.found.find(({ restore }) => restore.before && restore.stream === plan.stream);
+      // Streams that reserve space with `max_bytes` go last. If the quota is tight, planning has already set the order.
       const quotaPriority = target.tight ? 0 : reservationPriority(plan.config);
       return {
         key: isDuplicate ? `${key} ${index}` : key,
@@ -249,6 +251,7 @@ class Restores implements Work {
     }
     if (plan.action === "refuse") return { stream, status: "refused", plan, error: refusal(prepared) };
     if (choices.dryRun) return { stream, status: "planned", plan, isVerified: content.basis === "verified" };
+    // Verification can change the last sequence from which copies resume, so it is updated before and after.
     origins.willRestore({ plan });
     await journal?.starts(prepared);
     try {

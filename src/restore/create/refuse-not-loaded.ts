@@ -16,6 +16,7 @@ export async function refuseNotLoaded(
   job: RestoreJob,
   { sources, target }: PlanInput,
 ): Promise<readonly BackupSource[]> {
+  // The check needs a user of the system account.
   if (!job.session.borrowSystem) return sources;
   const names = await Array.fromAsync(sources, (source) => targetName(job, source));
   const { byName } = targetStreams(target);

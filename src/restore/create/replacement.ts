@@ -43,6 +43,7 @@ export class Replacement implements SwapContent {
   readonly #startedAt: number;
   #prepared: PreparedRestore;
   #copyNotes: readonly string[] = [];
+  /** The stream is restored with renamed subjects, so that no publisher reaches it before it is verified. */
   #restoresClosed = false;
 
   private constructor(
@@ -56,7 +57,7 @@ export class Replacement implements SwapContent {
     this.#job = job;
     this.#prepared = prepared;
     this.#startedAt = startedAt;
-    this.#swap = new Swap(context, job, this.#order(live, false));
+    this.#swap = new Swap(context, job, this.#order(live, { isContinued: false }));
   }
 
   /**
@@ -156,10 +157,12 @@ export class Replacement implements SwapContent {
     return withoutAside(config);
   }
 
-  #order(live: StreamInfo | undefined, isContinued: boolean): SwapOrder {
+  /** The swap's input. `isContinued`: it finishes the work of another run. */
+  #order(live: StreamInfo | undefined, { isContinued }: Pick<SwapOrder, "isContinued">): SwapOrder {
     const { plan, source } = this.#prepared;
     return {
       work: "swap",
+      // Unlike a merge, it does not keep the live messages.
       keeps: false,
       isContinued,
       entry: { config: plan.config, backups: [source], instead: restoredInstead(this.#prepared) },
@@ -167,11 +170,12 @@ export class Replacement implements SwapContent {
       content: this,
       mayGoUnblocked: true,
       planAgain: async (current, change) => {
+        // A client other than a restore has deleted, recreated or reconfigured the stream.
         if (change === "foreign") throw outdatedSwapError(plan.stream);
         // Another restore has deleted, blocked or closed the stream, so this run finishes its work.
-        if (!current || holderOf(current).stage) return this.#order(current, true);
+        if (!current || holderOf(current).stage) return this.#order(current, { isContinued: true });
         // Processes that race for the lock all see it contested. If each gave up, none would replace the stream.
-        if (live && isUnchanged(live, current)) return this.#order(current, isContinued);
+        if (live && isUnchanged(live, current)) return this.#order(current, { isContinued });
         // Any other open stream may be the result of another restore, with new messages.
         throw outdatedSwapError(plan.stream);
       },

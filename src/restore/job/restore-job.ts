@@ -57,9 +57,11 @@ export class RestoreJob implements AsyncDisposable {
   readonly session: Session;
   readonly choices: Choices;
   readonly options: Omit<RunOptions, "choices" | "shared">;
-  /** See {@link SharedByCalls}. */
+  /** Records the finished streams, so that an interrupted run can resume. */
   readonly journal: SharedByCalls["journal"];
+  /** The caller's own safety backups and journal for merges. */
   readonly mergeSafety: SharedByCalls["mergeSafety"];
+  /** The last backed-up sequence of each restored stream, from which its mirrors and sources resume. */
   readonly restored: Map<string, number>;
   /** Other calls write into the same log. */
   readonly sharesLog: boolean;
@@ -72,7 +74,7 @@ export class RestoreJob implements AsyncDisposable {
   /** The location of safety backups that are written as directories. */
   readonly place: SafetyPlace;
   readonly results: StreamRestoreResult[] = [];
-  /** Set before any work runs, unless this is a dry run. */
+  /** Checks which lost messages are still missing. Set before any work runs, unless this is a dry run. */
   review: LossReview | undefined;
   /** The mirrors and sources in other accounts and domains. Set before any work runs. */
   externalCopies: readonly LiveCopy[] = [];

@@ -73,7 +73,7 @@ export class RestoreLog implements AsyncDisposable {
     const isFirst = !this.#hasAnnounced;
     this.#hasAnnounced = true;
     await this.#write(async (repository, target) => {
-      // If this fails, the notices expire.
+      // Removes the notices of killed runs. If this fails, they expire.
       if (isFirst) await withdrawKilled(repository, { ...target, streams }).catch(ignoring());
       notices.use(await announceRestore(repository, { ...target, streams }, this.#options));
     });

@@ -34,9 +34,11 @@ import { pinToHomeCluster, withAddresses } from "./stream-address.ts";
 // way to the server, such as a filter or a rename.
 
 /**
- * A temporary `max_bytes` for the duration of the transfer, if one is needed. A server requires space for `max_bytes`
- * plus the archive. A cluster does not report whether it has that, so the limit is lifted if the live stream has
- * already been deleted and a rejection would leave it missing. Pure.
+ * A temporary `max_bytes` for the transfer, or undefined if the configured one can be used.
+ *
+ * A server requires space for `max_bytes` plus the archive, and a cluster does not report whether it has that. After
+ * the live stream is deleted, a rejection would leave it missing, so the limit is then lifted (-1) if the account
+ * allows it. Pure.
  */
 export function firstMaxBytes(
   { config, route }: RestorePlan,
@@ -51,7 +53,7 @@ export function firstMaxBytes(
 }
 
 /** What a restore is planned from, besides the messages. */
-interface RestoreBasis {
+interface RestoreInputs {
   readonly source: BackupSource;
   readonly backup: BackupDescription;
   readonly target: RestoreTarget;
@@ -64,7 +66,7 @@ interface RestoreBasis {
 }
 
 interface Closing {
-  /** See `creationMark`. */
+  /** Identifies the run that is creating the stream. See `creationMark`. */
   readonly mark?: string;
 }
 
@@ -79,13 +81,14 @@ export interface Content extends Pick<RestoreSource, "facts" | "expired" | "ackn
   readonly kept?: SequenceRanges | undefined;
   readonly changes?: readonly string[];
   readonly warnings?: readonly string[];
+  /** The consumers that the edit moved back, because they were beyond the last remaining message. */
   readonly setBack?: EditReport["setBack"];
   /** The header of a v2 archive. */
   readonly edited?: EditedStream | undefined;
 }
 
 /** A planned restore. Nothing has been changed yet. */
-export interface PreparedRestore extends RestoreBasis {
+export interface PreparedRestore extends RestoreInputs {
   readonly content: Content;
   /** The facts of the stream as it is sent, with the changed consumers. */
   readonly facts: ArchiveFacts;
@@ -117,14 +120,14 @@ export function prepareRestore(
   options: RestoreOptions,
   live: LiveSurroundings = { copies: [] },
 ): PreparedRestore {
-  const basis = { source, backup, target, options, live, edit: plannedEdit(backup, target, options) };
-  return withContent(basis, estimate(basis));
+  const inputs = { source, backup, target, options, live, edit: plannedEdit(backup, target, options) };
+  return withContent(inputs, estimate(inputs));
 }
 
 /** Plans the restore again, with what is known of its content now. */
-export function withContent(basis: RestoreBasis, content: Content): PreparedRestore {
-  const { source, backup, target, options, edit, live } = basis;
-  const facts = endingAt(content.facts, continuesAfter(basis));
+export function withContent(inputs: RestoreInputs, content: Content): PreparedRestore {
+  const { source, backup, target, options, edit, live } = inputs;
+  const facts = endingAt(content.facts, continuesAfter(inputs));
   const planned = planRestore(
     {
       ...content,
@@ -144,7 +147,7 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
     ...planned,
     ...(tail && { tail: planTail(tail, target.clustered) }),
     ...withRedeliveries(planned, backup, content),
-    changes: [...editChanges(basis, content), ...planned.changes],
+    changes: [...editChanges(inputs, content), ...planned.changes],
     warnings: [
       ...backup.warnings,
       ...(tail ? tailWarnings(tail) : []),
@@ -152,7 +155,7 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
       ...planned.warnings,
     ],
   };
-  const plan = withAddresses(withLiveImpact(annotated, basis, content), target.resolved?.get(annotated.stream));
+  const plan = withAddresses(withLiveImpact(annotated, inputs, content), target.resolved?.get(annotated.stream));
   const maxBytes = firstMaxBytes(plan, facts, target, plan.action === "replace");
   const sentFacts = endingAt(asSent(content, plan), facts.streamLastSequence);
   const prepared = {
@@ -167,7 +170,7 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
     plan,
     firstMaxBytes: maxBytes,
   };
-  return basis.closing ? closed(prepared, basis.closing) : prepared;
+  return inputs.closing ? closed(prepared, inputs.closing) : prepared;
 }
 
 /** Estimates the redeliveries to restored consumers. A merge computes its own. */
@@ -217,8 +220,9 @@ export const reopened = (prepared: PreparedRestore): PreparedRestore =>
  * The sequence after which new messages must be numbered, so that existing copies do not skip them. A mirror needs no
  * such gap, because it fetches those sequences from its origin again. Pure.
  */
-export function continuesAfter({ live, backup, edit, options, target }: RestoreBasis): number {
+export function continuesAfter({ live, backup, edit, options, target }: RestoreInputs): number {
   const { name, mirror } = options.config ?? edit?.config ?? backup.config;
+  // 0 except for MQTT, where the server would drop messages with the next sequences as duplicates.
   const gap = mqttGap(name, target.version);
   const highestCopied = mirror ? 0 : highestSeen(live.copies, live.existing);
   return gap > 0 ? Math.max(highestCopied, backup.facts.streamLastSequence + gap) : highestCopied;
@@ -259,17 +263,17 @@ function plannedEdit(
 }
 
 /** Predicts the content after the edit, without reading messages. */
-function estimate(basis: RestoreBasis): Content {
-  const { config, facts, live: allSequences, lastBefore } = basis.backup;
-  const { select = {}, subjectRules = [] } = basis.edit?.spec ?? {};
+function estimate(inputs: RestoreInputs): Content {
+  const { config, facts, live: allSequences, lastBefore } = inputs.backup;
+  const { select = {}, subjectRules = [] } = inputs.edit?.spec ?? {};
   const { firstSequence = 1, lastSequence = Number.POSITIVE_INFINITY, ...contentFilters } = select;
   // A cut must not split an atomic batch, and only the messages show where batches end.
   const needsMessages =
     Object.values(contentFilters).some((value) => value !== undefined) ||
     (config.allow_atomic === true && select.lastSequence !== undefined);
-  if (!allSequences || needsMessages) return { facts, expired: 0, basis: basis.edit ? "rough" : "described" };
+  if (!allSequences || needsMessages) return { facts, expired: 0, basis: inputs.edit ? "rough" : "described" };
   const last = Math.min(facts.streamLastSequence, lastSequence);
-  const live = basis.edit ? allSequences.above(firstSequence - 1).upTo(last) : allSequences;
+  const live = inputs.edit ? allSequences.above(firstSequence - 1).upTo(last) : allSequences;
   const estimatedState = {
     last_seq: last,
     first_ts: facts.firstTime,
@@ -283,7 +287,7 @@ function estimate(basis: RestoreBasis): Content {
     );
     return renamed ? { ...consumer, config: renamed.config } : [];
   });
-  const expiryTime = expiredBefore(basis);
+  const expiryTime = expiredBefore(inputs);
   return {
     facts: withoutConsumersAhead(factsOfSequences(live, estimatedState, consumers)),
     expired: expiryTime === undefined ? 0 : live.countUpTo(lastBefore?.(expiryTime) ?? 0),
@@ -297,7 +301,7 @@ function estimate(basis: RestoreBasis): Content {
 export const omittedMessagesText = (count: number, all: number): string =>
   `${groupDigits(count)} of ${groupDigits(all)} messages are excluded by the specified filters`;
 
-function editChanges({ backup, edit }: RestoreBasis, { facts, changes }: Content): readonly string[] {
+function editChanges({ backup, edit }: RestoreInputs, { facts, changes }: Content): readonly string[] {
   if (!edit) return [];
   const from = backup.config.name;
   const to = edit.config.name;
@@ -318,6 +322,7 @@ function asSent({ facts, setBack = [] }: Content, { consumerEdit }: RestorePlan)
   const consumers = clamped.consumers.map((consumer) => {
     const { fields = {}, keepsStart } = consumerEdit.change.find(({ name }) => name === consumer.name) ?? {};
     const { state } = consumer;
+    // `keepsStart`: the state counts one delivery, so that the server does not apply the deliver policy again.
     const startPosition = keepsStart && state && { ...state.delivered, consumer_seq: 1 };
     return {
       ...consumer,

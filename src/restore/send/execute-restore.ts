@@ -56,7 +56,7 @@ export interface ExecutedRestore {
   readonly refusedSeconds?: number | undefined;
   /** The interval in which publishers were blocked, in ms since 1970. */
   readonly blocked?: { readonly from: number; readonly until: number } | undefined;
-  /** Set for an append. */
+  /** For an append: what each downstream stream receives, by name. */
   readonly reach?: Reach | undefined;
   /** A merge into a live bucket: what was written. */
   readonly keys?: KeysOutcome | undefined;
@@ -125,11 +125,16 @@ async function transfer(session: Session, initial: PreparedRestore, options: Tra
   const { prepared, earlyResult } = await sendOrRecover(session, initial, sentConfig, options);
   const restoredAt = clockOf(options).now();
 
-  if (scaledConfig !== config) await scaleUp(session, prepared, config, uncancelled(options));
-  else if (sentConfig !== config) await retryUntilFound(api, () => api.updateStream(config), uncancelled(options));
-  // For a closed stream, the update that opens it rewrites the configuration file anyway.
+  const isScaledDown = scaledConfig !== config;
+  const isPinned = sentConfig !== scaledConfig;
+  const hasPostponedSettings = config !== initial.plan.config;
+  if (isScaledDown) await scaleUp(session, prepared, config, uncancelled(options));
+  else if (isPinned) await retryUntilFound(api, () => api.updateStream(config), uncancelled(options));
+  // An archive's configuration file may have fields that this server cannot load after a restart. A stream that is
+  // restored closed to publishers gets a new file anyway, when it is opened.
   const needsConfigRewrite = prepared.plan.settleConfig && !prepared.closing;
   if (needsConfigRewrite) await retryUntilFound(api, () => settleConfig(session, config), options);
+  // Consumers without a position cannot be sent in a v2 archive, and those in memory lose theirs in a restore.
   await recreateConsumers(api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
   if (!options.isSent) await resetToFloors(api, prepared, (consumer) => consumer.config.mem_storage === true);
 
@@ -145,7 +150,7 @@ async function transfer(session: Session, initial: PreparedRestore, options: Tra
     prepared.plan.action === "merge" && isReplicatedQueue
       ? await proveWorkQueue(options, session, prepared)
       : await proveWithConsumers(session, prepared, { recreate, reusableResult }, options);
-  if (config !== initial.plan.config) {
+  if (hasPostponedSettings) {
     await retryUntilFound(api, () => setInterestRetention(session, prepared, options), options);
     result = await proveRestored(session, prepared, options);
   }

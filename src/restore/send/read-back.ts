@@ -38,7 +38,8 @@ export async function proveRestored(
   const { mismatches, consumers } = result.outcome;
   if (mismatches.length === 0) return result;
   const missing = consumers.flatMap(({ name, outcome }) => (outcome === "missing" ? name : []));
-  if (!recreate || missing.length < mismatches.length) throw mismatch(prepared.plan.stream, result.outcome);
+  const hasOtherMismatches = missing.length < mismatches.length;
+  if (!recreate || hasOtherMismatches) throw mismatch(prepared.plan.stream, result.outcome);
   // The second comparison reports any consumer that could not be recreated.
   await recreate(missing).catch(ignoring());
   return await proveRestored(session, prepared, context);
@@ -138,7 +139,7 @@ async function checkSamples(
   return { info, outcome: { ...outcome, mismatches: [`unreadable sequence numbers: ${unreadable.join(", ")}`] } };
 }
 
-/** A cluster lists consumers only after this time if one of them has no leader yet. */
+/** A consumer listing blocks for this long if any consumer has no leader yet. */
 const listMs = 4_000;
 /** The last consumers of an archive are the last to get a leader. */
 const maxAsked = 16;

@@ -26,6 +26,7 @@ export interface RunRequest {
   readonly at?: Date | undefined;
   /** Names or patterns. Empty: all. */
   readonly streams: readonly string[];
+  /** The command as typed, by which a rerun finds an interrupted run. */
   readonly words: RunWords;
   /** Unless both sites are named, a restore across sites changes only the streams that it has created. */
   readonly route?: Route | undefined;
@@ -166,7 +167,9 @@ async function joinAsShard<Facts extends Timed>(
       shard: { index, count },
       dryRun,
       site: kind.site,
+      // Intact streams that the previous run of this command restored do not count as conflicts.
       inherits: ifExists === "fail",
+      // Assigns mirrors and sources to the same shard as their origins.
       keepsTogether: ifExists !== "fail" && ifExists !== "skip",
       findStream: kind.findStream,
       select: async () => await kind.share(await chooseAndCheck(request, kind, words.times)),

@@ -101,7 +101,7 @@ export async function restoreAccount(
     share: async ({ states, facts }) => ({ streams: await sizeStates(repository, states), facts }),
   });
   const { gone, expired = [], times } = run.facts;
-  // This also applies to a merge, which would include deleted streams if it had not joined another restore's plan.
+  // A merge normally includes deleted streams, but skips them too if it has joined another restore's plan.
   if (gone.length > 0) context.onEvent?.({ kind: "gone", streams: gone });
   if (expired.length > 0) context.onEvent?.({ kind: "expired", streams: expired });
   const late = await findLateBackupShards(repository, request, times);
@@ -250,7 +250,8 @@ function stepsOf(part: readonly PlannedPart[], dryRun: boolean | undefined) {
   const ordered = part.map(({ key, origins, awaits }) => {
     return { key, account: "", origins, priority: 0, waits: awaits.length > 0 && !dryRun };
   });
-  return planSiteSteps(ordered, false).map(({ streams }, index) => ({
+  const keepCopiesWithOrigins = false;
+  return planSiteSteps(ordered, keepCopiesWithOrigins).map(({ streams }, index) => ({
     key: String(index),
     after: [String(index - 1)],
     streams: new Set(streams.map((key) => byKey.get(key) as PlannedPart)),

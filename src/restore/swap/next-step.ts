@@ -14,6 +14,10 @@ import {
 
 // The state machine of a swap, described in docs/design/swap.md. All functions are pure: they decide from the swap's
 // event log (`facts`) and the current stream (`live`). After a "gave-up" fact, the same steps perform the rollback.
+//
+// The plan's `work` is "swap" (merge into or replace a stream), "create" (restore under a free name), "open" (only open
+// what an interrupted run has restored) or "none". `newestMs` is the time of the newest backed-up message, and
+// `continues(a, b)` is true if ordinary traffic explains the change from a to b. A setback is a failed step.
 
 /** The stream that currently has the name. */
 export interface LiveStream extends StreamMark {
@@ -78,28 +82,32 @@ const maxSaves = 3;
 
 export function classifySwapState(facts: Facts, live: LiveStream | undefined): SwapState {
   const plan = findPlannedFact(facts);
-  // The swap deletes only what it has saved. Until then, the planned stream must still exist.
+  // The swap deletes only what it has saved. Until then, the planned stream must still exist, and is `expected`.
+  // Afterwards, or if the plan saw no stream, any stream may have the name.
   const expected = savedStreams(facts).length === 0 ? plan.live : undefined;
-  if (hasNews(facts)) return "overtaken";
+  if (hasOtherRunIntervened(facts)) return "overtaken";
   if (!live) return expected ? "overtaken" : "missing";
 
+  // This run's own result is recognised first, because the checks below would take it for a leftover or a conflict.
   const verified = findVerifiedStream(facts);
   if (verified && isSameRestore(verified, live)) return "restored";
   if (expected && hasDiverged(plan, expected, live)) return "overtaken";
   if (expected && plan.work === "open") return "restored";
   if (!expected && live.stage === "closed") return "half-made";
+  // After any failure, such as that of its verification, a transferred stream is restored again.
   if (live.stage === "transferred") return allOf(facts, "setback").length > 0 ? "half-made" : "transferred";
   // A creation never deletes a stream that publishers can have reached.
   if (plan.work === "create") return "overtaken";
   if (!expected && isForeignRestore(facts, live)) return "overtaken";
 
   if (!isBlockedByThisPlan(facts, live)) return "serving";
-  if (expected && live.lastSequence > (plan.holdsUpTo ?? Number.POSITIVE_INFINITY)) return "outgrown";
+  const maxPlannedSequence = plan.holdsUpTo ?? Number.POSITIVE_INFINITY;
+  if (expected && live.lastSequence > maxPlannedSequence) return "outgrown";
   return isFullySaved(facts, live) ? "saved" : "blocked";
 }
 
 /** Whether another process has written to the journal or held the lock since planning. */
-const hasNews = (facts: Facts): boolean => since(facts, "planned").some(({ kind }) => kind === "news");
+const hasOtherRunIntervened = (facts: Facts): boolean => since(facts, "planned").some(({ kind }) => kind === "news");
 
 /** The restored stream, unless a new plan, a rollback or a deletion has invalidated its verification. */
 const findVerifiedStream = (facts: Facts): StreamMark | undefined =>
@@ -122,6 +130,7 @@ function isForeignRestore(facts: Facts, live: LiveStream): boolean {
 function isBlockedByThisPlan(facts: Facts, live: LiveStream): boolean {
   const block = allOf(since(facts, "planned"), "blocked").at(-1);
   if (block?.stream.created !== live.created) return false;
+  // `isTight`: the block took effect. For a stream that cannot be blocked, such as a mirror, the attempt counts.
   const wasReopened = block.isTight && live.stage !== "blocked";
   return !wasReopened;
 }
@@ -137,7 +146,7 @@ function isFullySaved(facts: Facts, live: LiveStream): boolean {
 export function nextSwapStep(facts: Facts, live: LiveStream | undefined, aim: SwapAim): SwapStep {
   const { work } = findPlannedFact(facts);
   const isRollback = hasGivenUp(facts);
-  if (isRollback && hasNews(facts)) return "stop";
+  if (isRollback && hasOtherRunIntervened(facts)) return "stop";
   if (isRollback && !needsRollbackRestore(facts, live)) return "leave";
   if (work === "none") return "end";
   const onlyDeletes = aim === "take-away" && !isRollback;
@@ -187,13 +196,17 @@ export function afterSetback(facts: Facts): SetbackResponse {
   const setbacks = allOf(since(facts, "gave-up"), "setback");
   const cause = setbacks.at(-1)?.cause;
   const attempts = setbacks.length;
-  if ((cause === "misplaced" || cause === "no-room") && attempts < maxAttempts) return { pauseMs: 0 };
+  // The cluster chose a dead server and will choose again, or the placeholder that used up a limit is being removed.
+  const canRetryAtOnce = cause === "misplaced" || cause === "no-room";
+  if (canRetryAtOnce && attempts < maxAttempts) return { pauseMs: 0 };
   if (findPlannedFact(facts).work === "create") {
     // A creation has nothing to roll back.
     return shouldRetryCreation(facts, cause) && attempts < maxFailures ? { pauseMs: 1_000 } : "stop";
   }
+  // Any further request could cause damage, including those of a rollback.
   if (cause === "dangerous") return "stop";
   if (cause === "cancelled" || attempts >= maxAttempts) return rollBackOrStop(facts);
+  // Another client won a race for the stream or a consumer, or replicas could not be added. Back off linearly.
   if (cause === "contested" || cause === "consumers" || cause === "no-scale") return { pauseMs: 100 * (attempts - 1) };
   return shouldRetrySwap(facts, cause) && countFailures(facts) < maxFailures
     ? { pauseMs: 1_000 }
@@ -202,6 +215,7 @@ export function afterSetback(facts: Facts): SetbackResponse {
 
 function shouldRetryCreation(facts: Facts, cause: SetbackCause | undefined): boolean {
   if (findVerifiedStream(facts)) return cause === "timeout";
+  // No server accepted the archive.
   if (cause === "no-receiver") return true;
   // A cluster needs some time to clean up after an interrupted or deleted restore.
   const mayBeCleaningUp = findPlannedFact(facts).isContinued || hasDeleted(facts);
@@ -219,7 +233,8 @@ function shouldRetrySwap(facts: Facts, cause: SetbackCause | undefined): boolean
 
 /** A verified merge has every message of the old stream, so it is never rolled back. */
 function rollBackOrStop(facts: Facts): "give-up" | "stop" {
-  const isVerifiedMerge = findPlannedFact(facts).keeps && findVerifiedStream(facts) !== undefined;
+  const { keeps: isMerge } = findPlannedFact(facts);
+  const isVerifiedMerge = isMerge && findVerifiedStream(facts) !== undefined;
   return hasGivenUp(facts) || isVerifiedMerge ? "stop" : "give-up";
 }
 

@@ -16,6 +16,7 @@ export interface SwapSteps extends Record<Exclude<SwapStep, "end" | "give-up" | 
 /** `given-up`: the swap was rolled back. `stopped`: it is unfinished, and the next run must resume from the journal. */
 export type SwapEnd = "done" | "given-up" | "stopped";
 
+/** "delete" is a separate step only if deleting is the whole aim. Otherwise it is part of "restore". */
 const finalSteps: readonly SwapStep[] = ["delete", "open", "leave", "end"];
 
 /**

@@ -1,20 +1,16 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
-import { isLeaderResponse } from "../../jetstream/leader-response.ts";
 import { holderOf, isUnopened } from "../../jetstream/name-holder.ts";
-import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { clockOf, type EventContext, throwIfCancelled, uncancelled } from "../../system/context.ts";
 import type { Patience } from "../../system/until.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
 import { type PreparedRestore, refusal } from "../plan/prepare-restore.ts";
-import { awaitQuorum, replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
 import { type ExecutedRestore, executeRestore } from "../send/execute-restore.ts";
-import { addReplicas } from "../send/scale-up.ts";
 import { verifiesWhileSending } from "../send/send-backup.ts";
 import { blockPublishers, openStream } from "./block-publishers.ts";
 import { mayBeClosed } from "./closed-config.ts";
@@ -24,10 +20,11 @@ import { reportedConsumers } from "./leader-info.ts";
 import { NameKeeper } from "./name-keeper.ts";
 import { classifySwapState, type LiveStream, mayRestoreAgain, type SwapState } from "./next-step.ts";
 import { findFresh, knownWithoutLook, liveStream } from "./observe-stream.ts";
+import { addMissingReplicas, planOpening, prepareForClients, requireSameStream, unblockOrDelete } from "./opening.ts";
 import { pauseMirrorOfQueue, resumeMirrorOfQueue } from "./pause-mirror.ts";
 import { prepareRollback } from "./rollback.ts";
 import type { SwapSteps } from "./run-swap.ts";
-import { isSameRestore, toStreamMark } from "./stream-mark.ts";
+import { toStreamMark } from "./stream-mark.ts";
 import {
   canChangeSubjects,
   classifyStalePlan,
@@ -44,7 +41,11 @@ import { Workers } from "./workers.ts";
 type SwapContext = EventContext<StreamRestoreEvent>;
 
 /**
- * Performs the steps that `runSwap` chooses, and records each outcome in `facts`.
+ * Performs the steps that `runSwap` chooses, and records each outcome in the event log `facts`. Terms:
+ * - The order is the swap's plan. A "news" fact makes it stale: another process has used the journal or the lock.
+ * - Workers are the clients of the consumers. They are held (their pulls are refused) until the stream is opened.
+ * - The name keeper creates a placeholder with overlapping subjects, so that no client can recreate the stream.
+ * - Origins are the streams that this one mirrors or sources, and copies are those that mirror or source it.
  *
  * Invariant: a stream that publishers could reach is deleted only if the journal names a safety backup with all its
  * messages, or the order needs none. The lock is advisory, so `#deleteIfUnchanged` checks this again at the last
@@ -103,13 +104,14 @@ export class ServerSteps implements SwapSteps {
     const { session } = this.#job;
     const current = this.info as StreamInfo;
     throwIfCancelled(context);
+    // Queues and interest streams must retain the messages that this stream cannot copy during the swap.
     await keepAtOrigins(session.api, current.config);
-    if (this.order.keeps) await pauseMirrorOfQueue(context, session.api, current.config);
+    if (this.#isMerge) await pauseMirrorOfQueue(context, session.api, current.config);
     const hasHeldConsumers =
       current.state.consumer_count > 0 && (await this.#workers.hold(context, patience, current.config));
     if (hasHeldConsumers) {
       // A resumed merge learns which consumers had clients from the hold markers, so the backup must include them.
-      if (this.order.keeps) this.#job.safety.outdate(this.#stream);
+      if (this.#isMerge) this.#job.safety.outdate(this.#stream);
       // Draining pull requests can take long, so the stream may have been recreated meanwhile.
       const state = classifySwapState(this.facts, await this.#observe());
       if (state !== "serving" || this.info?.created !== current.created) return;
@@ -119,13 +121,14 @@ export class ServerSteps implements SwapSteps {
     const info = await blockPublishers(uncancelled(context), session, this.info ?? current).catch((error: unknown) => {
       if (!this.order.mayGoUnblocked || !isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
     });
+    // Tight: no message can arrive. A mirror cannot be blocked, and the server may have refused the update.
     const isTight = info !== undefined && holderOf(info).stage === "blocked";
     this.facts.push({ kind: "blocked", stream: toStreamMark(info ?? current), isTight, info: info ?? current, at });
   }
 
   async save(): Promise<void> {
     const { session, safety, journal } = this.#job;
-    const { entry, keeps, isWorthSaving } = this.order;
+    const { entry, isWorthSaving } = this.order;
     const info = this.info as StreamInfo;
     const stream = toStreamMark(info);
     if (isWorthSaving && !isWorthSaving(info)) {
@@ -134,7 +137,7 @@ export class ServerSteps implements SwapSteps {
     }
     const saved = await safety.save(this.#cancellable, info, entry.backups.at(-1)?.location);
     await journal.noteSaved(entry, saved);
-    const consumers = keeps ? await reportedConsumers(session, info, uncancelled(this.#context)) : [];
+    const consumers = this.#isMerge ? await reportedConsumers(session, info, uncancelled(this.#context)) : [];
     const holds = { messages: saved.messages, lastSequence: saved.streamLastSequence };
     this.facts.push({ kind: "saved", stream, holds, taken: { info, saved, consumers } });
   }
@@ -148,24 +151,26 @@ export class ServerSteps implements SwapSteps {
     const isRollback = hasGivenUp(this.facts);
     const state = classifySwapState(this.facts, this.#live);
     const taken = takenStreams(this.facts);
-    let isNameFree = false;
+    let checksForLatecomer = false;
     let prepared = await this.#prepare({
       taken,
-      mayClose: this.order.keeps || canChangeSubjects(this.facts),
-      findLatecomer: async () => (isNameFree && isStreamed ? await this.#saveLatecomer() : undefined),
+      mayClose: this.#isMerge || canChangeSubjects(this.facts),
+      // A merge calls this later, just before it sends the end of the archive.
+      findLatecomer: async () => (checksForLatecomer ? await this.#saveLatecomer() : undefined),
     });
     // A streamed backup is verified during the transfer, which frees the name once it has read the first piece.
     const isStreamed = verifiesWhileSending(session, prepared);
     const freeName = async (): Promise<void> => {
       await this.#freeName(state, { hasTurn: isStreamed });
       prepared = await this.#content.whileMissing(prepared, taken, isRollback);
-      isNameFree = true;
+      checksForLatecomer = isStreamed;
     };
     if (!isStreamed) await freeName();
-    const commitsMerge = this.order.keeps && state !== "missing";
+    // A merge that deletes a stream ignores cancellation, which would leave that stream missing.
+    const mustFinish = this.#isMerge && state !== "missing";
     const done = await this.#archives.executeRestore(session, prepared, {
       ...sending,
-      ...(commitsMerge ? uncancelled(this.#context) : this.#cancellable),
+      ...(mustFinish ? uncancelled(this.#context) : this.#cancellable),
       // Progress events are about the requested backup, so a rollback emits none.
       ...(isRollback && { onEvent: undefined, restored: this.#content.originals ?? sending?.restored }),
       beforeRequest: isStreamed ? freeName : undefined,
@@ -175,6 +180,7 @@ export class ServerSteps implements SwapSteps {
     this.facts.push({ kind: "restored", stream: toStreamMark(done.info), done });
   }
 
+  /** Verifies a stream that an interrupted run has transferred. */
   async prove(): Promise<void> {
     const { session, sending } = this.#job;
     const request: Sending = { taken: [], mayClose: true, isSent: true, findLatecomer: async () => undefined };
@@ -194,54 +200,30 @@ export class ServerSteps implements SwapSteps {
   }
 
   async open(): Promise<void> {
-    const { session, journal } = this.#job;
-    const { entry, keeps, work } = this.order;
-    const restored = this.info as StreamInfo;
-    // Set only in a rollback.
-    const original = hasGivenUp(this.facts) ? takenStreams(this.facts)[0] : undefined;
-    const config = original ? withoutAside(original.info.config) : this.#content.openConfig(restored);
-    const { num_replicas = 1, retention = "limits" } = config;
-    const wasRestoredClosed = original ? canChangeSubjects(this.facts) : holderOf(restored).stage !== undefined;
-    const needsUpdate = keeps || wasRestoredClosed;
-    // An interrupted run may have restored only one replica.
-    if (work === "open" && (restored.config.num_replicas ?? 1) < num_replicas) {
-      const replicated = { ...restored.config, num_replicas };
-      await addReplicas(session, replicated, restored.state.bytes, uncancelled(this.#context));
-    }
+    const { session } = this.#job;
+    const isCreation = this.order.work === "create";
+    const opening = planOpening(this.facts, this.info as StreamInfo);
+    await addMissingReplicas(uncancelled(this.#context), session, opening);
     this.#consumerFindings = (await this.order.content?.checkConsumers?.(uncancelled(this.#context))) ?? {};
-    // Best effort: a failure here must not keep publishers blocked.
-    await Promise.allSettled([
-      needsUpdate && num_replicas > 1 && awaitQuorum(session.api, this.#stream, replicaWait(), this.#context),
-      !original && retention !== "limits" && journal.noteComplete(entry, restored),
-    ]);
-    if (work !== "create") this.#copyFindings = await keepForCopies(session.api, config);
+    await prepareForClients(this.#context, this.#job, opening);
+    // An interest stream would drop new messages until its copies have reconnected.
+    if (!isCreation) this.#copyFindings = await keepForCopies(session.api, opening.config);
     await this.#workers.release();
+    // The placeholder must go first, because the server rejects overlapping subjects.
     await this.#releaseName();
-    if (needsUpdate) {
-      this.info = await openStream(session, config);
-      // The update applies to whichever stream has the name. Only the leader's response identifies that stream.
-      const isOtherStream =
-        isLeaderResponse(this.info) && !isSameRestore(toStreamMark(restored), toStreamMark(this.info));
-      if (isOtherStream) throw stillChanging(this.#stream);
+    if (opening.needsUpdate) {
+      this.info = await openStream(session, opening.config);
+      requireSameStream(opening, this.info);
     }
-    if (!original && work !== "create") this.#context.onEvent?.({ kind: "opened", stream: this.#stream });
+    if (!opening.isRollback && !isCreation) this.#context.onEvent?.({ kind: "opened", stream: this.#stream });
   }
 
+  /** Ends a rollback that has nothing to restore. */
   async leave(): Promise<void> {
-    const { session } = this.#job;
     const current = this.info;
     if (current) await this.#workers.release();
     await this.#releaseName();
-    if (!current) return;
-    const holder = holderOf(current);
-    if (holder.stage === "blocked") {
-      // The stream of an interrupted restore may lack messages or consumers, so it goes back to being closed.
-      const closedConfig = findPlannedFact(this.facts).wasClosed ? this.order.live?.config : undefined;
-      await openStream(session, closedConfig ?? withoutAside(current.config));
-    } else if (!this.order.live && isUnopened(holder)) {
-      // The name was free at planning time, so this is a partial restore.
-      await session.api.deleteStream(this.#stream);
-    }
+    if (current) await unblockOrDelete(this.#job.session, this.facts, current);
   }
 
   async setback(thrown: unknown): Promise<void> {
@@ -267,6 +249,11 @@ export class ServerSteps implements SwapSteps {
       kind: "gave-up",
       error: last?.kind === "setback" ? last.error : stillChanging(this.#stream, isBlocked),
     });
+  }
+
+  /** Whether the live messages are kept for a merge. After a replacement, only the safety backup has them. */
+  get #isMerge(): boolean {
+    return this.order.keeps;
   }
 
   get #content(): SwapContent {
@@ -313,10 +300,11 @@ export class ServerSteps implements SwapSteps {
     return await freeIfSilent(this.#job.session.api, this.#stream).catch(() => false);
   }
 
-  /** Does not wait for the lock. That could deadlock, as its holder may be waiting for this process's server turn. */
+  /** Does not wait for the lock. That could deadlock, as its holder may be waiting for the mutex of `#withTurn`. */
   async #observe({ isSending = false } = {}): Promise<LiveStream | undefined> {
     const { session, journal, lock } = this.#job;
     if (await journal.hasNews(this.#stream)) this.facts.push({ kind: "news" });
+    // A creation may skip the request, because the server rejects its restore if the name is taken.
     const assumed = knownWithoutLook(this.facts);
     this.info = assumed ? assumed.info : await findFresh(this.#cancellable, session, this.facts, isSending);
     // Checked last: claims that were made while this process was stalled arrive before the response above.
@@ -325,7 +313,7 @@ export class ServerSteps implements SwapSteps {
     return this.#live;
   }
 
-  /** Serializes creations and deletions, which can crash a standalone server while another restore begins. */
+  /** The turn is a mutex. A creation or deletion can crash a standalone server while another restore begins. */
   async #withTurn(change: () => Promise<void>): Promise<void> {
     const { session, lock } = this.#job;
     const releaseTurn = session.api.topology === "cluster" ? undefined : await lock?.turn();
@@ -357,7 +345,7 @@ export class ServerSteps implements SwapSteps {
     const isRival = isSaved && (saved.length > 1 || !this.order.live);
     if (this.order.content && (isSaved || this.order.isContinued)) await this.#reserveName({ isRival });
     const consumers =
-      taken && this.order.keeps ? await reportedConsumers(session, taken.info, uncancelled(this.#context)) : undefined;
+      taken && this.#isMerge ? await reportedConsumers(session, taken.info, uncancelled(this.#context)) : undefined;
     const lastConsumers = consumers ?? (await this.#workers.listIfUsed());
     // JetStream has no conditional delete. Nothing may be awaited between this check and the deletion.
     const live = await this.#observe();
@@ -371,14 +359,19 @@ export class ServerSteps implements SwapSteps {
 
   /** `isRival`: the stream that is about to be deleted was created by another client during the swap. */
   async #reserveName({ isRival }: { readonly isRival: boolean }): Promise<void> {
-    const { keeps, entry } = this.order;
+    const { entry } = this.order;
     const isRestoredClosed =
-      keeps || (canChangeSubjects(this.facts) && mayBeClosed(entry.config, this.#job.session.api.serverVersion));
+      this.#isMerge ||
+      (canChangeSubjects(this.facts) && mayBeClosed(entry.config, this.#job.session.api.serverVersion));
     // The placeholder overlaps the real subjects, so the server would reject a stream that is restored open.
-    if (isRestoredClosed) await this.#nameKeeper.beforeDeletion({ isRival, isCostly: !keeps, live: this.info?.config });
+    if (!isRestoredClosed) return;
+    await this.#nameKeeper.beforeDeletion({ isRival, isCostly: !this.#isMerge, live: this.info?.config });
   }
 
-  /** A standalone server lets clients create the stream during the transfer. Tries once to block and save it. */
+  /**
+   * Tries once to block and save a latecomer: a stream that a client has created during the transfer, which a
+   * standalone server allows.
+   */
   async #saveLatecomer(): Promise<Latecomer | undefined> {
     const observeState = async () => classifySwapState(this.facts, await this.#observe({ isSending: true }));
     let state = await observeState();

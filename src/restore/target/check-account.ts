@@ -9,6 +9,7 @@ export interface AccountCheck {
   /** The account and domain of the backup, and those that the server reports: see `accountIdentity`. */
   readonly source: string;
   readonly connected: string;
+  /** How the account was selected: by a `flag`, by an environment `variable`, or by `default`. */
   readonly accountChoice: AccountChoice;
   /** The restore may change streams that exist. */
   readonly changesStreams: boolean;
@@ -22,8 +23,11 @@ interface RepositoryFacts {
 }
 
 /**
- * Whether a backup may go into another account or domain. A flag always allows it. Without one, the restore may create
- * streams in an account that has replaced the backup's, as after a rebuild with new keys. Pure.
+ * Whether a backup may be restored into another account or domain. Pure.
+ * - A flag always allows it.
+ * - In another tenant, an environment variable allows only creating streams, as it may have been set for other work.
+ * - Any other account may have replaced the backup's, as after a rebuild with new keys, so streams may be created. On
+ *   another site they may be changed too, because `--to-site` already guards that.
  */
 export function mayCrossAccounts(check: AccountCheck, { isOtherTenant, isOtherSite }: RepositoryFacts): boolean {
   const { accountChoice, changesStreams } = check;

@@ -33,8 +33,9 @@ interface Changed {
   readonly plan: RestorePlan;
   readonly blocked?: Blocked | undefined;
   readonly info: StreamInfo;
-  /** Set for an append. */
+  /** For an append: what each downstream stream receives, by name. */
   readonly reach?: Reach | undefined;
+  /** The remaining time to wait for copies, shared by all streams of the job. */
   readonly patience: CopyPatience;
 }
 

@@ -10,6 +10,7 @@ export interface ExpectedStream {
   readonly counters?: ExpectedCounters | undefined;
   readonly config?: ExpectedConfig | undefined;
   readonly consumers?: readonly ComparedConsumer[] | undefined;
+  /** A compact fingerprint of the messages. */
   readonly outline?: Outline | undefined;
 }
 

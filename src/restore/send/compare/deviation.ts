@@ -3,7 +3,9 @@ export type DeviationCode =
   /** Fewer than the backup has, but not fewer than limits and acknowledgements can leave. */
   | "removed-messages"
   | "more-messages"
+  /** The last sequence is too low. */
   | "ends-earlier"
+  /** The first sequence differs. */
   | "begins-elsewhere"
   | "configuration"
   | "consumer-missing"
@@ -13,6 +15,7 @@ export type DeviationCode =
   | "consumer-ahead"
   /** It has forgotten its unacknowledged messages, and delivers them again. */
   | "consumer-at-floor"
+  /** The sequences or contents of the messages differ. */
   | "other-messages";
 
 /** One way in which a stream is not what it should be. */
@@ -24,7 +27,7 @@ export interface Deviation {
   readonly text: string;
 }
 
-/** The deviations that are no failure: they are only mentioned, or not even that. */
+/** The deviations that do not count as failures. `note` reports one, and `ignore` drops it. */
 export type Tolerance = Readonly<Partial<Record<DeviationCode, "note" | "ignore" | undefined>>>;
 
 export interface JudgedDeviations {

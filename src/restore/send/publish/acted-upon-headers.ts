@@ -8,7 +8,7 @@ export interface HeaderRules {
   readonly allowTtl: boolean;
 }
 
-/** It keeps every byte. The "latin1" of a TextDecoder is Windows-1252, which does not. */
+/** Decodes without losing a byte. The "latin1" of a TextDecoder is Windows-1252, which does not round-trip. */
 const latin1 = (block: Uint8Array): string =>
   Buffer.from(block.buffer, block.byteOffset, block.length).toString("latin1");
 
@@ -65,7 +65,7 @@ export function withoutActedUpon(
     return false;
   });
   if (removed.length === 0) return { block, removed };
-  // If no header is left, the message had none before the server added them.
+  // A block without headers splits into "NATS/1.0" and two empty strings. The message then needs no block.
   if (kept.length <= 3) return { block: new Uint8Array(0), removed };
   return { block: Buffer.from(kept.join("\r\n"), "latin1"), removed };
 }

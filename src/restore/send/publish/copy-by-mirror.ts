@@ -16,6 +16,7 @@ export interface MirrorCopy extends Pick<EncodeOptions, "cut" | "watch"> {
   readonly source: BackupSource;
   /** Configuration of the new stream. */
   readonly config: StreamConfig;
+  /** Makes the names and subjects of the temporary streams unique. */
   readonly id: string;
   readonly messages: number;
   readonly lastSequence: number;
@@ -37,7 +38,7 @@ export async function copyByMirror(context: Context, session: Session, request: 
   const origin = interimNames.origin(config.name, id);
   const placed = config.placement ? { placement: config.placement } : {};
   const subjects = [interimNames.originSubject(id)];
-  const files: StreamConfig = {
+  const fileStreamConfig: StreamConfig = {
     name: origin,
     subjects,
     storage: "file",
@@ -46,10 +47,10 @@ export async function copyByMirror(context: Context, session: Session, request: 
     ...placed,
   };
   try {
-    await restoreFiles(context, session, files, request);
+    await restoreFileStream(context, session, fileStreamConfig, request);
     await api.createStream(mirrorConfig(config, id, origin));
-    let copied = 0;
-    for (let since = clock.monotonic(); ; ) {
+    let lastCopiedSequence = 0;
+    for (let lastProgressAt = clock.monotonic(); ; ) {
       if (signal?.aborted) {
         throw new RelightError("CANCELLED", `the restore of "${config.name}" was cancelled`, { cause: signal.reason });
       }
@@ -58,11 +59,11 @@ export async function copyByMirror(context: Context, session: Session, request: 
       // Consumers that a controller creates take messages from a work queue at once.
       const hasAll = state.messages === request.messages || config.retention === "workqueue";
       if (hasAll && state.last_seq >= request.lastSequence) return;
-      if (state.last_seq > copied) {
-        copied = state.last_seq;
-        since = clock.monotonic();
+      if (state.last_seq > lastCopiedSequence) {
+        lastCopiedSequence = state.last_seq;
+        lastProgressAt = clock.monotonic();
       }
-      if (clock.monotonic() - since > stuckMs) {
+      if (clock.monotonic() - lastProgressAt > stuckMs) {
         const message = `failed to restore "${config.name}": the server stopped copying at sequence ${state.last_seq}`;
         throw new RelightError("RESTORE_FAILED", message, { context: { stream: config.name } });
       }
@@ -74,7 +75,7 @@ export async function copyByMirror(context: Context, session: Session, request: 
   }
 }
 
-async function restoreFiles(
+async function restoreFileStream(
   { signal, clock }: Context,
   session: Session,
   config: StreamConfig,

@@ -23,20 +23,20 @@ export interface Interim {
  */
 export function interimConfig(config: StreamConfig, version: ServerVersion, id: string): Interim {
   const prefix = `_RELIGHT.${id}`;
-  const hidden = isAtLeast(version, 2, 10);
+  const canTransformSubjects = isAtLeast(version, 2, 10);
   const gap = `_RELIGHT.GAP.${id}`;
-  const subjects = hidden ? [`${prefix}.>`] : [...(config.subjects ?? [config.name]), gap];
+  const subjects = canTransformSubjects ? [`${prefix}.>`] : [...(config.subjects ?? [config.name]), gap];
   return {
     config: {
       ...fixedSettings(config, id),
       subjects,
-      ...(hidden ? { subject_transform: { src: `${prefix}.>`, dest: ">" } } : {}),
+      ...(canTransformSubjects ? { subject_transform: { src: `${prefix}.>`, dest: ">" } } : {}),
       duplicate_window: shortestDuplicateWindowNs,
       allow_rollup_hdrs: true,
       ...(config.allow_msg_ttl ? { allow_msg_ttl: true } : {}),
     },
-    publishTo: hidden ? (subject) => `${prefix}.${subject}` : (subject) => subject,
-    gapTo: hidden ? `${prefix}.${gap}` : gap,
+    publishTo: canTransformSubjects ? (subject) => `${prefix}.${subject}` : (subject) => subject,
+    gapTo: canTransformSubjects ? `${prefix}.${gap}` : gap,
     gapStored: gap,
   };
 }

@@ -11,13 +11,13 @@ import { fieldOf } from "./acted-upon-headers.ts";
 /** A stream's queue accepts this much without refusing messages. */
 const maxInFlight = 1_000;
 const maxBytesInFlight = 8 * 1024 * 1024;
-const silenceMs = 30_000;
+const ackTimeoutMs = 30_000;
 
 /** The shortest duplicate window that servers accept. */
 export const shortestDuplicateWindowNs = 100_000_000;
-/** A server usually forgets a message id after this time, and a busy one later. */
-const forgottenMs = 350;
-const rememberedMs = 5_000;
+/** How long a server with that window remembers a message id: typically, and when it is busy. */
+const typicalIdExpiryMs = 350;
+const maxIdExpiryMs = 5_000;
 /** How often to send a message again that the server takes for a duplicate. */
 const maxTries = 100;
 
@@ -51,14 +51,16 @@ export class MessagePublisher {
   readonly #inbox: string;
   readonly #subscription: { unsubscribe(): void };
   readonly #statuses: { stop(): void };
-  readonly #sizes = new Map<number, number>();
+  /** The size of each unacknowledged message, by its expected sequence. */
+  readonly #inFlight = new Map<number, number>();
+  /** When each message id was last sent, oldest first. */
   readonly #recentIds = new Map<string, number>();
   #next: number;
-  #bytes = 0;
-  readonly #silence: IdleTimer;
-  #silent = false;
+  #bytesInFlight = 0;
+  readonly #idleTimer: IdleTimer;
+  #hasTimedOut = false;
   /** A message that is sent alone, because the server may take it for a duplicate. */
-  #again: { readonly send: () => void; left: number } | undefined;
+  #duplicateRetry: { readonly send: () => void; left: number } | undefined;
   #error: unknown;
   #wake: (() => void) | undefined;
   /** The condition that `#until` waits for. */
@@ -77,8 +79,8 @@ export class MessagePublisher {
         else this.#receive(message.subject, message.headers?.code === 503 ? undefined : message.data);
       },
     });
-    this.#silence = new IdleTimer(silenceMs, (tooLong) => {
-      this.#silent = tooLong;
+    this.#idleTimer = new IdleTimer(ackTimeoutMs, (tooLong) => {
+      this.#hasTimedOut = tooLong;
       this.#notify();
     });
     // The client's iterables can be stopped; its types do not say so.
@@ -90,13 +92,13 @@ export class MessagePublisher {
   /** Fails on a disconnect: messages in flight are lost, and the next ones would get their sequences. */
   async #watch(statuses: ReturnType<NatsConnection["status"]>): Promise<void> {
     for await (const status of statuses) {
-      if (status.type === "disconnect") this.#fail(this.#lost());
+      if (status.type === "disconnect") this.#fail(this.#connectionLostError());
       const refused = status.type === "error" ? refusedSubject(status.error.message) : undefined;
       if (refused?.operation === "publish") this.#fail(permissionDenied(refused));
     }
   }
 
-  #lost(): RelightError {
+  #connectionLostError(): RelightError {
     const { stream } = this.#options;
     return new RelightError("CONNECTION_LOST", `the connection was lost during the restore of "${stream}"`);
   }
@@ -109,56 +111,59 @@ export class MessagePublisher {
   /** Sends a message as soon as there is room. It is stored when {@link drained} resolves. */
   async publish(subject: string, headers: Uint8Array, payload: Uint8Array): Promise<void> {
     const id = fieldOf(headers, "Nats-Msg-Id");
-    const repeated = id !== undefined && (await this.#repeats(id));
-    if (this.#next === this.#options.first) await this.#reached(subject);
-    if (this.#sizes.size >= maxInFlight || this.#bytes >= maxBytesInFlight) {
+    const mayBeDuplicate = id !== undefined && (await this.#awaitIdExpiry(id));
+    if (this.#next === this.#options.first) await this.#awaitStreamListening(subject);
+    if (this.#inFlight.size >= maxInFlight || this.#bytesInFlight >= maxBytesInFlight) {
       // Wait until half is free, so that not every acknowledgement wakes this up.
-      await this.#until(() => this.#sizes.size < maxInFlight / 2 && this.#bytes < maxBytesInFlight / 2);
+      await this.#until(() => this.#inFlight.size < maxInFlight / 2 && this.#bytesInFlight < maxBytesInFlight / 2);
     }
     if (this.#error !== undefined) throw this.#error;
     const size = headers.length + payload.length;
-    if (this.#sizes.size === 0) this.#silence.heard();
-    this.#sizes.set(this.#next, size);
-    this.#bytes += size;
+    if (this.#inFlight.size === 0) this.#idleTimer.heard();
+    this.#inFlight.set(this.#next, size);
+    this.#bytesInFlight += size;
     const options = { reply: `${this.#inbox}.${this.#next++}`, ...rawHeaders(headers) };
     const send = (): void => this.#nc.publish(subject, payload, options);
     send();
-    if (!repeated) return;
-    this.#again = { send, left: maxTries };
+    if (!mayBeDuplicate) return;
+    this.#duplicateRetry = { send, left: maxTries };
     await this.drained();
-    this.#again = undefined;
+    this.#duplicateRetry = undefined;
   }
 
   /** Waits until everything is stored. */
   drained(): Promise<void> {
-    return this.#until(() => this.#sizes.size === 0);
+    return this.#until(() => this.#inFlight.size === 0);
   }
 
   close(): void {
-    this.#silence[Symbol.dispose]();
+    this.#idleTimer[Symbol.dispose]();
     this.#statuses.stop();
     if (!this.#nc.isClosed()) this.#subscription.unsubscribe();
   }
 
-  /** Whether the server may still remember this message id. If so, waits until all earlier messages are stored. */
-  async #repeats(id: string): Promise<boolean> {
+  /**
+   * A backup can have the same message id twice, further apart than the original duplicate window. If `id` was sent
+   * recently, this waits for all acknowledgements and the typical expiry, and returns true: a retry may be needed.
+   */
+  async #awaitIdExpiry(id: string): Promise<boolean> {
     const before = this.#recentIds.get(id) ?? Number.NEGATIVE_INFINITY;
-    const repeats = this.#clock.monotonic() - before < rememberedMs;
+    const repeats = this.#clock.monotonic() - before < maxIdExpiryMs;
     if (repeats) {
       await this.drained();
-      await this.#clock.sleep(before + forgottenMs - this.#clock.monotonic());
+      await this.#clock.sleep(before + typicalIdExpiryMs - this.#clock.monotonic());
     }
     this.#recentIds.delete(id);
     this.#recentIds.set(id, this.#clock.monotonic());
     for (const [old, time] of this.#recentIds) {
-      if (this.#clock.monotonic() - time < rememberedMs) break;
+      if (this.#clock.monotonic() - time < maxIdExpiryMs) break;
       this.#recentIds.delete(old);
     }
     return repeats;
   }
 
   /** Waits until the stream answers. It sends a message that the stream has to refuse. */
-  async #reached(subject: string): Promise<void> {
+  async #awaitStreamListening(subject: string): Promise<void> {
     if (!this.#nc.info?.cluster) return;
     const answers = (): Promise<boolean> =>
       this.#nc.request(subject, "", { timeout: 500, ...rawHeaders(refusedByAll) }).then(
@@ -168,16 +173,22 @@ export class MessagePublisher {
     await until(uncancelled(this.#context), timings.assignment, answers, (heard) => heard || this.#error !== undefined);
   }
 
+  /** Handles an acknowledgement. `data` is undefined for a "no responders" status. */
   #receive(subject: string, data: Uint8Array | undefined): void {
     const { stream } = this.#options;
     const sequence = Number(subject.slice(this.#inbox.length + 1));
-    this.#silence.heard();
-    if (this.#again && data && /"duplicate": ?true/.test(Buffer.from(data).toString()) && --this.#again.left > 0) {
-      this.#clock.after(forgottenMs, this.#again.send);
+    this.#idleTimer.heard();
+    if (
+      this.#duplicateRetry &&
+      data &&
+      /"duplicate": ?true/.test(Buffer.from(data).toString()) &&
+      --this.#duplicateRetry.left > 0
+    ) {
+      this.#clock.after(typicalIdExpiryMs, this.#duplicateRetry.send);
       return;
     }
-    this.#bytes -= this.#sizes.get(sequence) ?? 0;
-    this.#sizes.delete(sequence);
+    this.#bytesInFlight -= this.#inFlight.get(sequence) ?? 0;
+    this.#inFlight.delete(sequence);
     if (data === undefined) {
       this.#refuse(`no stream accepted message ${sequence}`);
     } else {
@@ -224,8 +235,8 @@ export class MessagePublisher {
         throw new RelightError("CANCELLED", `the restore of "${stream}" was cancelled`, { cause: signal.reason });
       }
       if (condition()) return;
-      if (this.#nc.isClosed()) throw this.#lost();
-      if (this.#silent && this.#sizes.size > 0) {
+      if (this.#nc.isClosed()) throw this.#connectionLostError();
+      if (this.#hasTimedOut && this.#inFlight.size > 0) {
         throw new RelightError("TIMEOUT", `failed to restore "${stream}": the server stopped accepting messages`);
       }
       const woken = Promise.withResolvers<void>();

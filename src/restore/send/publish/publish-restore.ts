@@ -45,25 +45,26 @@ export async function publishRestore(
   const interim = interimConfig(inHomeCluster(prepared, config), api.serverVersion, id);
   try {
     const wantsMirror = plan.route === "through-mirror" && facts.messages > 0;
-    const { refused, removed = new RemovedHeaders() } = wantsMirror
+    const { fallbackReason, removed = new RemovedHeaders() } = wantsMirror
       ? await tryMirrorCopy(context, session, prepared, id)
       : {};
-    const isMirrored = wantsMirror && refused === undefined;
+    const isMirrored = wantsMirror && fallbackReason === undefined;
     if (!isMirrored) await api.createStream(interim.config);
     await publishRemaining(context, session, prepared, { interim, removed, isMirrored });
     context.onEvent?.({ kind: "finishing", stream: config.name });
     const consumers = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name));
     const notes = await finalizeStream(session, config, () => recreateConsumers(api, config, { ...facts, consumers }));
     if (isMirrored) await api.deleteStream(interimNames.origin(config.name, id));
-    const published = `messages were republished with new timestamps because ${refused}`;
-    return [...(refused === undefined ? [] : [published]), ...removed.notes(), ...notes];
+    const fallbackNote = `messages were republished with new timestamps because ${fallbackReason}`;
+    return [...(fallbackReason === undefined ? [] : [fallbackNote]), ...removed.notes(), ...notes];
   } catch (error) {
     await removeInterim(session, config.name, id);
     throw toRestoreError(config.name, error);
   }
 }
 
-interface Filling {
+interface PublishOptions {
+  /** The temporary configuration of the stream, and the subjects to publish to. */
   readonly interim: Interim;
   readonly removed: RemovedHeaders;
   readonly isMirrored: boolean;
@@ -83,7 +84,7 @@ async function tryMirrorCopy(
   session: Session,
   prepared: PreparedRestore,
   id: string,
-): Promise<{ readonly refused?: string; readonly removed: RemovedHeaders }> {
+): Promise<{ readonly fallbackReason?: string; readonly removed: RemovedHeaders }> {
   const { plan, facts, source, edit, content } = prepared;
   const droppedHeaders = new RemovedHeaders();
   const refusal = await copyByMirror(context, session, {
@@ -101,12 +102,13 @@ async function tryMirrorCopy(
     onProgress: (messages) => context.onEvent?.(progressEvent(prepared, messages)),
   }).catch(async (error: unknown) => {
     if (!isRelightError(error) || !capacityErrorCodes.has(error.context.errCode)) throw error;
+    // There is no fallback if a message cannot be published.
     if (content.unpublishable) throw error;
     return error;
   });
   if (!refusal) return { removed: droppedHeaders };
   return {
-    refused: `there was no capacity for a temporary file stream (${refusal.message})`,
+    fallbackReason: `there was no capacity for a temporary file stream (${refusal.message})`,
     removed: new RemovedHeaders(),
   };
 }
@@ -129,7 +131,7 @@ async function publishRemaining(
   context: EventContext<StreamRestoreEvent>,
   session: Session,
   prepared: PreparedRestore,
-  { interim, removed, isMirrored }: Filling,
+  { interim, removed, isMirrored }: PublishOptions,
 ): Promise<void> {
   const { api } = session;
   const { plan, facts } = prepared;
@@ -154,6 +156,7 @@ async function publishRemaining(
     allowRollups: plan.config.allow_rollup_hdrs === true,
     allowTtl: plan.config.allow_msg_ttl === true,
   };
+  // After a mirror copy, the stream has no subject transform, so fillers are published to their stored subject.
   const gapTo = isMirrored ? interim.gapStored : interim.gapTo;
   try {
     let gaps = 0;
@@ -236,11 +239,13 @@ function toRestoreError(stream: string, error: unknown): unknown {
  * shortly before it applies it. A consumer that starts on a replica with a deleted message counts that message forever.
  */
 export async function awaitPublishedReplicas(context: Context, api: JetStreamApi, stream: string): Promise<void> {
-  let inARow = 0;
+  let consecutiveCleanPolls = 0;
   const haveCaughtUp = ({ cluster }: StreamInfo): boolean => {
     const others = cluster?.replicas ?? [];
-    inARow = others.every(({ current, lag }) => current && (lag ?? 0) === 0) ? inARow + 1 : 0;
-    return others.length === 0 || inARow > 2;
+    consecutiveCleanPolls = others.every(({ current, lag }) => current && (lag ?? 0) === 0)
+      ? consecutiveCleanPolls + 1
+      : 0;
+    return others.length === 0 || consecutiveCleanPolls >= 3;
   };
   await until(context, timings.replication, () => api.streamInfo(stream), haveCaughtUp);
 }

@@ -53,7 +53,8 @@ export async function recreateConsumers(
   const replaced: string[] = [];
   for (const consumer of consumers) {
     const config = startWithin(recreatedConsumer(consumer, stream, api.serverVersion, first), streamLastSequence);
-    if ((await createConsumer(api, stream.name, consumer.name, config)) > 1) replaced.push(consumer.name);
+    const attempts = await createConsumer(api, stream.name, consumer.name, config);
+    if (attempts > 1) replaced.push(consumer.name);
   }
   return overtakenNotes(replaced);
 }
@@ -94,8 +95,8 @@ export const losesPosition = (config: ConsumerFacts["config"], version: ServerVe
   config.mem_storage === true && !canBeReset(config, version);
 
 /**
- * Sets the chosen consumers to their acknowledgement floors, where the server can do that. Returns whether it has asked
- * for any. The comparison names those for which that fails.
+ * Resets the chosen consumers to their ack floors, where the server supports it. Returns whether it sent any request.
+ * Failures are ignored here, because the verification of the stream reports them.
  */
 export async function resetToFloors(
   api: JetStreamApi,
