@@ -51,17 +51,17 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
       hint: `Pass ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`,
     });
   }
-  const { path: ledger, before } = await openLedger(request.ledger, system, request.repository);
+  const { path: ledger, before: storedLedger } = await openLedger(request.ledger, system, request.repository);
   if (ledger === null) {
     throw new RelightError("USAGE", "cannot start a cluster recovery because the server is not part of a cluster", {
       hint: `To recover a standalone server, specify a file for the recorded stream state with ${Flag.ledger}.`,
     });
   }
-  const probe = await observeCluster({ ...observersOf(session), ledger: before, signal, clock });
-  checkNames(words, { probe, ledger: before, inBackups: backedUpStreamKeys(foundBackups) });
+  const probe = await observeCluster({ ...observersOf(session), ledger: storedLedger, signal, clock });
+  checkNames(words, { probe, ledger: storedLedger, inBackups: backedUpStreamKeys(foundBackups) });
   const onReading = (count: number, bytes: number): void => onEvent?.({ kind: "reading-backups", count, bytes });
   const { refused } = await usableBackups(foundBackups, probe, { signal, onReading });
-  onStart?.({ probe, ledger: before, refused });
+  onStart?.({ probe, ledger: storedLedger, refused });
   const { session: account, others, unopened, jwts } = session;
   // `await` keeps the connections open until the recovery has ended.
   return await recoverCluster(

@@ -22,6 +22,7 @@ export interface AuditEntry {
     | "waiting"
     | "ended";
   readonly step?: Pick<PlanStep, "id" | "kind" | "target" | "why" | "risk" | "evidence" | "arguments">;
+  /** The observations behind the event, as lines of text. */
   readonly evidence?: readonly string[];
   readonly outcome?: string;
 }

@@ -27,8 +27,8 @@ const afterRejoinMs = 5_000;
 const maxListedProblems = 3;
 
 /**
- * Probes the cluster until enough consecutive probes show the step's effect, and returns the evidence. Any change in
- * what is still missing counts as progress. Throws STEP_UNVERIFIED if progress stalls.
+ * Probes the cluster until enough consecutive probes show the step's effect, and returns a line for the log. Any change
+ * in what is still missing counts as progress. Throws STEP_UNVERIFIED if progress stalls.
  */
 export async function awaitEffect(
   context: Context,

@@ -9,9 +9,10 @@ import type { ClusterState, Probe } from "../state/cluster-state.ts";
 import type { RecoveryOptions, RecoveryRequest } from "./recovery-request.ts";
 
 /**
- * The gap between two probes after a change that the meta leader committed, in ms. The usual gap is 12 s, because a
- * leader that was cut off claims to lead for longer than a leader takes to miss a follower. A leader that has just
- * committed a change was not cut off: a quorum answered it. Requests in flight settle within this shorter gap.
+ * The gap between two probes after a change that the meta leader committed, in ms.
+ *
+ * The default gap of 12 s exposes a partitioned leader that still claims to lead. A commit proves that the leader has a
+ * quorum, so this gap only has to let requests in flight settle.
  */
 export const committedGapMs = 2_000;
 

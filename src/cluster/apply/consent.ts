@@ -17,8 +17,8 @@ export class Consent {
   }
 
   /**
-   * Whether the operator must confirm the step. Deleting or merging the remains of a stream was confirmed when its last
-   * replica was given up.
+   * Whether the operator must confirm the step. A pending restore (`owed` in the ledger) means that they have already
+   * agreed to give up the last replica. That also covers deleting or merging what remains of the stream.
    */
   isNeeded(step: PlanStep, { ledger }: Pick<PlanRequest, "ledger">): boolean {
     if (this.#confirm === undefined || !needsConfirmation(step)) return false;

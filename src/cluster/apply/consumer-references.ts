@@ -26,6 +26,7 @@ export async function readConsumerReferences(
   for (const consumer of atRisk) {
     const progress = progressOf(consumer, record.config);
     const losses = formerPositions.filter(({ name }) => name === consumer.name);
+    // A skip: a server lost the state and restarted the consumer further on. A rewind: the position moved back.
     const skip = losses.find(({ isStateLost }) => isStateLost);
     const rewind = losses.findLast((loss) => loss.cause === "went-back" && isSameConsumer(loss, consumer));
     const loss = skip ?? rewind;

@@ -29,7 +29,8 @@ export function evaluateRemoval({ target }: PlanStep, before: View, now: View): 
   );
   const affectedKeys = new Set(before.streams.filter(({ group }) => group?.includes(server)).map(({ key }) => key));
   for (const stream of now.streams) {
-    if (lostKeys.has(stream.key) || stream.seen === null) continue;
+    const isListed = stream.seen !== null;
+    if (lostKeys.has(stream.key) || !isListed) continue;
     // If another server of the stream died meanwhile, waiting does not help. The next plan deals with it.
     const hasNewFailure = stream.dead.some((name) => isAnswering(before, name));
     if (stream.peers.some((member) => member.name === server || member.peer === peer))
@@ -86,7 +87,7 @@ function checkConsumers(
   });
 }
 
-/** Checks that a stream still holds at least what it held when it last had a leader. */
+/** Reports a last sequence that has dropped since the step was planned. */
 export function checkLastSequence({ key, state }: StreamHealth, before: View): readonly string[] {
   const previousLastSeq = before.streams.find((stream) => stream.key === key)?.state?.lastSeq ?? null;
   if (previousLastSeq === null || state === null || state.lastSeq >= previousLastSeq) return [];

@@ -61,6 +61,7 @@ function findProblems(step: PlanStep, before: View, now: View): readonly string[
     case "member-current":
     case "offline-flagged":
     case "person":
+      // A backup verifies itself. The others belong to waits and manual steps, which are never executed.
       return [];
   }
 }
@@ -131,8 +132,8 @@ function checkReplicas(step: PlanStep, before: View, now: View, stream: StreamHe
   if (moving) problems.push(`${key} is being moved${seen?.desired ? `: ${seen.desired.description}` : ""}`);
   // If no server has room for another replica, the next plan says so.
   const spareServers = candidates(now, stream, group ?? []).names.length;
-  if (size < wanted && (step.arguments.replicas !== null || spareServers > 0))
-    problems.push(`${key} has ${size} of ${wanted} peers`);
+  const setsReplicaCount = step.arguments.replicas !== null;
+  if (size < wanted && (setsReplicaCount || spareServers > 0)) problems.push(`${key} has ${size} of ${wanted} peers`);
   if (step.kind === "move" && step.target.server !== null && group?.includes(step.target.server)) {
     problems.push(`${key} is still on ${step.target.server}`);
   }
@@ -151,6 +152,7 @@ function checkPeerDropped({ target, arguments: { lastSeq } }: PlanStep, stream: 
   return hasLostMessages ? [`the last sequence of ${key} dropped from ${lastSeq} to ${state?.lastSeq ?? "?"}`] : [];
 }
 
+/** After a scale-down, a surviving replica must lead, with all that the most advanced replica had. */
 function checkSurvivor(step: PlanStep, before: View, stream: StreamHealth): readonly string[] {
   const { key, leader, alive, state } = stream;
   if (leader === null || !alive.includes(leader)) return [`${key} has no reachable leader`];

@@ -60,6 +60,12 @@ export async function findInRepository(
   return { backups: collector.backups, refused: collector.refused };
 }
 
+/**
+ * How the planner may use a backup.
+ * - `role`: a `single` backup stands for its own stream. A `superseded` one is not chosen unless the operator asks.
+ * - `isListed`: the stream still existed at the last backup of its account.
+ * - `isOfOpenLoss`: it precedes a loss that has been neither undone nor released.
+ */
 type BackupTraits = Pick<UsableBackup, "role" | "isListed" | "isOfOpenLoss"> & Partial<Pick<UsableBackup, "consumers">>;
 
 class BackupCollector {

@@ -5,13 +5,16 @@ import { stepLabel } from "../plan/step-label.ts";
 import type { LeftOver } from "./recovery-request.ts";
 import { type Failure, streamOfStep } from "./tally.ts";
 
+// A plan whose outlook is "hold" allows no step to run. A step's `after` lists the ids of its dependencies, and its
+// `blockers` are problems that only the operator can solve.
+
 /** What a recovery is allowed to do. */
 export interface Allowances {
   /** The accounts with a session. */
   readonly accounts: { has(account: string): boolean };
   /** Ids of the steps that may be carried out. Undefined: all. */
   readonly only: ReadonlySet<string> | undefined;
-  /** Ids of the steps that this run has carried out. None is repeated. */
+  /** Ids of the steps that this run has carried out and must not repeat. */
   readonly done: ReadonlySet<string>;
   /** Steps that failed in this run, by stream key. Nothing more is done to these streams. */
   readonly failed?: ReadonlyMap<string, Failure>;
@@ -183,7 +186,7 @@ const confirmedKinds: ReadonlySet<PlanStep["kind"]> = new Set([
   "restore-consumers",
 ]);
 
-/** A restore counts if it merges a live stream, which it blocks and deletes. */
+/** A restore counts if it merges with a live stream (`newer` is set), which it blocks and deletes. */
 export const needsConfirmation = ({ kind, arguments: { newer } }: PlanStep): boolean =>
   confirmedKinds.has(kind) || (kind === "restore" && newer !== null);
 

@@ -23,6 +23,7 @@ import { recordStepIntent, type StepIntent } from "./step-intent.ts";
 import { executeStep } from "./steps/execute-step.ts";
 import type { StepContext } from "./steps/step-context.ts";
 
+/** The resources of the run. Those with a `StepContext` type are passed on to the step unchanged. */
 export interface StepExecution {
   readonly request: Pick<RecoveryRequest, "system" | "account" | "ledger" | "tool" | "choices">;
   readonly options: RecoveryOptions;
@@ -164,7 +165,7 @@ async function shareLedgerChanges(step: PlanStep, { shared }: StepExecution): Pr
   }
 }
 
-/** Returns the evidence. Throws STEP_UNVERIFIED. */
+/** Returns the evidence: lines for the step's record that say what was observed. Throws STEP_UNVERIFIED. */
 async function verifyEffect(
   { step, view, say }: StepContext,
   { options, planned, observer }: StepExecution,
@@ -198,6 +199,7 @@ async function recordSuccess(
 
 function hadNoEffect(step: PlanStep, phase: Phase, { code }: RelightError): boolean {
   if (phase === "recording") return true;
+  // A restore sends many requests, so it may have changed the stream before a definite error.
   if (step.kind === "restore") return codesBeforeUpload.has(code);
   return phase === "executing" && !unknownOutcomeCodes.has(code);
 }

@@ -29,6 +29,7 @@ export interface PlanningRequest extends Context {
   readonly backups: readonly string[];
   /** A repository whose last backups count too. */
   readonly repository?: Repository | undefined;
+  /** The operator's decisions, such as which servers are gone and which losses are accepted. */
   readonly words: OperatorWords;
   /** Streams ("ACCOUNT/STREAM") whose present state is correct. */
   readonly accept: readonly string[];
@@ -77,6 +78,7 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   const clusterState = await readClusterState({
     ...observersOf(session),
     ledger: storedLedger.before,
+    // Decides whether one probe is enough. Checking the names here reports a typo before the wait for the second.
     enough: (probe) => {
       checkNames(words, { probe, ledger: storedLedger.before, inBackups });
       // Without the system account, a second probe shows nothing new.

@@ -147,6 +147,7 @@ export class RecoveryBackups {
         ({ backup, cluster }) =>
           !streamsWithUsableBackup.has(backup.stream) && (cluster === null || clusters.includes(cluster)),
       )
+      // The comparison ignores unverified backups. These are only compared, and never restored.
       .map(({ backup }) => ({ ...backup, proven: true }));
     return lessThanBackups(viewOf({ ...request, backups })).map(({ key, text, backup }) => ({
       key,

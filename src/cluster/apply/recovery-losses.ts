@@ -5,6 +5,9 @@
 //    lost stream afterwards, and the run may be killed.
 // 2. `lossAfter` combines the estimate with what the restore has found.
 // 3. `recoveryLossReport` adds the streams that were not restored when the run ends.
+//
+// `view.memory` has the ledger's entry for each stream. In an entry, `owed` is a pending restore, and `loss` is a
+// rollback of a stream that still exists, as after a power cut.
 
 import { suggested } from "../../hints/shell-command.ts";
 import {
@@ -114,7 +117,7 @@ export interface RestoredLoss {
   readonly report: LossReport;
   /** The stream got messages that its backup lacks, or will copy them again, so the estimated count is invalid. */
   readonly isRefilled: boolean;
-  /** A report without a gap proves that there is none. Otherwise it may only describe what a killed run restored. */
+  /** If true, a report without a gap proves that nothing was lost. If false, the estimated gap still applies. */
   readonly knowsGap: boolean;
 }
 

@@ -83,6 +83,7 @@ function failedIds(
   return status === "failed" && last !== undefined && !ids.includes(last.id) ? [...ids, last.id] : ids;
 }
 
+/** `left`: work remains for the operator. `whole`: there was nothing to do. */
 function resolveStatus({ status, failed, left, steps }: Omit<Ending, "seconds" | "plan">): RecoveryOutcome["status"] {
   if (status !== "recovered" && status !== "left") return status;
   if (failed.length > 0) return "failed";

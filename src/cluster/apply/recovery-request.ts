@@ -21,6 +21,7 @@ export interface RecoveryRequest {
   readonly unopened?: readonly UnopenedAccount[] | undefined;
   /** Their imports show which streams copy from other accounts. */
   readonly jwts?: AccountJwts | undefined;
+  /** The operator's decisions, such as which servers are gone and which losses are accepted. */
   readonly words: OperatorWords;
   /** Streams ("ACCOUNT/STREAM") whose present state is correct, even if the ledger says otherwise. */
   readonly accept?: readonly string[];
@@ -83,7 +84,7 @@ export type RecoveryEvent =
   | { readonly kind: "notice"; readonly text: string }
   | { readonly kind: "step-ended"; readonly step: StepRecord };
 
-/** Evidence of a step that begins with this is shown in the result. */
+/** The prefix of the lines in a step's `evidence` that are shown to the operator as warnings. */
 export const warningMark = "warning: ";
 
 /** One step that was begun: the plan's reasons for it, and its result. */

@@ -23,6 +23,7 @@ export class SettleTimer {
   judge(plan: ClusterPlan, probe: Probe, nowMs: number): "settled" | "wait" | "over" {
     // If the servers have never answered, the credential is wrong or missing. Waiting does not help.
     if (this.#lastStableProbe === null && !isKnown(probe.sight.system)) return "over";
+    // On hold, no step is safe, as during a network partition.
     const isOnHold = plan.outlook === "hold";
     if (!isOnHold && !this.#isDisturbed(probe)) return this.#markStable(probe);
     this.#unstableSince ??= nowMs;

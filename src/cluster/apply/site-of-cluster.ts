@@ -30,8 +30,9 @@ export async function siteOfCluster(
   const request = { name, preferred: repository.site?.number, dryRun: true };
   const { site, sites, servers, before: knownSite } = await identifySite(context, repository, { connection }, request);
   const claim = doubtAbout(sites, site);
-  // A claim means that these servers resemble another site. Without streams to compare, every server that the
-  // repository has not seen yet would raise one, so treat such a server as part of that site.
+  // A claim means that these servers resemble the site `claim.other`. Without streams to compare, every server that the
+  // repository has not seen yet would raise one, so treat such a server as part of that site. The exception is a server
+  // that others have since replaced in that site (`displacedAt`).
   if (claim?.other && !knownSite && !claim.displacedAt) return repository.ofSite(claim.other);
   if (claim) throw undecided(claim, "cluster recovery");
   const backedUpSites = (await sitesWithBackups(repository)).filter(({ stays }) => stays.length > 0);

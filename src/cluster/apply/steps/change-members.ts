@@ -22,9 +22,9 @@ const apiErrorCode = (error: unknown): unknown =>
   isRelightError(error, "API_ERROR") ? error.context.errCode : undefined;
 
 /**
- * Removes a server from the meta group by its peer id, since the leader does not know the names of servers that it has
- * not heard from since its start. First checks again that the server does not answer: the operator may have taken an
- * hour to confirm.
+ * Removes a server from the meta group. It uses the peer id where the version allows it, since the leader does not know
+ * the names of servers that it has not heard from since its start. It first checks again that the server does not
+ * respond: the operator may have taken an hour to confirm.
  */
 export async function executeServerRemoval(context: StepContext): Promise<CarriedOut> {
   const { server, peer } = context.step.target;

@@ -2,8 +2,9 @@
 // name: an empty stream that the cluster created in its place, the remains of an interrupted restore, or an assignment
 // to dead servers.
 //
-// Invariant: a message that is not in the backup is saved before the stub is deleted. Publishers race with this step,
-// so the plan's view is not trusted. The stub is read again, and once more after its publishers are blocked.
+// Invariant: a message that is not in the backup is saved before the stub is deleted, unless the operator has accepted
+// its loss. Publishers race with this step, so the plan's view is not trusted. The stub is read again, and once more
+// after its publishers are blocked.
 
 import { type ErrorCode, isRelightError } from "../../../errors.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
@@ -46,6 +47,7 @@ export async function deleteStub(context: StepContext): Promise<CarriedOut> {
       return await saveAndDelete(context, stub.info);
     }
   }
+  // Nothing can or must be saved: the stub does not respond, has no new data, or its loss was accepted.
   const lastState = stub.kind === "silent" ? stub.text : describeContent(stub.info);
   if (willBeRestored) {
     await keepAtOrigins(api, { name: stream, sources: intactOrigins(context).map((name) => ({ name })) });
@@ -77,7 +79,8 @@ function intactOrigins(context: StepContext): string[] {
   const key = stepStreamKey(context);
   return originsOfLost(view, { account, key, health: view.streamsByKey.get(key) ?? null }).flatMap((originKey) => {
     const origin = view.streamsByKey.get(originKey);
-    const isIntact = origin?.leader && !origin.remembered?.owed;
+    const isRestorePending = Boolean(origin?.remembered?.owed);
+    const isIntact = origin?.leader && !isRestorePending;
     return isIntact && origin.account === account ? origin.name : [];
   });
 }
@@ -155,7 +158,7 @@ function plannedBackup(context: StepContext): UsableBackup | undefined {
 }
 
 /**
- * Whether the stub has messages that the backup lacks. Only an interrupted restore can have left any others. Sequences
+ * Whether the stub has messages that the backup lacks. All are new, except those of an interrupted restore. Sequences
  * alone do not prove that: if a restore of 500 messages stopped at 300, a new message gets sequence 301.
  */
 function hasNewMessages(context: StepContext, { state }: StreamInfo): boolean {

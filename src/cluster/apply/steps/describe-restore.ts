@@ -1,4 +1,4 @@
-// Turns the restore engine's result into a step's evidence, manual checks and loss report.
+// Turns the restore engine's result into a step's evidence (the lines of its report), manual checks and loss report.
 
 import { RelightError } from "../../../errors.ts";
 import { deliveryLines, moveText } from "../../../restore/merge/report/move-lines.ts";
@@ -43,7 +43,8 @@ export function describeRestoredLoss(
 /** Throws the error of a restore that has failed. */
 export function restoreEvidenceOrThrow(result: StreamRestoreResult | undefined, backup: string): readonly string[] {
   const keys = result && "done" in result ? result.done?.keys : undefined;
-  // A key that was written during the merge has a newer value, which stays.
+  // Checked before the status: a bucket merge counts as a success if it skipped only keys that clients wrote meanwhile,
+  // because those have newer values.
   if (keys?.left.every(({ outcome }) => outcome === "changed")) {
     const text = `restored ${countText(keys.broughtBack, "value")} and kept the bucket's existing values`;
     return [text, ...(result?.plan?.warnings ?? [])].map((line) => warningMark + line);

@@ -69,7 +69,7 @@ async function moveByReplica(context: StepContext, { config, state }: StreamInfo
 
 /**
  * Forces elections until the leader has reached `lastSequence`. Scaling down keeps only the leader's replica, and a new
- * replica can be elected before it has the messages. Throws STEP_UNVERIFIED if no such leader is elected.
+ * replica can be elected before it has the messages. Throws STEP_UNVERIFIED if the leader stays behind.
  */
 async function awaitUpToDateLeader(context: StepContext, lastSequence: number): Promise<void> {
   const { api } = accountOf(context);
@@ -77,6 +77,7 @@ async function awaitUpToDateLeader(context: StepContext, lastSequence: number): 
   let problem = "";
   await pollUntilResolved(context, async () => {
     const info = await api.streamInfo(stream).catch(ignoring());
+    // Without a response from a leader, the last finding stands. At first, that is "no problem".
     if (!info || !isLeaderResponse(info)) return problem;
     problem =
       info.state.last_seq < lastSequence

@@ -17,12 +17,14 @@ export async function copiesElsewhere(context: StepContext): Promise<Elsewhere> 
   const { step, view, signal } = context;
   const copies = view.copies.get(stepStreamKey(context)) ?? [];
   const candidates = copies.flatMap((copy) => asExternalCopy(context, copy) ?? []);
+  const isMergeInPlace = step.arguments.newer !== null;
   return {
     ...(await readExternalCopies(candidates, signal)),
+    // No origin in another account has new sequence numbers for this restore to apply.
     renumbered: new Map(),
     // Earlier steps have deleted the copies that were lost too, and the stream itself unless it is merged in place.
     takeCopiesAway: async () => [],
-    wasTakenAway: () => step.arguments.newer === null,
+    wasTakenAway: () => !isMergeInPlace,
   };
 }
 

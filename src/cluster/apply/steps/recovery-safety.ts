@@ -28,7 +28,8 @@ const saveAheadBytes = 8 * 1024 * 1024;
  * Before a swap deletes a stream, it saves the stream and records that in a journal. This class saves to a held
  * snapshot in the repository, and falls back to a local directory: a failing repository must not keep a stream down.
  * Journal calls are forwarded to the repository's journal, if there is one. Each backup is also recorded with the
- * stream's pending restore in the ledger, because the cluster planner reads only the ledger.
+ * stream's pending restore in the ledger, because the cluster planner reads only the ledger. There,
+ * `snapshot` names the held snapshot, and `meanwhile` lists the directories.
  */
 export class RecoverySafety implements SwapSafety, SwapJournal {
   /** Lines for the step's result. */
@@ -52,6 +53,7 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
     this.#context = context;
     this.#repositoryJournal = journal;
     this.safety = new SafetyBackups([...snapshots, directories], {
+      // Any error falls back to the next store.
       passesOver: (error) => {
         this.#recordFailure(error);
         return true;
@@ -93,6 +95,7 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
     return { ...defaults, ...journalEntry, saved: backups.map(({ source }) => source) };
   }
 
+  /** Whether another process has written to the journal about this stream. */
   async hasNews(stream: string): Promise<boolean> {
     return (await this.#repositoryJournal?.hasNews(stream)) ?? false;
   }
@@ -139,6 +142,7 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
     return this.#repositoryJournal?.savedTimes(stream) ?? [];
   }
 
+  /** There is no separate rollback command to suggest, because rerunning the recovery resumes it. */
   wayBack(): undefined {}
 
   withdraw(stream: string): Promise<void> {
@@ -190,7 +194,8 @@ function followsBackup(context: StepContext, { messages, firstSequence, firstTim
   const backup = step.givesUp[0]?.backup;
   const health = view.streamsByKey.get(stepStreamKey(context));
   const isOriginLost = (health ? originStreamKeys(health) : []).some((key) => view.memory.get(key)?.owed != null);
-  if (!backup || messages === 0 || step.arguments.newer === "keep" || isOriginLost) return false;
+  const isPlannedToSaveOnly = step.arguments.newer === "keep";
+  if (!backup || messages === 0 || isPlannedToSaveOnly || isOriginLost) return false;
   const startsAfterBackup = firstSequence > backup.lastSeq;
   const overlapsBackup = Date.parse(firstTime ?? "") <= Date.parse(backup.takenAt);
   return startsAfterBackup || overlapsBackup;

@@ -207,7 +207,8 @@ async function ensurePendingRestore(context: StepContext): Promise<void> {
   const { step, view } = context;
   const stream = streamOf(context);
   const backup = view.backups.get(stream)?.find(({ path }) => path === step.arguments.backup);
-  if (!backup || pendingRestoreOf(context) || step.givesUp.length > 0) return;
+  const wasRecordedWithStep = step.givesUp.length > 0;
+  if (!backup || pendingRestoreOf(context) || wasRecordedWithStep) return;
   const givenUp = { account: step.target.account ?? "", stream, backup: pendingBackup(backup), lacks: null };
   await context.note((ledger) =>
     notePendingRestores(ledger, [withAbsolutePath(givenUp)], mergeBegan, currentDate(context).toISOString()),

@@ -22,7 +22,7 @@ import type { RestoredLoss } from "../recovery-losses.ts";
 /** What a step needs to be carried out. */
 export interface StepContext extends Context {
   readonly step: PlanStep;
-  /** The view that the plan was made from. */
+  /** The diagnosed cluster state that the plan was made from. Its `memory` has the ledger's entries by stream key. */
   readonly view: View;
   readonly system: NatsConnection;
   readonly account: Session | undefined;
@@ -56,6 +56,7 @@ export interface StepContext extends Context {
 
 /** What was learned while a step was carried out. The next probe shows whether it took effect. */
 export interface CarriedOut {
+  /** What was done and observed, as lines for the audit log and the step's result. */
   readonly evidence: readonly string[];
   /** Backups that the step made. */
   readonly backups?: readonly UsableBackup[];
