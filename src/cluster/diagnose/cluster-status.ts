@@ -1,3 +1,8 @@
+/**
+ * Builds the result of `cluster status`: a traffic light for the meta group, each server and each stream. A regression
+ * is a sign that a stream or consumer has less than the ledger recorded. It is `certain` once a second probe or the
+ * messages themselves confirm it.
+ */
 import { shellCommand } from "../../hints/shell-command.ts";
 import { finishHint, unfinishedText } from "../../jetstream/unfinished-restore.ts";
 import { countText, shortTextList } from "../../text/text.ts";
@@ -129,15 +134,19 @@ function withMirrorDivergence(status: StreamStatus, mirrors: readonly DifferingM
   return { ...status, light: "red", reason: `the mirror has diverged: ${divergence.text}; ${status.reason}`, hint };
 }
 
-/** The replicas of a stream may be well although a restore has left it useless. A restore that is alive is no fault. */
+/**
+ * An interrupted restore can leave a stream unusable although its replicas are healthy. If the restore is still
+ * running, or the stream is unavailable anyway, only the reason is extended.
+ */
 function withUnfinishedRestore(status: StreamStatus, probe: Probe): StreamStatus {
   const stream = streamIn(probe, status.account, status.stream);
   if (!stream?.unfinished) return status;
   const { kind, run } = stream.unfinished;
   const text = unfinishedText(stream.unfinished);
-  const works = status.state === "healthy" || status.state === "short";
-  if (run === "running" || !works) return { ...status, reason: `${status.reason}; ${text}` };
-  const light = worstLight([status.light, run === "killed" && kind !== "origin" ? "red" : "yellow"]);
+  const isAvailable = status.state === "healthy" || status.state === "short";
+  if (run === "running" || !isAvailable) return { ...status, reason: `${status.reason}; ${text}` };
+  const isTemporaryStream = kind === "origin";
+  const light = worstLight([status.light, run === "killed" && !isTemporaryStream ? "red" : "yellow"]);
   const reason = status.light === "green" ? text : `${status.reason}; ${text}`;
   if (kind !== "blocked") return { ...status, state: "leftover", light, reason };
   return { ...status, state: "blocked", light, reason, hint: finishHint(nameForCommand(stream, probe)) };
@@ -195,10 +204,14 @@ export function vanishedStreams(ledger: Ledger, clusterState: ClusterState): rea
       ];
     },
   );
-  if (listed.size > 0 || later.sight.allServersAnswered !== true) return gone;
-  // Only an account's own list tells a deletion from a loss. Without it, an empty cluster is still not called healthy.
+  const isClusterEmpty = listed.size === 0 && later.sight.allServersAnswered === true;
+  return isClusterEmpty ? [...gone, ...streamsOfUnlistedAccounts(ledger, later)] : gone;
+}
+
+/** Without its account's stream list, a missing stream may be deleted or lost, so it is reported as unknown. */
+function streamsOfUnlistedAccounts(ledger: Ledger, later: Probe): readonly StreamVerdict[] {
   const listedAccounts = new Set(later.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name));
-  const unlisted = ledger.streams
+  return ledger.streams
     .filter(({ account, goneOnRequestAt }) => goneOnRequestAt == null && !listedAccounts.has(account))
     .map(({ account, name: stream, seenAt }): StreamVerdict => {
       const reason =
@@ -206,19 +219,18 @@ export function vanishedStreams(ledger: Ledger, clusterState: ClusterState): rea
         "whether the stream still exists";
       return { account, stream, state: "unknown", reason, down: [], behind: [], settled: null };
     });
-  return [...gone, ...unlisted];
 }
 
 /**
- * The signs that all streams were created again, as by applications after every disk was lost. Empty if only some were:
- * that is an ordinary deploy. Pure.
+ * The regressions of recreated streams, if every stream was recreated and there are at least two. Applications do that
+ * after all disks were lost. Otherwise empty, because an ordinary deployment may recreate some streams. Pure.
  */
 export function allMadeAgain(ledger: Ledger, clusterState: ClusterState): readonly Regression[] {
   const losses = regressions(ledger, clusterState).filter(({ kind }) => kind === "created-anew");
   return losses.length < Math.max(2, allStreams(clusterState.later).length) ? [] : losses;
 }
 
-/** The status with the streams of these signs in red. Pure. */
+/** Turns the streams in `losses` red, and the cluster with them. Pure. */
 export function withLostStreams(status: ClusterStatus, losses: readonly Regression[]): ClusterStatus {
   if (losses.length === 0) return status;
   const streams = status.streams.map((current): StreamStatus => {

@@ -49,6 +49,7 @@ function diagnoseMembership({ meta, servers, sight }: Probe): MetaVerdict {
   const down = members
     ?.filter(({ name }) => name === null || !answering.has(name))
     .map(({ name, peer }) => name ?? `an unknown server (${peer})`);
+  // Without a member list, count the servers that reported on the group. Each of them has one entry in `claims`.
   const up = members && down ? members.length - down.length : Math.min(meta.claims.length, meta.size);
   const slack = slackOf(meta.size, up);
   const counts = `${up} of ${meta.size} members online (quorum: ${meta.quorumNeeded})`;

@@ -4,7 +4,7 @@ import { isKnown, isUnknown, knownOr, type UnknownReason } from "../state/known.
 import type { ObservedPeer } from "../state/observed-server.ts";
 import { isBehind, type ObservedConsumer, type ObservedStream } from "../state/observed-stream.ts";
 import { inContact, quorumOf, slackOf } from "../state/quorum.ts";
-import { streamCondition, votersOf } from "./stream-condition.ts";
+import { type GroupFacts, streamCondition, votersOf } from "./stream-condition.ts";
 
 export type StreamState =
   /** All wanted replicas are up and current. */
@@ -53,73 +53,75 @@ type Verdict = Omit<StreamVerdict, "settled">;
 
 /** The state of one stream in one probe. */
 export function diagnoseStream(stream: ObservedStream, probe: Probe): Verdict {
-  const { down, behind, alive } = livingPeers(stream, probe);
+  const peers = livingPeers(stream, probe);
+  const { down, behind } = peers;
   const verdict = (state: StreamState, reason: string): Verdict => {
     return { account: stream.account, stream: stream.name, state, reason, down, behind };
   };
   if (stream.claimants.length > 1) {
     return verdict("unknown", `${nameList(stream.claimants)} each claim leadership (possible network partition)`);
   }
-  const wanted = isKnown(stream.config) ? stream.config.replicas : undefined;
-  const peers = isKnown(stream.peers) ? stream.peers.length : undefined;
-  const hasLeader = knownOr(stream.leader, null) !== null;
-  // If a leader does not name the members, at least the leader itself is up.
-  const onlineCount = hasLeader && peers === undefined ? Math.max(alive.length, 1) : alive.length;
-  const configuredSize = alive.length > 0 ? (wanted ?? null) : null;
-  const size = peers ?? (hasLeader ? onlineCount : configuredSize);
-  const voters = votersOf(alive, knownOr(stream.replicas, []));
-  const condition = streamCondition({
-    size,
-    alive: onlineCount,
-    voters,
-    led: hasLeader,
-    behind: behind.length > 0,
-    wanted: wanted ?? null,
-  });
-  const quorum = quorumOf(size ?? 0);
-  const onlineText = `${onlineCount} of ${size} replicas online`;
-  const silent = down.length > 0 ? `; down: ${nameList(down)}` : "";
-  switch (condition) {
+  const group = summarizeGroup(stream, peers);
+  const onlineText = `${group.alive} of ${group.size} replicas online`;
+  const downText = down.length > 0 ? `; down: ${nameList(down)}` : "";
+  switch (streamCondition(group)) {
     case "lost":
     case "unplaced":
       return verdict(...describeWithoutReplicas(stream, probe));
     case "below-quorum": {
-      const empty = onlineCount < quorum ? "" : `, but ${onlineCount - voters} restarted empty`;
-      return verdict("no-quorum", `${onlineText}${empty} (quorum: ${quorum})${silent}`);
+      const quorum = quorumOf(group.size ?? 0);
+      // If enough replicas are online, the quorum fails because those that restarted empty cannot vote.
+      const emptyText = group.alive < quorum ? "" : `, but ${group.alive - group.voters} restarted empty`;
+      return verdict("no-quorum", `${onlineText}${emptyText} (quorum: ${quorum})${downText}`);
     }
     case "leaderless":
-      return verdict("no-leader", `${onlineText}, but no leader is elected${silent}`);
+      return verdict("no-leader", `${onlineText}, but no leader is elected${downText}`);
     default:
-      return verdict(...describeWithLeader(stream, { down, behind, wanted, peers }));
+      return verdict(...describeWithLeader(stream, peers));
   }
 }
 
-interface ReplicaSummary {
-  readonly down: readonly string[];
-  readonly behind: readonly string[];
-  readonly wanted: number | undefined;
-  readonly peers: number | undefined;
+/**
+ * Counts the members of a stream's Raft group. For example, an R3 stream that is moving to a fourth server has `wanted`
+ * 3 and `size` 4. With one server down, `alive` is 3. If one of those three restarted empty, `voters` is 2.
+ */
+function summarizeGroup(stream: ObservedStream, { alive, behind }: LivingPeers): GroupFacts {
+  const hasLeader = knownOr(stream.leader, null) !== null;
+  const facts = {
+    wanted: isKnown(stream.config) ? stream.config.replicas : null,
+    alive: alive.length,
+    voters: votersOf(alive, knownOr(stream.replicas, [])),
+    led: hasLeader,
+    behind: behind.length > 0,
+  };
+  if (isKnown(stream.peers)) return { ...facts, size: stream.peers.length };
+  // No server listed the members, so the size is an estimate.
+  if (hasLeader) {
+    // At least the leader itself is online.
+    const onlineCount = Math.max(alive.length, 1);
+    return { ...facts, alive: onlineCount, size: onlineCount };
+  }
+  return { ...facts, size: alive.length > 0 ? facts.wanted : null };
 }
 
 /** Describes a stream with a leader, which can be read and written. */
-function describeWithLeader(
-  stream: ObservedStream,
-  { down, behind, wanted, peers }: ReplicaSummary,
-): readonly [StreamState, string] {
+function describeWithLeader(stream: ObservedStream, { down, behind }: LivingPeers): readonly [StreamState, string] {
+  const wanted = isKnown(stream.config) ? stream.config.replicas : undefined;
+  const size = isKnown(stream.peers) ? stream.peers.length : undefined;
   const faults: string[] = [];
   if (down.length > 0) {
     const toleranceNote =
-      peers !== undefined && slackOf(peers, peers - down.length) === 0 ? " (no fault tolerance left)" : "";
+      size !== undefined && slackOf(size, size - down.length) === 0 ? " (no fault tolerance left)" : "";
     faults.push(`${nameList(down)} ${down.length === 1 ? "is" : "are"} down${toleranceNote}`);
   }
   if (behind.length > 0) faults.push(`${nameList(behind)} ${behind.length === 1 ? "is" : "are"} lagging`);
-  if (wanted !== undefined && peers !== undefined && peers < wanted) {
-    faults.push(`only ${peers} of ${wanted} replicas assigned`);
+  if (wanted !== undefined && size !== undefined && size < wanted) {
+    faults.push(`only ${size} of ${wanted} replicas assigned`);
   }
   const { desired } = stream;
   if (desired) faults.push(`peer change in progress: ${desired.description || desired.type}`);
-  else if (wanted !== undefined && peers !== undefined && peers > wanted) {
-    faults.push(`move in progress (${peers} replicas, ${wanted} configured)`);
+  else if (wanted !== undefined && size !== undefined && size > wanted) {
+    faults.push(`move in progress (${size} replicas, ${wanted} configured)`);
   }
   if (faults.length > 0) return ["short", faults.join("; ")];
   if (isUnknown(stream.config)) return ["unknown", "leader elected, but the configured replica count is unknown"];
@@ -172,14 +174,15 @@ const unresponsiveReasons: readonly UnknownReason[] = ["no-answer", "refused"];
  */
 export function silentConsumers({ consumers }: ObservedStream, before?: ObservedStream): readonly string[] {
   if (!isKnown(consumers)) return [];
-  const old = before && isKnown(before.consumers) ? before.consumers : undefined;
+  const wasUnresponsive = ({ name }: ObservedConsumer): boolean => {
+    // With nothing to compare, the later probe decides alone.
+    if (before === undefined || !isKnown(before.consumers)) return true;
+    return before.consumers.some((previous) => previous.name === name && isUnresponsive(previous));
+  };
   return consumers
     .filter((consumer) => {
       if (isKnown(consumer.leader)) return consumer.leader === null;
-      return (
-        isUnresponsive(consumer) &&
-        (old === undefined || old.some((previous) => previous.name === consumer.name && isUnresponsive(previous)))
-      );
+      return isUnresponsive(consumer) && wasUnresponsive(consumer);
     })
     .map(({ name }) => name);
 }

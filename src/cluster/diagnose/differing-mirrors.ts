@@ -30,7 +30,7 @@ export const aheadText = (origin: string, lastSeqs: { readonly mirror: number; r
   `the mirror is at sequence ${lastSeqs.mirror}, ahead of origin stream ${origin} at ${lastSeqs.origin}, and will miss ` +
   `the next ${countText(lastSeqs.mirror - lastSeqs.origin, "message")}`;
 
-/** A probe takes less than this, also by the clocks of the servers. */
+/** An upper bound on the duration of a probe, including clock skew between Relight and the servers. */
 const probeMs = 60_000;
 
 /**
@@ -52,7 +52,10 @@ export function mirrorsAhead({ earlier, later }: ClusterState, pairs = mirrorPai
   });
 }
 
-/** No server repairs a mirror, and its origin cannot be changed. The backup keeps what only the mirror has. Pure. */
+/**
+ * The commands that recreate a diverged mirror, since servers cannot repair one. They start with a backup, to save the
+ * messages that only the mirror has. Pure.
+ */
 export function remakeMirrorCommand(stream: string): string {
   const directory = `./${stream}.differing`;
   return [

@@ -23,6 +23,7 @@ export interface MetaHealth {
   readonly quorum: number;
   /** Names of the members that answer. */
   readonly living: readonly string[];
+  /** A meta rescue has temporarily lowered the quorum. */
   readonly rescue: boolean;
   /** Membership changes are under way. */
   readonly changing: boolean;
@@ -93,14 +94,14 @@ export function claimants(meta: ObservedMeta): readonly string[] {
 function sizesDiffer(meta: ObservedMeta, { servers }: Probe): boolean {
   const isEmpty = (name: string): boolean => {
     const jetstream = servers.find((server) => server.name === name)?.jetstream;
-    return jetstream !== undefined && isKnown(jetstream) && knownOr(jetstream.streams, 1) === 0;
+    return jetstream !== undefined && isKnown(jetstream) && jetstream.streams === 0;
   };
   const reliableClaims = meta.claims.filter(({ server }) => !isEmpty(server));
   // With a leader, a follower may just be a moment behind.
   return meta.leader === null && new Set(reliableClaims.map(({ size }) => size)).size > 1;
 }
 
-/** Reasons why Relight must not do anything. */
+/** Signs of a network partition or split brain. While there are any, Relight must not change the cluster. */
 export function holdReasons(
   clusterState: ClusterState,
   meta: MetaHealth,

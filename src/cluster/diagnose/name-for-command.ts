@@ -1,6 +1,9 @@
 import { nameless, type Probe } from "../state/cluster-state.ts";
 import type { ObservedStream } from "../state/observed-stream.ts";
 
-/** A stream as a suggested command names it: with its account, unless that is the one of the ordinary user. Pure. */
+/**
+ * A stream's name for a suggested command. The account is omitted if it is the connected user's, or if its name is
+ * unknown. Pure.
+ */
 export const nameForCommand = ({ account, name }: ObservedStream, { sight }: Probe): string =>
   account === sight.account || account === nameless ? name : `${account}/${name}`;

@@ -20,8 +20,8 @@ export interface ReplicaDifference {
 const counters = ["messages", "firstSeq", "bytes"] as const;
 
 /**
- * How the replicas of a stream differ. The flag "current" proves nothing: it was seen on a full replica under an empty
- * leader.
+ * How the replicas of a stream differ. The servers' "current" flag is ignored, because they set it even on a full
+ * replica whose leader is empty.
  *
  * Servers answer one after the other while messages arrive, so a difference counts only if two probes under the same
  * leader show it. Lost messages count at once. Equal counters do not prove equal content. Pure.
@@ -47,7 +47,7 @@ export function isLikeLeader(replica: ObservedReplica, leader: ObservedReplica):
   return expiresLate(replica, leader) || counters.every((name) => replicaState[name] === leaderState[name]);
 }
 
-/** Each server removes old messages by its own timer. */
+/** Whether the replica still has expired messages that its leader has removed. Each server runs its own timer. */
 const expiresLate = ({ hasExpired, state }: ObservedReplica, leader: ObservedReplica): boolean =>
   hasExpired === true && state.firstSeq < leader.state.firstSeq && state.messages > leader.state.messages;
 

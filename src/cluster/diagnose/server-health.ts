@@ -23,7 +23,7 @@ export interface ServerHealth {
     | "contradicted"
     /** It is silent, but not for long enough to count as gone. */
     | "silent"
-    /** It will not come back: see `byWord` and `SilenceFacts`. */
+    /** Permanently lost: the operator passed `--gone`, or it is marked offline and was silent for `goneAfterMs`. */
     | "gone";
   /** It counts for the quorum of the meta group. */
   readonly member: boolean;
@@ -43,6 +43,7 @@ export interface ServerHealth {
   readonly byWord: boolean;
   /** When Relight removed it; null: it did not, or without effect: the server is silent but still a member. */
   readonly removedAt: string | null;
+  /** The server in the latest probe; null: that probe does not mention it. */
   readonly seen: ObservedServer | null;
 }
 
@@ -99,8 +100,10 @@ function assessServer(facts: SilenceFacts, rules: ClusterRules, name: string, pe
   // The ledger may be old, or the meta leader new, so the latest contact counts.
   const leaderContactAt = lastLeaderContact(clusterState.later, standing);
   const silentSince = latest(server.lastSeen, leaderContactAt);
+  // The best estimate of when it failed: the leader's last contact, else its removal, else the first probe it missed.
   const deadBy = leaderContactAt ?? entry?.removedAt ?? entry?.missedAt ?? now;
   const { kind, meetsGoneRule } = classifySilent(facts, { ...server, silentSince }, standing?.activeMs ?? null);
+  // To count as gone it must also be marked offline, which takes the cluster `offlineAfterMs`.
   const graceMs = Math.max(thresholds.goneAfterMs, server.offline ? 0 : rules.offlineAfterMs);
   return {
     ...server,
@@ -116,12 +119,16 @@ function assessServer(facts: SilenceFacts, rules: ClusterRules, name: string, pe
 /** A meta leader that heard from a server more recently than this is still in contact with it. */
 const leaderContactMs = 10_000;
 
-/** `activeMs`: the time since the meta leader last heard from the server. */
+/**
+ * Classifies a server that missed the latest probe. `activeMs` is the time since the meta leader last heard from it.
+ * `meetsGoneRule` means that no more waiting is needed: the server is gone, unless the leader contradicts that.
+ */
 function classifySilent(
   { clusterState, thresholds, now }: SilenceFacts,
   { name, offline, byWord, silentSince }: Pick<ServerHealth, "name" | "offline" | "byWord" | "silentSince">,
   activeMs: number | null,
 ): { readonly kind: ServerHealth["kind"]; readonly meetsGoneRule: boolean } {
+  // One missed probe is never enough, even with --gone.
   if (answered(clusterState.earlier, name)) return { kind: "silent", meetsGoneRule: false };
   const hasTimedOut = silentSince !== null && Date.parse(now) - Date.parse(silentSince) >= thresholds.goneAfterMs;
   const meetsGoneRule = byWord || (offline && hasTimedOut);

@@ -2,6 +2,7 @@ import type { ObservedReplica } from "../state/cluster-state.ts";
 import { quorumOf } from "../state/quorum.ts";
 
 export type StreamCondition =
+  /** It has a leader, and all wanted replicas are online and current. */
   | "whole"
   /** It has a leader and no dead peer, but a replica is behind. */
   | "behind"
@@ -21,9 +22,11 @@ export type StreamCondition =
 export interface GroupFacts {
   /** The number of members of the stream's group, with the dead ones; null: not known. */
   readonly size: number | null;
+  /** The number of members that are online. */
   readonly alive: number;
   /** Those of `alive` that can elect a leader: see `votersOf`. */
   readonly voters: number;
+  /** The group has a leader. */
   readonly led: boolean;
   /** A replica lacks more than the messages in flight. */
   readonly behind: boolean;
@@ -32,8 +35,8 @@ export interface GroupFacts {
 }
 
 /**
- * What a stream's group can still do. The count decides, because a leader notices dead followers only after some
- * seconds. Pure.
+ * Classifies a stream's Raft group. Quorum is checked before leadership, because a leader that has lost its followers
+ * keeps claiming to lead for some seconds. Pure.
  */
 export function streamCondition({ size, alive, voters, led, behind, wanted }: GroupFacts): StreamCondition {
   if (size === null) return "unplaced";
@@ -54,5 +57,6 @@ export function streamCondition({ size, alive, voters, led, behind, wanted }: Gr
 export function votersOf(alive: readonly string[], replicas: readonly ObservedReplica[]): number {
   const onlineReplicas = replicas.filter(({ server }) => alive.includes(server));
   const empty = onlineReplicas.filter(({ state }) => state.lastSeq === 0);
-  return empty.length < onlineReplicas.length ? alive.length - empty.length : alive.length;
+  const hasReplicaWithData = empty.length < onlineReplicas.length;
+  return hasReplicaWithData ? alive.length - empty.length : alive.length;
 }

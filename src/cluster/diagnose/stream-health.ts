@@ -47,7 +47,9 @@ export interface StreamHealth {
   readonly state: StreamCounters | null;
   readonly settings: StreamSettings | null;
   readonly peers: readonly ObservedPeer[];
+  /** The stream in the latest probe; null: only the ledger knows it. */
   readonly seen: ObservedStream | null;
+  /** Its ledger entry, if it has one. */
   readonly remembered: LedgerStream | null;
 }
 
@@ -65,7 +67,10 @@ interface ClusterContext {
   readonly servers: ReadonlyMap<string, ServerHealth>;
   /** Servers that listed their streams in every probe. */
   readonly listingServers: ReadonlySet<string>;
-  /** A stream without a leader since this time will not elect one. null: empty replicas vote, too, so it may. */
+  /**
+   * A stream that has been leaderless since this time or longer has failed its election. null up to 2.11, where even
+   * empty replicas vote, so that every online replica counts as a voter.
+   */
   readonly electionCutoff: string | null;
 }
 
@@ -115,6 +120,8 @@ function assessStream(stream: KnownStream, { servers, listingServers, electionCu
   const isLeaderStable = earlier === null || earlier.leader === currentLeader;
   const leader = isLeaderStable ? currentLeader : null;
 
+  // If no server reports the group, the ledger supplies it. But if a recorded host no longer has the stream, that
+  // record is stale, and the group is unknown.
   const isGroupReported = peers.length > 0 || currentLeader !== null;
   const movedFrom = isGroupReported ? [] : formerHosts(remembered, [earlier, later], listingServers);
   const group =
@@ -176,7 +183,8 @@ function countVoters(
   electionCutoff: string | null,
 ): number {
   if (electionCutoff === null) return alive.length;
-  // In a stream without messages an emptied replica looks like any other, so only the failed election reveals it.
+  // A replica that lost its disk cannot vote. If the stream has no messages, its counters look like all the others, and
+  // only a failed election shows that votes are missing.
   const hasElectionFailed = remembered?.leaderlessSince != null && remembered.leaderlessSince <= electionCutoff;
   return hasElectionFailed ? 0 : votersOf(alive, replicas);
 }

@@ -45,7 +45,7 @@ export async function listAccount(
 export interface AskStreamsOptions extends Context {
   /** How long to wait for the answer of one stream, in ms. Dead ones never answer. */
   readonly streamMs: number;
-  /** The same for the streams in `silent`. */
+  /** The shorter timeout for the streams in `silent`, which did not respond to the previous probe. */
   readonly silentMs: number;
   readonly silent: ReadonlySet<string>;
   /** Streams to ask for besides those that the account lists. */
@@ -73,7 +73,8 @@ export async function askStreams(
 
 /** The account of a connection, as the user may ask for it, else as the system account knows it. */
 async function accountName(api: JetStreamApi, system: NatsConnection | undefined): Promise<Known<string>> {
-  // While its server dies, a connection gets no answer. Its streams would be remembered as those of a second account.
+  // Prefer the name from the login. A request fails while the server is going down, and the ledger would then record
+  // the same streams again under an unnamed account.
   const loginAccount = api.account ?? landingOf(api.connection)?.told?.account;
   if (loginAccount) return loginAccount;
   try {
@@ -105,7 +106,8 @@ async function askStream(api: JetStreamApi, name: string, timeoutMs: number): Pr
     if (isRelightError(error, "TIMEOUT")) return { answer: { kind: "timeout" } };
     if (isRelightError(error, "STREAM_NOT_FOUND")) return { answer: { kind: "not-found" } };
     const detail = (error as Error).message;
-    // 10118: all servers that hold it are offline. 10008, with the same code: nobody could be asked.
+    // STREAM_OFFLINE covers two server errors. 10118 means that all hosts of the stream are offline, whereas 10008 only
+    // means that JetStream is temporarily unavailable.
     const offline = isRelightError(error, "STREAM_OFFLINE") && error.context.errCode === ApiErrorCode.streamOffline;
     return { answer: { kind: offline ? "offline" : "refused", detail } };
   }
@@ -131,6 +133,7 @@ export async function askConsumer(
   name: string,
   timeoutMs: number,
 ): Promise<Known<ConsumerInfo> | undefined> {
+  // `askEach` checks a "not found" response against the list of names before it treats the consumer as deleted.
   const inventory = {
     names: () => api.consumerNames(stream, { timeoutMs }),
     one: () => api.request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`, undefined, { timeoutMs }),

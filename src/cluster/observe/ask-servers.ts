@@ -41,7 +41,7 @@ export async function pingServers(
       const haveExpectedAnswered =
         expected !== undefined && expected.size > 0 && [...expected].every((name) => names.has(name));
       if (cancelGraceTimer === undefined && haveExpectedAnswered) {
-        // The others get as much time again as the slowest expected server took.
+        // Wait for any other servers twice as long as the slowest expected server took.
         const graceMs = Math.max(minGraceMs, 2 * (clock.monotonic() - askedAt));
         cancelGraceTimer = clock.after(graceMs, stop);
       }
@@ -58,10 +58,10 @@ export async function pingServers(
 }
 
 const minGraceMs = 200;
-/** A slow link or a busy host delays all answers alike, which says nothing about any server. */
+/** Extra time for the first response, so that a slow link or a busy host is not mistaken for dead servers. */
 const firstAnswerMs = 3_000;
 
-/** The number of servers that those which answered know; infinite: they are too old to say. */
+/** The highest server count in the responses. Infinity if a server is too old to report one (before 2.10). */
 function reportedServerCount(answers: ReadonlyMap<string, StatszAnswer>): number {
   return Math.max(...[...answers.values()].map(({ statsz }) => statsz?.active_servers ?? Number.POSITIVE_INFINITY));
 }

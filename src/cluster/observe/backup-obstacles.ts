@@ -14,16 +14,17 @@ export function backupObstacles({
 }: Pick<StreamList, "streams" | "missing" | "notFound">): readonly string[] {
   const unknown = { unseen: "no-system-credential" } as const;
   const behind = streams
-    // Nearly all streams end here.
+    // A cheap prefilter, since few streams have an online replica that is not current.
     .filter(({ cluster }) => cluster?.replicas?.some(({ current, offline }) => !current && !offline))
     .flatMap((info) => {
       const { name } = info.config;
       const answer = { kind: "answered" } as const;
+      // Only the peers in `info` matter for lag, so the other fields are placeholders.
       const observed = describeStream({ account: "", name, answer, info, replicas: unknown, consumers: unknown });
       const late = laggards(observed).map((peer) => peer.name ?? peer.peer);
       return late.length > 0 ? [`${name} is lagging on ${nameList(late)}`] : [];
     });
-  // No election brings back a stream that its servers do not have.
+  // `missing` streams did not respond. Waiting cannot help those that their servers do not have (`notFound`).
   const leaderless = missing.filter((name) => !notFound.includes(name));
   return [...leaderless.map((name) => `${name} has no leader`), ...behind];
 }

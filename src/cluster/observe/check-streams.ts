@@ -10,7 +10,7 @@ import type { Known } from "../state/known.ts";
 import { type Ledger, streamKey } from "../state/ledger.ts";
 import type { AskedAccount } from "./describe-accounts.ts";
 
-/** Each answer has a whole message. */
+/** Kept low, because each response contains a whole message. */
 const concurrency = 16;
 
 /**
@@ -53,7 +53,8 @@ const noAnswer = { unseen: "no-answer" } as const;
 async function checkStream(api: JetStreamApi, info: StreamInfo, mark: Mark): Promise<Known<StreamCheck> | undefined> {
   try {
     const keptSeq = await lastStoredBy(api, info, Date.parse(mark.time ?? ""), mark.seq);
-    const next = keptSeq < mark.seq && (await findMessage(api, info, { seq: keptSeq + 1, next_by_subj: ">" }));
+    if (keptSeq >= mark.seq) return { seq: mark.seq, keptSeq, reused: null };
+    const next = await findMessage(api, info, { seq: keptSeq + 1, next_by_subj: ">" });
     const isReused = next && reusesSequence(mark, next.seq, next.timeMs);
     const reused = isReused ? { seq: next.seq, time: new Date(next.timeMs).toISOString() } : null;
     return { seq: mark.seq, keptSeq, reused };

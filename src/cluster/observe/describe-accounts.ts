@@ -20,6 +20,7 @@ export interface AccountsEvidence {
   readonly system: Known<SystemView>;
   /** What the accounts reported that Relight has credentials of. */
   readonly asked: readonly AskedAccount[];
+  /** Accounts that Relight failed to connect to. */
   readonly unopened?: readonly UnopenedAccount[] | undefined;
   readonly timeoutMs: number;
 }
@@ -38,11 +39,10 @@ export async function describeAccounts(evidence: AccountsEvidence): Promise<read
   const replicaIndex = indexReplicas(system);
   const askedByName = new Map<string, AskedAccount>();
   for (const askedAccount of asked) {
-    const name = knownOr(ownAccount(system, askedAccount.view), nameless);
+    const name = knownOr(identifyAccount(system, askedAccount.view), nameless);
     // Two credentials of one account get the same answers.
     if (!askedByName.has(name)) askedByName.set(name, askedAccount);
   }
-  // In operator mode servers call an account by its nametag and by its id, and the account calls itself by its id.
   const names = new Set([...replicaIndex.keys(), ...askedByName.keys(), ...unopened.map(({ account }) => account)]);
   const observed: ObservedAccount[] = [];
   for (const name of [...names].sort()) {
@@ -101,10 +101,11 @@ async function describeWithConsumers(
         replicas,
         streamLeader: info?.cluster?.leader,
         api,
-        mayHaveSome: !api || info === undefined || info.state.consumer_count > 0,
+        mayHaveConsumers: !api || info === undefined || info.state.consumer_count > 0,
         timeoutMs,
       });
-  const unfinished = config && (await unfinishedRestore(info && api, config));
+  const apiIfResponding = info === undefined ? undefined : api;
+  const unfinished = config && (await unfinishedRestore(apiIfResponding, config));
   const stream = describeStream({ ...evidence, consumers });
   return unfinished ? { ...stream, unfinished } : stream;
 }
@@ -127,7 +128,7 @@ function trustedNames(standaloneServers: readonly string[], names: Known<readonl
  * The account of a credential. Servers before 2.10 do not report it. Then it is the only account whose streams have the
  * same names and creation times, if there is exactly one.
  */
-export function ownAccount(system: Known<SystemView>, { account, streams }: AccountView): Known<string> {
+export function identifyAccount(system: Known<SystemView>, { account, streams }: AccountView): Known<string> {
   if (isKnown(account)) return account;
   const answeredStreams = [...streams].flatMap(([name, { info }]) => (info ? [{ name, created: info.created }] : []));
   if (answeredStreams.length === 0) return account;
@@ -159,10 +160,11 @@ function indexReplicas(system: Known<SystemView>): ReplicaIndex {
 }
 
 /** Names of the streams of one account that any server holds. */
-export function heldStreams(system: Known<SystemView>, account: string): readonly string[] {
+export function hostedStreamNames(system: Known<SystemView>, account: string): readonly string[] {
   return [...(indexReplicas(system).get(account)?.keys() ?? [])];
 }
 
+/** In operator mode, servers report a display name and an id. Only the id matches what the account itself reports. */
 function accountKey({ id, name }: AccountDetail): string {
   return id || name;
 }

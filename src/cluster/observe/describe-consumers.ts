@@ -29,7 +29,7 @@ export interface ConsumerQuery {
   /** Undefined: there is no credential of this account. */
   readonly api: JetStreamApi | undefined;
   /** False: the stream reports no consumers, so their names need not be asked for. */
-  readonly mayHaveSome: boolean;
+  readonly mayHaveConsumers: boolean;
   readonly timeoutMs: number;
 }
 
@@ -38,10 +38,10 @@ export interface ConsumerQuery {
  * do not know a consumer's leader, the consumer itself is asked. Consumers on dead servers are included as unknown.
  */
 export async function describeConsumers(query: ConsumerQuery): Promise<Known<readonly ObservedConsumer[]>> {
-  const { stream, replicas, api, mayHaveSome, timeoutMs } = query;
+  const { stream, replicas, api, mayHaveConsumers, timeoutMs } = query;
   const reportsByName = groupReportsByName(isKnown(replicas) ? replicas : []);
   const reportedNames = [...reportsByName.keys()];
-  if (!mayHaveSome && reportedNames.length === 0) return [];
+  if (!mayHaveConsumers && reportedNames.length === 0) return [];
   const names = api ? await fetchConsumerNames(api, stream, timeoutMs) : { unseen: "no-account-credential" as const };
   if (isUnknown(names) && reportedNames.length === 0) return names;
   const allNames = [...new Set([...(isKnown(names) ? names : []), ...reportedNames])].sort();

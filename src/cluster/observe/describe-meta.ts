@@ -18,6 +18,7 @@ export function describeMeta(servers: readonly ServerView[]): Known<ObservedMeta
     return { server, group: { replicas, leader: leader || undefined }, quorum: requiredQuorum(meta) };
   });
   const { leader, claimants, peers } = describeGroup(reports);
+  // `claims` has the leader and group size as each server sees them. `claimants` are the servers that name themselves.
   const claims = answers.map(({ server, meta }): MetaClaim => {
     // A server may know its leader only by the peer id.
     const reportedLeader = meta.leader ? identity({ name: meta.leader }) : null;
@@ -45,7 +46,10 @@ export function describeMeta(servers: readonly ServerView[]): Known<ObservedMeta
   };
 }
 
-/** The group can be larger than its list of replicas: renamed servers still count under their old names. */
+/**
+ * The quorum, or undefined if it is simply the majority of the listed members. It is lower during a meta rescue. It can
+ * be higher after servers were renamed, because their old names still count but are not listed.
+ */
 function requiredQuorum({ rescue, quorum_needed, cluster_size = 0, replicas }: MetaAnswer): number | undefined {
   if (rescue) return quorum_needed;
   const listedMembers = (replicas?.length ?? 0) + 1;

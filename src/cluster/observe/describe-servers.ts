@@ -68,8 +68,11 @@ function describeHealthz({ status, error, errors }: HealthzAnswer): ObservedHeal
   return { ok: status === "ok", errors: messages.length === 0 && status !== "ok" ? [status] : messages };
 }
 
-/** A server that did not answer and is only known from others. */
-export function spokenOf(
+/**
+ * A server that is known only from its peers or an earlier probe. `answers` is false if it did not respond, and unknown
+ * if servers could not be queried. `why` fills every field that only the server itself could report.
+ */
+export function describeSilentServer(
   name: string,
   answers: Known<boolean>,
   why: Unknown,

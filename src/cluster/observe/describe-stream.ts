@@ -69,8 +69,8 @@ export function describeStream(evidence: StreamEvidence): ObservedStream {
 }
 
 /**
- * The creation time that the leader reports. A server that comes back may first report an older stream of this name.
- * Without a leader it counts only if all servers agree.
+ * The creation time, preferably the leader's, because a rejoining server may first report an older stream of this name.
+ * The fallbacks are STREAM.INFO from any member, then the time on which all replicas agree.
  */
 function createdOf(
   info: StreamInfo | undefined,
@@ -156,6 +156,7 @@ function replicaOf({ server, detail }: StreamReplica, maxAgeNs = 0): ObservedRep
   };
 }
 
+/** The target of a peer change that is in progress. Servers report it from 2.15 on. */
 function desiredOf(groups: readonly (GroupAnswer | undefined)[]): DesiredGroup | null {
   const desired = groups.find((group) => group?.desired)?.desired;
   if (!desired) return null;

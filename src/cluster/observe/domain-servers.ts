@@ -10,16 +10,20 @@ export interface ConnectedServer {
 }
 
 export interface ServersHere {
+  /** The servers that belong to this connection's JetStream. */
   readonly here: readonly StatszAnswer[];
   /** Names of standalone servers in the same domain. They may answer requests of an account instead of the cluster. */
   readonly alone: readonly string[];
 }
 
 /**
- * Picks the servers that belong to the JetStream of this connection. Leaf nodes also answer on the system account: with
- * a JetStream domain they have their own meta group, and outside a cluster they have none. If the connection is to a
- * server without JetStream, which reports no domain, the JetStream is that of its cluster, else of a cluster behind its
- * gateways, else the one that answers the account (`askDomain`).
+ * Picks the servers that belong to this connection's JetStream. Leaf nodes also respond on the system account, but may
+ * be standalone or have another domain, with its own meta group.
+ *
+ * The domain comes from the first of these that exists:
+ * 1. The connected server, if it runs JetStream.
+ * 2. A clustered JetStream server in its cluster or behind its gateways.
+ * 3. The JetStream that serves the account (`askDomain`).
  */
 export async function serversHere(
   answers: readonly StatszAnswer[],

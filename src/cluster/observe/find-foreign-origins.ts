@@ -1,3 +1,7 @@
+/**
+ * An origin is the stream that a mirror or source copies from. An external origin is configured only by an API prefix,
+ * so finding its account means following the account imports.
+ */
 import { ignoring } from "../../errors.ts";
 import { type AccountImport, readImports } from "../../jetstream/accounts/read-imports.ts";
 import { accountIdentity, type SiteAccount, splitIdentity } from "../../jetstream/accounts/site.ts";
@@ -52,7 +56,7 @@ export function withForeignOrigins(
   domain: string | null,
 ): readonly ObservedAccount[] {
   if (importers.length === 0) return accounts;
-  // The origin itself need not exist: it may be lost, and about to be restored.
+  // The finder gets an empty list of streams, because the origin need not exist: it may be lost and awaiting a restore.
   const finder = new OriginFinder(importers, []);
   const withResolvedOrigins = (copy: ObservedStream): ObservedStream => {
     if (!isKnown(copy.config)) return copy;

@@ -21,9 +21,9 @@ import type { Ledger } from "../state/ledger.ts";
 import type { ObservedMeta, ObservedPeer, ObservedServer } from "../state/observed-server.ts";
 import { type AccountView, askStreams, listAccount } from "./account-view.ts";
 import { checkStreams } from "./check-streams.ts";
-import { type AskedAccount, describeAccounts, heldStreams, ownAccount } from "./describe-accounts.ts";
+import { type AskedAccount, describeAccounts, hostedStreamNames, identifyAccount } from "./describe-accounts.ts";
 import { describeMeta } from "./describe-meta.ts";
-import { describeServers, spokenOf } from "./describe-servers.ts";
+import { describeServers, describeSilentServer } from "./describe-servers.ts";
 import { type ConnectedServer, isAlone } from "./domain-servers.ts";
 import { type AccountJwts, withForeignOrigins, withServerImports } from "./find-foreign-origins.ts";
 import { probeAsSystem, type SystemView } from "./system-view.ts";
@@ -31,11 +31,11 @@ import { probeAsSystem, type SystemView } from "./system-view.ts";
 export interface ObserveOptions extends Context {
   /** The account's API. Without it only streams on living servers are seen. */
   readonly account?: JetStreamApi | undefined;
-  /** The same of further accounts. */
+  /** The APIs of additional accounts. */
   readonly others?: readonly JetStreamApi[] | undefined;
-  /** Accounts that should be among those, but could not be connected to. Only they could list their dead streams. */
+  /** Accounts that Relight failed to connect to. Their offline streams cannot be listed. */
   readonly unopened?: readonly UnopenedAccount[] | undefined;
-  /** Their imports show which streams copy from other accounts. The servers are asked for those of the others. */
+  /** Account JWTs, whose imports show which streams copy from other accounts. Without a JWT, the servers are asked. */
   readonly jwts?: AccountJwts | undefined;
   /** A connection of the system account. Without it no servers are seen, only the account's own streams. */
   readonly system?: NatsConnection | undefined;
@@ -43,7 +43,10 @@ export interface ObserveOptions extends Context {
   readonly pingMs?: number | undefined;
   /** How long one stream may take to answer, in ms. Default 2000. */
   readonly streamMs?: number | undefined;
-  /** Streams that may have lost what it remembers are checked for that. Give it if the probe is merged into it. */
+  /**
+   * Enables a message-level check of streams that may have lost data since the ledger recorded them. Pass it whenever
+   * the probe will be merged into the ledger.
+   */
   readonly ledger?: Ledger | undefined;
   /** An earlier probe. Its servers are reported as silent if they do not answer any more. */
   readonly earlier?: Probe | undefined;
@@ -91,7 +94,9 @@ export async function observeCluster(options: ObserveOptions): Promise<Probe> {
   const takenAt = new Date(start).toISOString();
   const probe = { takenAt, tookMs: clock.now() - start, sight, servers, meta, accounts };
   if (!options.ledger || sight.standalone) return probe;
-  const askedByName = new Map(asked.map((askedAccount) => [ownAccount(systemView, askedAccount.view), askedAccount]));
+  const askedByName = new Map(
+    asked.map((askedAccount) => [identifyAccount(systemView, askedAccount.view), askedAccount]),
+  );
   return await checkStreams(probe, options.ledger, askedByName);
 }
 
@@ -102,7 +107,8 @@ function describeSight(
   asked: readonly AskedAccount[],
   { servers, meta }: Pick<Probe, "servers" | "meta">,
 ): Sight {
-  const names = asked.map((askedAccount) => ownAccount(view, askedAccount.view));
+  // `asked` starts with the main account, if there is one.
+  const names = asked.map((askedAccount) => identifyAccount(view, askedAccount.view));
   const noAccount: Unknown = { unseen: "no-account-credential" };
   return {
     system: isUnknown(view) ? view : "answers",
@@ -131,21 +137,19 @@ async function observeAccount(
   const silent = new Set(
     earlierStreams.flatMap((stream) => (brief && /timeout|offline/.test(stream.answer.kind) ? [stream.name] : [])),
   );
-  const also = name === undefined ? [] : [...heldStreams(view, name), ...earlierNames];
+  const also = name === undefined ? [] : [...hostedStreamNames(view, name), ...earlierNames];
   const silentMs = Math.min(streamMs, briefSilentMs);
   return { api, view: await askStreams(api, listed, { streamMs, silentMs, silent, also, signal }) };
 }
 
-/**
- * Whether there is one server only. Where the servers cannot be asked, the one that is connected to says so, if it
- * answers for itself.
- */
+/** Whether JetStream runs on a single server. Without system access, this is inferred from the account connections. */
 function isStandalone(view: Known<SystemView>, asked: readonly AskedAccount[]): boolean {
   if (isKnown(view)) return view.servers.length === 1 && view.servers.every(({ ping }) => isAlone(ping));
-  return asked.length > 0 && asked.every(isOfOneServer);
+  return asked.length > 0 && asked.every(isServedByStandalone);
 }
 
-function isOfOneServer({ api, view: { streams } }: AskedAccount): boolean {
+/** Whether the connected server is unclustered, serves the account's JetStream API, and reports no other leader. */
+function isServedByStandalone({ api, view: { streams } }: AskedAccount): boolean {
   const { cluster, domain, jetstream, server_name: server } = (api.connection.info ?? {}) as ConnectedServer;
   const servesApiItself = jetstream === true && ["$JS.API", `$JS.${domain}.API`].includes(api.prefix);
   // A leaf node outside a cluster reports its own name as its cluster.
@@ -194,12 +198,12 @@ function gatherServers({ view, meta, accounts, earlier }: ServerSources): readon
   const why: Unknown = isUnknown(view) ? view : { unseen: "no-answer" };
   const silent = [...names].map((name) => {
     const before = earlier?.servers.find((server) => server.name === name);
-    return spokenOf(name, isUnknown(view) ? view : false, why, before);
+    return describeSilentServer(name, isUnknown(view) ? view : false, why, before);
   });
   return [...answering, ...silent].sort((a, b) => a.name.localeCompare(b.name));
 }
 
-/** Whether all servers answered. Only then is a stream that none of them holds on no living server. */
+/** Whether every server responded and listed its replicas. Otherwise a stream that was not found may still exist. */
 function everyoneAnswered(
   { servers: answering }: SystemView,
   servers: readonly ObservedServer[],

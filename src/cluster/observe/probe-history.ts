@@ -14,7 +14,7 @@ export class ProbeHistory {
   }
 
   add(probe: Probe): void {
-    // One probe that is old enough for any cluster state is enough. Older ones are dropped.
+    // Keep the newest probe that is at least `defaultGapMs` older than this one, and all probes after it.
     const old = this.#probes.findLastIndex(
       ({ takenAt }) => Date.parse(takenAt) <= Date.parse(probe.takenAt) - defaultGapMs,
     );

@@ -10,7 +10,7 @@ export interface SystemView {
   readonly servers: readonly ServerView[];
   /** Standalone servers that may have answered an account instead of this cluster. */
   readonly alone: readonly string[];
-  /** When the answers came, to compare clocks with. */
+  /** Local times before and after the PING, for estimating clock skew. */
   readonly askedAt: number;
   readonly answeredAt: number;
 }
@@ -80,7 +80,8 @@ async function listReplicas(system: NatsConnection, id: string, timeoutMs: numbe
     const details = page.account_details ?? [];
     for (const detail of details) accounts.set(detail.id || detail.name, detail);
     if (details.length >= accountsPerPage) continue;
-    // Old servers do not sort the first page, and an account that comes or goes shifts the pages.
+    // Paging can miss accounts: old servers do not sort the first page, and adding or removing an account shifts the
+    // pages. In that case, request everything as one page, with room for new accounts.
     if (offset > 0 && accounts.size < (page.accounts ?? 0)) return await ask(0, 2 * (page.accounts ?? 0));
     return { ...page, account_details: [...accounts.values()] };
   }

@@ -17,8 +17,11 @@ import type { View } from "./view.ts";
 export interface KnownStream {
   /** The creation times of the stream, and of those that it was restored from. */
   readonly times: readonly string[];
+  /** Its counters when it was last seen intact. */
   readonly baseline: StreamCounters | null;
+  /** The backup that was recorded for the restore when Relight gave up the last replica. */
   readonly pending: PendingRestore | null;
+  /** An unresolved rollback, which happened no later than `loss.until`. */
   readonly loss?: StreamLoss | undefined;
 }
 
@@ -72,7 +75,8 @@ export function forPendingRestore(backups: readonly UsableBackup[], pending: Pen
     (path === pending.backup || takenAt === pending.takenAt) &&
     lastSeq === pending.lastSeq &&
     messages === pending.messages;
-  // A repository dates a backup back to its last change once another stream has taken the name.
+  // The recorded backup may now have an earlier `takenAt`. Once another stream takes the name, a repository reports the
+  // time when the old stream last changed.
   const isRedated = ({ created, takenAt, lastSeq }: UsableBackup): boolean =>
     created !== null &&
     isAmong(created, [pending.created ?? ""]) &&
@@ -84,7 +88,10 @@ export function forPendingRestore(backups: readonly UsableBackup[], pending: Pen
   return backups.find((backup) => backup === recorded || isOfLostStream(backup));
 }
 
-/** If several streams had the name, the last one is lost. An earlier one may have been longer. */
+/**
+ * Without a creation time in the ledger, assume that the lost stream is the one with the newest non-empty backup. The
+ * highest sequence is no guide, because an earlier stream with this name may have been longer.
+ */
 function ofLastStream(backups: readonly UsableBackup[]): readonly UsableBackup[] {
   const [newest] = backups.filter(({ lastSeq }) => lastSeq > 0).sort((a, b) => (a.takenAt < b.takenAt ? 1 : -1));
   return backups.filter((backup) => newest === undefined || mayBeOfSameStream(backup, newest));

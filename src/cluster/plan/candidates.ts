@@ -18,15 +18,16 @@ export interface Candidates {
   readonly refusals: readonly string[];
   /** What a server to be added must be like. */
   readonly need: string;
-  /** The same in the wording of step ids. It must never change, because saved plans are matched by their step ids. */
+  /** `need` as it appears in step ids. The wording is frozen, because saved plans are matched by their step ids. */
   readonly needId: string;
 }
 
 /**
- * Applies the rules by which the meta leader replaces a peer: the same cluster, the tags of the placement, room for
- * max_bytes, and another value of the unique tag than the `retained` replicas have. Servers that are being drained or
- * are not members yet do not count. Nor do servers that the stream would fill up, because their other streams could
- * then not be written to. `reserved`: bytes on each server that other streams will need.
+ * Finds the servers that can host a new replica. The meta leader's own rules apply: the same cluster, the placement
+ * tags, space for max_bytes, and a distinct value of the unique tag. Relight also rejects non-members, servers that are
+ * being drained, and servers that the stream would fill up.
+ *
+ * `retained`: the servers that keep their replicas. `reserved`: bytes per server that other planned replicas need.
  */
 export function candidates(
   view: View,
@@ -160,6 +161,6 @@ export function clusterOf(view: View, group: readonly string[]): string | null {
   return view.request.ledger.servers.find(({ name }) => group.includes(name))?.cluster ?? null;
 }
 
-/** "a server with the tags ssd", from the `need` of {@link candidates}. */
+/** "a server with tag ssd", from the `need` of {@link candidates}. */
 export const serverRequirement = (need: string | undefined): string =>
   need === undefined || need === anyServer ? "another server" : `a server ${need}`;

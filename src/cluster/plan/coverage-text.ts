@@ -18,11 +18,14 @@ interface CoverageFacts {
   readonly account: string;
   readonly name: string;
   readonly created: string | null;
+  /** The stream's counters when it was last seen intact. */
   readonly baseline: StreamCounters | null;
   readonly backup: UsableBackup | null;
+  /** The backup is of this stream, not of another one with the same name. */
   readonly isOwn: boolean;
+  /** Nothing is known to be missing from the backup, but the stream's last sequence is uncertain. */
   readonly unsure: boolean;
-  /** The long time from the baseline to the death of its server; null: there is none. */
+  /** The time between the baseline and the server's failure; null: it was short or is unknown. */
   readonly unwatched: Period | null;
 }
 

@@ -54,8 +54,8 @@ export interface ConsumerBehind {
 }
 
 /**
- * What a backup keeps of a stream. If two streams had the name, one after the other, `which` says which of them is
- * meant.
+ * Compares a stream with its best backup. If a lost stream was recreated and written to, the ledger tracks both
+ * incarnations. `which` then selects the recreated stream ("last") or the original ("lost").
  */
 export function coverageOf(view: View, account: string, name: string, which: "last" | "lost" = "last"): Coverage {
   const key = streamKey(account, name);
@@ -94,7 +94,7 @@ interface Incarnation extends KnownStream {
 function incarnationOf(entry: LedgerStream | undefined, which: "last" | "lost"): Incarnation {
   const pending = entry?.owed ?? null;
   if (which === "last" && entry?.anew) {
-    // The entry's loss, consumers and earlier restores are those of the older stream.
+    // `anew` is the recreated stream. The entry's loss, consumers and earlier restores belong to the original.
     const { created, counters, countersAt } = entry.anew;
     return { created, times: knownTimes(entry.anew), baseline: counters, countersAt, pending, consumers: [] };
   }
@@ -107,7 +107,10 @@ function incarnationOf(entry: LedgerStream | undefined, which: "last" | "lost"):
 const reachesKnownEnd = (backup: UsableBackup, { pending, baseline }: Incarnation): boolean =>
   backup.lastSeq >= (pending?.lastSeq ?? baseline?.lastSeq ?? 0);
 
-/** The baseline is from before an open loss, and a stream that does not answer cannot tell what it has got since. */
+/**
+ * The ledger freezes the baseline during an unresolved rollback. If the stream then stops responding, the messages that
+ * it received after the rollback are unknown.
+ */
 const isBaselineOutdated = ({ loss, pending }: Incarnation, health: StreamHealth | undefined): boolean =>
   loss?.isCertain === true && pending === null && health?.state == null;
 
@@ -119,6 +122,7 @@ function isEndKnown({ pending, baseline }: Incarnation, health: StreamHealth | u
   return baseline !== null && !wasMoved;
 }
 
+/** The stream does not respond, and its servers are unknown. */
 const isUnplaced = (health: StreamHealth | undefined): boolean => health?.kind === "unplaced";
 
 /**
@@ -179,19 +183,20 @@ export function lossBlocker(view: View, account: string, name: string): Blocker 
 }
 
 /** The backup that a lost stream could be restored from, and what it lacks. */
-export function coverageOfLoss(view: View, { account, name, key, anew, shownBy, wentBack }: LostStream): Coverage {
-  const coverage = coverageOf(view, account, name, anew ? "lost" : "last");
-  if (wentBack && coverage.isOwn && coverage.backup && !hasLostMessages(coverage.backup, wentBack)) {
+export function coverageOfLoss(view: View, loss: LostStream): Coverage {
+  const { account, name, key, anew: hasSuccessor, shownBy: backupShowingLoss, wentBack: rollback } = loss;
+  const coverage = coverageOf(view, account, name, hasSuccessor ? "lost" : "last");
+  // A backup with none of the rolled-back messages is as good as no backup.
+  if (rollback && coverage.isOwn && coverage.backup && !hasLostMessages(coverage.backup, rollback)) {
     const text = noLostMessagesText(key);
     return { ...coverage, backup: null, covered: false, isOwn: false, unsure: false, fresh: false, text };
   }
-  if (shownBy === undefined || (coverage.backup === shownBy && coverage.covered)) return coverage;
-  // The ledger knows only the stream that took the place of the lost one, so it cannot judge the backup.
-  return coverageOf(
-    { ...view, memory: new Map(), backups: new Map([[name, [{ ...shownBy, account }]]]) },
-    account,
-    name,
-  );
+  if (backupShowingLoss === undefined) return coverage;
+  if (coverage.backup === backupShowingLoss && coverage.covered) return coverage;
+  // The ledger knows only the stream that replaced the lost one. Assess this one backup without the ledger's entries.
+  const backups = new Map([[name, [{ ...backupShowingLoss, account }]]]);
+  const viewWithoutLedger: View = { ...view, memory: new Map(), backups };
+  return coverageOf(viewWithoutLedger, account, name);
 }
 
 /** Why the stream may not be restored yet. */
@@ -236,8 +241,9 @@ function incompleteBackupBlockers(view: View, coverage: Coverage, loss: LostStre
   // With no record of the stream's content, the backup is all there is. An interrupted restore creates a ledger entry
   // without a baseline, which is no such record.
   const entry = view.memory.get(key);
-  const isKnownOnlyFromBackup = entry === undefined ? health === null : entry.counters === null && cutOff !== undefined;
-  if (isKnownOnlyFromBackup) return [];
+  const wasNeverSeen = entry === undefined && health === null;
+  const isKnownOnlyFromRestore = entry?.counters === null && cutOff !== undefined;
+  if (wasNeverSeen || isKnownOnlyFromRestore) return [];
   if (coverage.isOwn && isLostInPlace(view, loss)) return [];
   return [{ code: "r1-uncovered", text: coverage.text, hint: shortBackupHint(key) }];
 }

@@ -8,9 +8,11 @@ import { condition, makeStep, oneMetaLeader, verifications } from "./make-step.t
 import type { View } from "./view.ts";
 
 /**
- * Deletes a released stream that has no backup, once all its servers are removed. If the cluster cannot move the stream
- * to another server, as after the loss of a region, its assignment stays in the meta group. It then never answers, and
- * nobody can create a stream with its name or subjects. null: the stream must not be deleted, or not yet.
+ * Deletes a stream that has no backup and whose loss the operator accepted (`released`), once all its servers are
+ * removed. null: the stream must not be deleted, or not yet.
+ *
+ * If the cluster cannot move such a stream, as after the loss of a region, its assignment stays in the meta group. It
+ * never responds, and blocks the reuse of its name and subjects.
  */
 export function discardStep(
   view: View,

@@ -1,9 +1,12 @@
 /**
  * Lists the streams that a recovery has to restore. `plan-losses.ts` turns them into steps.
  *
- * A stub is whatever still holds a lost stream's name: its dead assignment, or the empty stream that the cluster
- * created in its place. `owed` in a ledger entry is a pending restore, recorded before Relight gave up the last
- * replica.
+ * - A stub is whatever still holds a lost stream's name: its dead assignment, the empty placeholder that the cluster
+ *   created, or a live stream that lacks the lost messages.
+ * - `view.memory` has the ledger's entries. An entry's `owed` is a pending restore, recorded before Relight gave up the
+ *   last replica.
+ * - A stream of kind "lost" has all its replicas on dead servers. An "unplaced" one does not respond, and its servers
+ *   are unknown.
  */
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
@@ -24,15 +27,19 @@ export interface LostStream {
   readonly account: string;
   readonly name: string;
   readonly key: string;
+  /** The stream that has the name now; null: there is none. */
   readonly health: StreamHealth | null;
   readonly why: string;
   readonly blockers: readonly Blocker[];
-  /** A stream with this name is in the way: the dead one, or the empty one that took its place. */
+  /** A stub may hold the name. The recovery must delete it or merge into it. */
   readonly stub: boolean;
-  /** The lost stream had the name before the stream that has it now. */
-  readonly anew?: boolean;
-  /** Messages that arrived under the name since belong to another stream. */
+  /** The name was reused: the stream that has it now, if any, is not known to be the one that was lost. */
   readonly another?: boolean;
+  /**
+   * A special case of `another`: the ledger shows the recreation, and the new stream has been written to. The ledger
+   * then tracks both streams, and backups must be compared with the older one.
+   */
+  readonly anew?: boolean;
   /** The stream is still there, and has lost its last messages, or all. */
   readonly wentBack?: StreamLoss | undefined;
   /** The backup that shows the loss, if the ledger does not. */
@@ -88,7 +95,10 @@ function fromAbandonedReplicas(view: View, stream: StreamHealth): LostStream | n
   return lossWithStub(stream, `${cause}, and only an empty placeholder stream remains`);
 }
 
-/** The stream is confirmed to contain less than the ledger recorded. */
+/**
+ * The stream is confirmed to contain less than the ledger recorded. It no longer exists ("vanished"), was recreated
+ * ("created-anew"), was rolled back ("went-back"), or was reset to sequence 0 ("emptied").
+ */
 function fromRegression(view: View, regression: Regression): LostStream | null {
   const { kind, account, stream: name, text, certain, loss } = regression;
   if (kind === "consumer-reset" || !certain) return null;
@@ -96,6 +106,7 @@ function fromRegression(view: View, regression: Regression): LostStream | null {
   const health = view.streamsByKey.get(key) ?? null;
   const isRestorePending = view.memory.get(key)?.owed != null;
   const isRecreated = kind === "created-anew";
+  const hasBeenWrittenTo = (health?.state?.lastSeq ?? 0) > 0;
   // A pending restore is already approved, and it keeps messages that arrived in the meantime.
   const approvals = isRestorePending ? [] : approvalBlockers(view, key, regression);
   return {
@@ -106,8 +117,8 @@ function fromRegression(view: View, regression: Regression): LostStream | null {
     why: text,
     blockers: [...returningServerBlockers(view, key), ...approvals],
     stub: kind !== "vanished",
-    anew: isRecreated && (health?.state?.lastSeq ?? 0) > 0,
     another: isRecreated,
+    anew: isRecreated && hasBeenWrittenTo,
     wentBack: isRestorePending ? undefined : loss,
   };
 }
@@ -131,6 +142,7 @@ function approvalBlockers(view: View, key: string, { kind, text }: Regression): 
   const hasMessages = (view.streamsByKey.get(key)?.state?.messages ?? 0) > 0;
   if (isDeletedByRelight(view, key) && !hasMessages) return [];
   const blockers: Blocker[] = [];
+  // A reset to sequence 0 points to a lost disk, not to a user: a purge keeps the last sequence.
   if (kind !== "emptied") {
     blockers.push({
       code: "on-purpose",
@@ -191,26 +203,35 @@ function onlyInBackups(view: View): readonly LostStream[] {
 }
 
 /**
- * Relight removed every server that had the stream, and no living server holds anything of it. The cluster creates an
- * empty stream in its place, which need not be waited for. Once that has a leader, it is reported as a regression.
+ * Whether Relight has given up the replicas of a stream that had messages, and at most an empty, leaderless placeholder
+ * remains. The recovery need not wait for that placeholder. Once it has a leader, `fromRegression` reports the loss
+ * instead.
  */
 export function isGivenUp(view: View, { key, leader, seen, group }: StreamHealth): boolean {
   const entry = view.memory.get(key);
   const expectedLastSeq = Math.max(entry?.counters?.lastSeq ?? 0, entry?.owed?.lastSeq ?? 0);
   if (leader !== null || seen === null || !isKnown(seen.replicas) || expectedLastSeq === 0) return false;
-  // What a removed server brings back with its disk does not count.
-  const replicas = seen.replicas.filter(({ server }) => !isRemovedServer(view, server));
+  const replicas = seen.replicas.filter(({ server }) => !isExcludedFromCluster(view, server));
+  if (replicas.some(({ state }) => state.lastSeq !== 0)) return false;
+
   const lastHosts = entry?.servers ?? [];
-  const areAllHostsRemoved =
-    lastHosts.length > 0 && lastHosts.every((server) => view.servers.get(server)?.removedAt != null);
-  // The ledger may not know where the stream was, or know only where its stub is.
-  const isStub = entry?.owed != null && replicas.length > 0 && !group?.some((server) => mayReturn(view, server));
-  return (areAllHostsRemoved || isStub) && replicas.every(({ state }) => state.lastSeq === 0);
+  if (lastHosts.length > 0 && lastHosts.every((server) => wasRemovedByRelight(view, server))) return true;
+
+  // The ledger may have no hosts, or already those of the placeholder. Then only a pending restore shows the loss.
+  const isRestorePending = entry?.owed != null;
+  const hasPlaceholder = replicas.length > 0;
+  const mayPeerReturn = (group ?? []).some((server) => mayReturn(view, server));
+  return isRestorePending && hasPlaceholder && !mayPeerReturn;
 }
 
-function isRemovedServer({ servers }: View, name: string): boolean {
-  const server = servers.get(name);
-  return server !== undefined && server.removedAt !== null && !server.member;
+/** Relight removed the server from the meta group. It may have rejoined since, but without its data. */
+function wasRemovedByRelight({ servers }: View, name: string): boolean {
+  return servers.get(name)?.removedAt != null;
+}
+
+/** The server was removed and has not rejoined. Even if it is running, the cluster ignores the data on its disk. */
+function isExcludedFromCluster(view: View, name: string): boolean {
+  return wasRemovedByRelight(view, name) && view.servers.get(name)?.member === false;
 }
 
 /** The ledger shows that Relight started a restore and never finished it. */
@@ -262,9 +283,10 @@ function mayReturn(view: View, server: string): boolean {
   if (health === undefined || health.removedAt !== null) return false;
   return (
     health.kind === "silent" ||
+    // Unreachable from Relight, but still in contact with the meta leader.
     health.kind === "contradicted" ||
     health.kind === "starting" ||
-    // A server that is not a member never had JetStream.
+    // JetStream is off. On a member that is a repairable fault, whereas a non-member never had it.
     (health.kind === "disabled" && health.member)
   );
 }

@@ -1,6 +1,10 @@
 /**
  * Detects losses without a ledger baseline, by comparing each stream with its backups. This is how a host that has
  * never probed the cluster notices that a stream was emptied.
+ *
+ * Backups arrive sorted by last sequence, highest first. A backup's `role` is absent if it is part of a backup of a
+ * whole account, "single" if it is judged on its own, and "superseded" if its stream has been recreated and backed up
+ * since.
  */
 import { reusesSequences } from "../../backup/loss/history-trace.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
@@ -26,8 +30,8 @@ export interface LessThanBackup {
 }
 
 /**
- * The longest time that one backup of an account takes, in ms. A stream that is only in an older backup was gone by the
- * newest.
+ * Backups within this time of the newest one count as the same run. A stream that is only in older backups had already
+ * been deleted by that run, so it is not reported as missing.
  */
 const sameRunMs = 3_600_000;
 
@@ -83,7 +87,9 @@ function backupsByIncarnation(
 ): readonly (readonly UsableBackup[])[] {
   const { accepted = {}, deletedOnRequest = {} } = view.request.ledger;
   const acceptedAt = accepted[key] ?? "";
-  // A client's deletion is accepted automatically. That does not mean that the operator has given up the backups.
+  // The ledger also accepts a stream's state automatically, when a client deletes it. That does not rule out superseded
+  // backups, nor those of an existing stream that the operator asks to restore. "" means never, and sorts before any
+  // time.
   const acceptedByOperatorAt = acceptedAt === deletedOnRequest[key] ? "" : acceptedAt;
   const exists = view.streamsByKey.has(key);
   const cutoff = exists && isNamedByOperator(view.request.words, key) ? acceptedByOperatorAt : acceptedAt;

@@ -24,7 +24,10 @@ export function lostCopiesRisk(copies: readonly GivenUpStream[]): string {
   );
 }
 
-/** The cluster creates a lost copy again at once. No restore can take back what its consumers got from it. Pure. */
+/**
+ * The manual check for a lost mirror or sourcing stream. The cluster recreates it immediately, so its consumers may
+ * receive duplicates before any restore. Pure.
+ */
 export const lostCopy = (account: string, stream: string): ManualCheck => ({
   step: `ask:repeats:${streamKey(account, stream)}`,
   text:

@@ -29,12 +29,13 @@ export interface LostPosition {
 /** The consumers of a stream that both probes show to have lost their positions. Pure. */
 export function findLostPositions(view: View, stream: StreamHealth): readonly LostPosition[] {
   const consumers = stream.seen === null ? [] : knownOr(stream.seen.consumers, []);
+  // Only consumers that are at risk of this loss have `progress`.
   const candidates = consumers.filter(({ progress }) => progress !== undefined);
   if (stream.leader === null || candidates.length === 0) return [];
   const regressions = view.regressions.filter(
     ({ account, stream: name }) => account === stream.account && name === stream.name,
   );
-  // The restore of a stream places its consumers too.
+  // If the stream itself lost data, its restore also restores the consumer positions.
   if (regressions.some(({ kind }) => kind !== "consumer-reset")) return [];
   const backup = lastRepositoryBackup(view, stream);
   return candidates.flatMap((consumer): LostPosition | [] => {
@@ -57,8 +58,8 @@ export function findLostPositions(view: View, stream: StreamHealth): readonly Lo
 }
 
 /**
- * A consumer may have been set back on request between its backup and the loss. It must not skip that replay, so a newer
- * and lower position in the ledger wins. Pure.
+ * Caps a backed-up position (`former`) at the ledger's, if that is newer and lower. For example, a consumer is backed
+ * up at 100, deliberately rewound to 20, and then lost. Restoring 100 would skip the replay, so 20 wins. Pure.
  */
 export function limitToLedger(
   former: FormerConsumer,
@@ -68,7 +69,7 @@ export function limitToLedger(
   return wasSetBack ? { ...former, position, aboveFloor: undefined } : former;
 }
 
-/** Only a repository supports the undo of a consumer. Pure. */
+/** The stream's backup from the repository's latest run. Backup directories cannot restore a single consumer. Pure. */
 export function lastRepositoryBackup({ backups }: View, { account, name }: StreamHealth): UsableBackup | undefined {
   return backups.get(name)?.find((backup) => backup.isListed && (backup.account ?? account) === account);
 }
@@ -84,7 +85,8 @@ function lossSinceBackup(
   const acceptedAt = request.ledger.accepted?.[stream.key] ?? "";
   if (reference === undefined || reference.takenAt <= acceptedAt) return undefined;
   if (reference.hasSkipped) return "skipped";
-  // Without the ledger, a reset on request looks like a lost state. Servers refuse it if the consumer starts at the end.
+  // If the server lets clients reset a consumer, a backup cannot distinguish that from a loss. The exception is a
+  // consumer that starts at the end of the stream, which servers refuse to reset.
   if (rules.resetsConsumersOnRequest && !consumer.progress?.startsAtEnd) return undefined;
   const lossIn = (observed: ObservedStream | null | undefined): PositionLoss | undefined => {
     if (!observed) return undefined;

@@ -14,6 +14,7 @@ import type {
 /** What a planner says of a step. `makeStep` fills in the usual values for the rest. */
 export interface StepDraft {
   readonly kind: StepKind;
+  /** Without the kind: "APP/ORDERS" becomes the step id "restore:APP/ORDERS". */
   readonly id: string;
   readonly target?: Partial<StepTarget>;
   readonly by?: "relight" | "operator";
@@ -23,12 +24,15 @@ export interface StepDraft {
   readonly after?: readonly string[];
   readonly verify: Verification;
   readonly undo?: string;
+  /** The step may run without confirmation. */
   readonly safe?: boolean;
   readonly until?: string | null;
+  /** The step has to wait, even if no end time (`until`) is known. */
   readonly waiting?: boolean;
   readonly blockers?: readonly Blocker[];
   readonly evidence?: readonly string[];
   readonly arguments?: Partial<StepArguments>;
+  /** Streams that lose their last replica in this step. */
   readonly givesUp?: readonly GivenUpStream[];
 }
 

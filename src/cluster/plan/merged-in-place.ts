@@ -1,3 +1,7 @@
+/**
+ * Decides what happens to a live stream that has a lost stream's name. `seen` is that stream in the latest probe,
+ * `remembered` is the ledger's entry, and `owed` its pending restore. A copy is a mirror or a stream with sources.
+ */
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import { countText } from "../../text/text.ts";
@@ -13,14 +17,15 @@ import type { UsableBackup } from "./plan-request.ts";
  * Whether the stream that has the name of a lost one is in use, so that the restore merges the backup into it.
  * Otherwise it is deleted first. Pure.
  */
-export function isMergedInPlace({ health, cutOff, another }: LostStream, backup: UsableBackup): boolean {
+export function isMergedInPlace(loss: LostStream, backup: UsableBackup): boolean {
+  const { health, cutOff: interruptedRestore, another: isNameReused } = loss;
   if (health?.leader == null || health.state === null) return false;
   // A merge begins with a safety backup, which fails for a damaged mirror.
   if (isDamagedMirror(health)) return false;
   const { name, settings, state, remembered } = health;
   // A copy is normally deleted, or it would fill up from an origin that is restored before it.
   const isCopy = Boolean(settings?.mirror || settings?.sources.length);
-  if (cutOff) return !isCopy && hasWritesAfterInterruptedRestore(health, state.lastSeq, backup);
+  if (interruptedRestore) return !isCopy && hasWritesAfterInterruptedRestore(health, state.lastSeq, backup);
 
   // Relight already deleted it once. A controller, such as a Kubernetes operator, would only recreate it again.
   const wasRecreatedAfterDeletion = remembered?.deletedAt != null && isStreamRecreated(health);
@@ -28,13 +33,14 @@ export function isMergedInPlace({ health, cutOff, another }: LostStream, backup:
   const isResumedMirror = settings?.mirror && remembered?.owed && continuesBackup(remembered.owed, state);
   if (wasRecreatedAfterDeletion || isResumedMirror) return true;
   if (isCopy) return false;
-  const isRecreatedBucket = another === true && isBucketName(name);
+  const isRecreatedBucket = isNameReused === true && isBucketName(name);
   return state.lastSeq > 0 || isRecreatedBucket || newConsumers(health, backup).length > 0;
 }
 
 /** Whether the stream has messages that the interrupted restore cannot have written. */
 function hasWritesAfterInterruptedRestore(stream: StreamHealth, lastSeq: number, backup: UsableBackup): boolean {
   const { name, remembered } = stream;
+  // The restore also appends the safety backups of messages that arrived after the loss.
   const appendedBackups = remembered?.owed?.meanwhile ?? [];
   const restoredLastSeq = appendedBackups.reduce((sum, appended) => sum + appended.lastSeq, backup.lastSeq);
   if (lastSeq > restoredLastSeq) return true;

@@ -9,6 +9,16 @@ import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { makeStep, verifications } from "./make-step.ts";
 import type { View } from "./view.ts";
 
+interface ReplicaDemand {
+  /** The number of new replicas. */
+  readonly count: number;
+  /** The servers that keep their replicas, and so cannot host a new one. */
+  readonly retained?: readonly string[];
+  /** The stream works without the new replicas. */
+  readonly canRunDegraded?: boolean;
+}
+
+/** The streams that need the same kind of new server. */
 interface Shortage {
   /** The bytes that each stream holds, by its key. */
   readonly streams: Map<string, number>;
@@ -18,6 +28,7 @@ interface Shortage {
   readonly lost: Set<string>;
   /** Servers that these streams would fill up. */
   readonly cramped: Set<string>;
+  /** Why each running server was rejected. */
   readonly refusals: readonly string[];
   /** What the new server must be like. */
   readonly description: string;
@@ -69,8 +80,12 @@ export class MissingServers {
    * A stream that `canRunDegraded` need not wait if the operator accepts fewer replicas. It still waits if the meta
    * leader could place the replica on a server without enough disk space.
    */
-  before(stream: StreamHealth, retained: readonly string[], count: number, canRunDegraded: boolean): readonly string[] {
+  requireHosts(
+    stream: StreamHealth,
+    { count, retained = [], canRunDegraded = false }: ReplicaDemand,
+  ): readonly string[] {
     const { key } = stream;
+    // Release the stream's previous reservation, so that it does not compete with itself for space.
     this.#reserve(key, heldBytes(stream), []);
     const { names, cramped, need, needId, refusals } = candidates(this.#view, stream, retained, this.#reservedBytes);
     if (names.length >= count) {
@@ -116,7 +131,7 @@ export class MissingServers {
   }
 
   /** Whether too few living servers can take `count` replicas besides the retained ones. */
-  lacks(stream: StreamHealth, retained: readonly string[], count: number): boolean {
+  lacksHosts(stream: StreamHealth, { count, retained = [] }: Pick<ReplicaDemand, "count" | "retained">): boolean {
     return candidates(this.#view, stream, retained).names.length < count;
   }
 

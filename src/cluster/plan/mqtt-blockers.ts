@@ -4,8 +4,9 @@ import type { Blocker } from "./cluster-plan.ts";
 import type { LostStream } from "./find-lost-streams.ts";
 
 /**
- * A recovery restores one stream at a time, so it must neither delete nor merge a stream of MQTT that answers. Undefined
- * for other streams. Pure.
+ * Blocks the restore of an MQTT stream that exists and has a leader. MQTT streams must be replaced together, but a
+ * recovery restores one stream at a time. Undefined for other streams, and when resuming an interrupted restore
+ * (`cutOff`). Pure.
  */
 export function mqttBlockers({ account, name, key, stub, health, cutOff }: LostStream): readonly Blocker[] | undefined {
   if (!isMqttStream(name) || !stub || !health?.leader || cutOff) return undefined;

@@ -2,9 +2,9 @@ import { Flag } from "../../hints/flag.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
-import { isLeftToRepository } from "./saved-account.ts";
+import { reliesOnExistingBackups } from "./saved-account.ts";
 import { salvageStep } from "./simple-steps.ts";
-import { emptied, isOffline, isSaved, survivorBlocker, survivors } from "./survivors.ts";
+import { areSurvivorsBackedUp, emptied, isOffline, survivorBlocker, survivors } from "./survivors.ts";
 import type { View } from "./view.ts";
 
 /** What has to happen to a stream below its quorum before any of its dead peers may be removed. */
@@ -15,13 +15,15 @@ export interface QuorumRescue {
 }
 
 /**
- * Up to 2.14 a stream below its quorum is first scaled down to a living replica; only then are its dead peers removed.
- * In the other order, new empty replicas were seen to outvote the one with the data (up to 2.11). The scale-down waits
- * until every dead peer is flagged offline, because a stream without a leader was seen to keep a dead one. On 2.15 the
- * removal alone makes the survivors elect a leader.
+ * Prepares a stream that has lost quorum for the removal of its dead peers. Its messages are salvaged first, if that is
+ * needed and possible. On 2.15 nothing more is required, because the removal makes the survivors elect a leader.
  *
- * Up to 2.14 a replica that was emptied leaves the group before that. Together with a new replica it was seen to
- * outvote the one with the data (2.14), and a scale-down may keep it. On 2.15 it has no vote.
+ * Up to 2.14, these steps follow in order:
+ * - Drop replicas that restarted empty. The scale-down might keep one, and together with a new replica it can outvote
+ *   the one with the data (seen on 2.14).
+ * - Wait until every dead peer is marked offline. Otherwise the scale-down might keep a dead one.
+ * - Scale down to one survivor. If the dead peers were removed first, their empty replacements could outvote it (seen
+ *   up to 2.11).
  */
 export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue {
   const { rules } = view;
@@ -45,7 +47,7 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
   // An emptied replica answers direct gets, too. Once it has left the group, the next plan salvages if that is still
   // needed.
   const canSalvage = stream.settings?.allowDirect && survivors(stream).length > 0 && emptiedReplicas.length === 0;
-  if (canSalvage && !isSaved(view, stream) && !isLeftToRepository(view, stream.account))
+  if (canSalvage && !areSurvivorsBackedUp(view, stream) && !reliesOnExistingBackups(view, stream.account))
     steps.push(salvageStep(view, stream));
   if (!rules.scaleDownNeedsOfflineFlag) return { steps, blockers };
   return { steps: appendScaleDown(view, stream, steps, blockers), blockers };

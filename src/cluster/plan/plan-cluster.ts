@@ -1,3 +1,7 @@
+/**
+ * The planner's entry point. `request.words` has the operator's flags, a probe's `sight` says what the credentials
+ * could see, and `view.hold` lists signs of a partition, which forbid any change.
+ */
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { shortNameList, timeText } from "../../text/text.ts";
@@ -11,7 +15,7 @@ import { consumerRiskNotes } from "./plan-lost-positions.ts";
 import { planMetaDown } from "./plan-meta-down.ts";
 import { planWithMetaLeader } from "./plan-meta-up.ts";
 import type { PlanRequest } from "./plan-request.ts";
-import { isLeftToRepository } from "./saved-account.ts";
+import { reliesOnExistingBackups } from "./saved-account.ts";
 import { askOperatorStep, fewerReplicas, holdStep } from "./simple-steps.ts";
 import { serversOfKind, type View, viewOf } from "./view.ts";
 
@@ -68,6 +72,7 @@ function stepsOf(view: View): readonly PlanStep[] {
       ),
     ];
   }
+  // This precedes the meta group checks, which would wait forever on a server that has no meta group.
   const standalone = standaloneServer(view);
   if (standalone !== null) return planStandalone(view, standalone);
   if (clusterState.earlier === null || view.meta.kind === "unknown" || view.meta.kind === "electing") {
@@ -201,7 +206,7 @@ function accountAccessNotes(view: View, steps: readonly PlanStep[]): readonly st
   const notes: string[] = [];
   const accountsWithoutCredentials = view.request.clusterState.later.accounts
     .map(({ name }) => name)
-    .filter((name) => isLeftToRepository(view, name));
+    .filter((name) => reliesOnExistingBackups(view, name));
   if (accountsWithoutCredentials.length > 0 && steps.length > 0) {
     notes.push(
       `No credentials for ${accountsWithoutCredentials.length === 1 ? "account" : "accounts"} ${shortNameList(accountsWithoutCredentials)}. ` +

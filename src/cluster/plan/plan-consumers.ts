@@ -85,6 +85,7 @@ function planLeaderlessConsumer(view: View, stream: StreamHealth, consumer: Obse
       }),
     ];
   }
+  // An unreachable peer may still return and restore the quorum.
   if (servers.some(({ kind }) => kind === "silent")) return [];
   const why = `the peers of consumer ${id} (${peers.join(", ")}) cannot elect a leader`;
   return [askOperatorStep(`consumer:${id}`, why, hint, { target })];
@@ -113,8 +114,8 @@ function planResetConsumers(view: View): readonly PlanStep[] {
 }
 
 /**
- * How a person gets a consumer without a leader to work again. Up to 2.14 another number of replicas forms a new group,
- * from what one of its servers has. 2.15 does not answer such a request while the consumer has no leader.
+ * How the operator can repair a leaderless consumer. Up to 2.14, changing its replica count forms a new Raft group from
+ * one of its replicas. 2.15 (`evictsDeadPeers`) does not respond to that request without a leader.
  */
 function consumerHint(view: View, floor: number | null): string {
   const recreate =

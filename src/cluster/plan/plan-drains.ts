@@ -47,7 +47,9 @@ function drainServer(
     condition("no-change-in-flight", "no stream move is in progress"),
     condition("candidates", `other running servers can host all replicas from ${name}`),
   ];
-  const newServerSteps = hostedStreams.flatMap((stream) => missingServers.before(stream, stream.group ?? [], 1, false));
+  const newServerSteps = hostedStreams.flatMap((stream) =>
+    missingServers.requireHosts(stream, { count: 1, retained: stream.group ?? [] }),
+  );
   if (hostedStreams.length > 0 && view.rules.evacuate) {
     steps.push(
       makeStep({
@@ -66,6 +68,7 @@ function drainServer(
     );
     previousStepIds = [`evacuate:${name}`];
   }
+  // A server that supports evacuation has moved everything in the step above.
   const streamsToMove = view.rules.evacuate ? [] : hostedStreams;
   for (const stream of streamsToMove) {
     const [preferred = null] = candidates(view, stream, stream.group ?? []).names;
@@ -74,13 +77,13 @@ function drainServer(
       id: `${stream.key} off ${name}`,
       target: { ...target, account: stream.account, stream: stream.name },
       why: `${name} is being drained and has a replica of ${stream.key}`,
-      // The server ends a move as soon as a quorum of the new group has everything. The old members are a quorum
-      // already.
+      // The server ends a move once a quorum of the new group is current. The remaining old members already form that
+      // quorum, so the move can end before the new replica has caught up.
       risk:
         "the move adds load (streams are moved one at a time)" +
         `${replicaRisk(stream.wanted)}${consumerRisk(view, stream.wanted)}`,
       precondition,
-      after: [...previousStepIds, ...missingServers.before(stream, stream.group ?? [], 1, false)],
+      after: [...previousStepIds, ...missingServers.requireHosts(stream, { count: 1, retained: stream.group ?? [] })],
       verify: verifications.replicasCurrent,
       undo: "cancel the move before it completes",
       arguments: { preferred },

@@ -10,12 +10,15 @@ import type { PlanStep } from "./cluster-plan.ts";
 import { isGivenUp } from "./find-lost-streams.ts";
 import { makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import { planLeaderless } from "./plan-leaderless.ts";
-import { planLostMemory, serversWithoutTheirStreams } from "./plan-lost-memory.ts";
+import { planCorruptMetaState, serversWithoutTheirStreams } from "./plan-lost-memory.ts";
 import { askOperatorStep } from "./simple-steps.ts";
 import { isEvicting } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
 
-/** Plans for streams that are in trouble without a dead peer, and for servers that answer but do not serve. */
+/**
+ * Plans for faults that removing a dead server does not fix: servers that respond but do not serve, and streams that
+ * are missing, diverged, moving, leaderless or lagging.
+ */
 export function planFaults(view: View): readonly PlanStep[] {
   const steps: PlanStep[] = [];
   for (const { name, peer, seen } of serversOfKind(view, "starting")) {
@@ -50,7 +53,7 @@ export function planFaults(view: View): readonly PlanStep[] {
   }
   const streamsOnRemovedServers = runningRemoved(view);
   const withoutStreams = serversWithoutTheirStreams(view);
-  steps.push(...planRunningRemoved(view, streamsOnRemovedServers), ...planLostMemory(view, withoutStreams));
+  steps.push(...planRunningRemoved(view, streamsOnRemovedServers), ...planCorruptMetaState(view, withoutStreams));
   // These streams get no steps until the operator has repaired their servers.
   const deferredStreams = new Set([...streamsOnRemovedServers.values(), ...withoutStreams.values()].flat());
   for (const stream of view.streams) if (!deferredStreams.has(stream)) steps.push(...planStreamFault(view, stream));
@@ -79,16 +82,17 @@ function returnedServerStep(view: View, { name, peer }: ServerHealth, removedAt:
   });
 }
 
-/**
- * A stream that does not answer and that no living server has. No step is needed if others wait for a server or remove
- * one.
- */
+/** Asks the operator about a stream that does not respond and is on no running server, unless other steps cover it. */
 function planUnplaced(view: View, { key, account, name, movedFrom }: StreamHealth): readonly PlanStep[] {
   const unavailable = serversOfKind(view, "silent", "contradicted", "starting", "disabled").filter(
-    ({ kind, member, removedAt }) => removedAt === null && (member || kind !== "disabled"),
+    ({ kind, member, removedAt }) => {
+      const neverHadJetStream = kind === "disabled" && !member;
+      return removedAt === null && !neverHadJetStream;
+    },
   );
-  if (unavailable.some(({ member, kind }) => member || kind === "starting")) return [];
-  if (unavailable.length === 0 && serversOfKind(view, "gone").length > 0) return [];
+  const isWaitingForServer = unavailable.some(({ member, kind }) => member || kind === "starting");
+  const isPlannedAsLoss = unavailable.length === 0 && serversOfKind(view, "gone").length > 0;
+  if (isWaitingForServer || isPlannedAsLoss) return [];
   const hint = unplacedHint(
     account,
     unavailable.map((server) => server.name),
@@ -154,8 +158,10 @@ function planStreamFault(view: View, stream: StreamHealth): readonly PlanStep[] 
       ),
     ];
   }
-  // The stub of a lost stream is deleted, so it need not settle first.
-  if (isEvicting(view, stream) || (stream.moving && isGivenUp(view, stream))) return [];
+  // An eviction of dead peers looks like a move, but cannot finish until their servers are removed.
+  if (isEvicting(view, stream)) return [];
+  // The stub of a lost stream will be deleted, so its move need not finish.
+  if (stream.moving && isGivenUp(view, stream)) return [];
   if (stream.moving) return planMove(view, stream);
   if (stream.kind !== "leaderless") return planLaggingReplicas(view, stream);
   if (stream.wanted === 1) return [waitForLeader(`has one replica, on ${stream.alive.join()}`)];

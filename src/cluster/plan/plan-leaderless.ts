@@ -46,7 +46,8 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
       }),
     ];
   }
-  // With a dead peer in the group, a scale-down may keep the dead one. The plan for removals avoids that.
+  // Relight scales down a leaderless stream only up to 2.14 (`scaleDownNeedsOfflineFlag`). It also does not do so here
+  // if a peer is dead, because the server might keep that peer as the only replica.
   if (!view.rules.scaleDownNeedsOfflineFlag || stream.dead.length > 0) {
     return [
       askOperatorStep(

@@ -1,3 +1,8 @@
+/**
+ * Turns lost streams into steps, in three phases: safety backups and questions, deletion of stubs, then restores. A
+ * stub is whatever still holds a lost stream's name. A copy is a mirror or a stream with sources, and its origins are
+ * the streams that it copies from.
+ */
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { originsFirst } from "../../jetstream/origins-first.ts";
@@ -24,10 +29,12 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
   const losses = findLostStreams(view);
   const keyOf = ({ key }: LostStream): string => key;
   const accountsByKey = new Map(losses.map(({ key, account }) => [key, account]));
+  // Dependencies between accounts count only if Relight has credentials for both.
   const origins = (loss: LostStream): readonly string[] =>
     originsOfLost(view, loss).filter((key) =>
       canCoordinate(view, loss.account, accountsByKey.get(key) ?? loss.account),
     );
+  // A restore may wait for the deletion of a stub. A stub that is merged into has no such step, so its flag is cleared.
   const unattended = losses
     .filter((loss) => restoresUnattended(view, missingServers, loss))
     .map((loss) => ({ ...loss, stub: isDeletedFirst(view, loss) }));
@@ -41,7 +48,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
   const plans = new Map(originsFirst(losses, keyOf, origins).map((loss) => [loss.key, planLoss(context, loss)]));
   const preparations = [...plans.values()].flatMap((plan) => plan.preparations ?? []);
   // Delete all stubs before the first restore, and copies before their origins. Otherwise an empty copy would fill up
-  // from an origin that is already restored.
+  // from an origin that is already restored. Reversing twice keeps unrelated streams in their original order.
   const copiesFirst = originsFirst(losses.toReversed(), keyOf, origins).toReversed();
   const deletions = copiesFirst.flatMap(({ key }) => plans.get(key)?.deletion ?? []);
   const restores = [...plans.values()].flatMap((plan) => plan.restores ?? []);
@@ -77,7 +84,7 @@ function planLoss(context: LossContext, loss: LostStream): LossPlan {
   if (loss.cutOff?.wait) preparations.push(loss.cutOff.wait);
   const after = [...prerequisites, ...preparations.map(({ id }) => id)];
   // If no server can host the restored stream, its stub is not deleted either.
-  if (placed !== null) after.push(...missingServers.before(placed, [], 1, false));
+  if (placed !== null) after.push(...missingServers.requireHosts(placed, { count: 1 }));
   const deletion = loss.stub && !isMerged ? deleteStubStep(restorable, after) : null;
   if (deletion !== null) after.push(deletion.id);
   after.push(...order.before(loss));
@@ -114,7 +121,7 @@ function restoreAndFollowUps(
   const steps = [restore];
   const wanted = replicasAfterRestore(view, restorable);
   if (wanted > 1) {
-    const newServers = placed === null ? [] : missingServers.before(placed, [], wanted, false);
+    const newServers = placed === null ? [] : missingServers.requireHosts(placed, { count: wanted });
     const target = { account, stream: name };
     steps.push(scaleUpStep({ key, target, wanted, after: [restore.id, ...newServers], safe: coverage.fresh }));
   }
@@ -210,8 +217,9 @@ function checkCopyStep(view: View, { key, account, name, settings }: StreamHealt
 }
 
 /**
- * If half of all streams are gone or new at once, no person did that: an empty server started first, a store is on the
- * wrong volume, or servers deleted streams that they no longer knew. They may delete what is on the other disks next.
+ * Halts all restores if at least half of the streams, and at least two, vanished or were recreated. That is unlikely to
+ * be intentional: an empty server started first, a store is on the wrong volume, or servers deleted streams that they
+ * no longer knew. They may delete the data on the other disks next.
  */
 function massLossStep(view: View): PlanStep | null {
   const lost = view.regressions.filter(({ kind, certain, account, stream }) => {

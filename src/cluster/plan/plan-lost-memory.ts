@@ -9,9 +9,9 @@ import { askOperatorStep } from "./simple-steps.ts";
 import { serversOfKind, type View } from "./view.ts";
 
 /**
- * Servers that answer and say that they are healthy, but lack streams that the cluster expects on them; with these
- * streams, by server name. The state of the meta group on such a server is damaged: half a minute after its start it
- * deletes the streams that it does not know (seen on 2.10). Neither time nor a restart helps.
+ * By server name: the streams that are assigned to a running server but missing from it. About 30 s after it starts, a
+ * server with corrupt meta state deletes the streams that it does not know (seen on 2.10). It still reports healthy,
+ * and neither waiting nor a restart helps.
  */
 export function serversWithoutTheirStreams(view: View): ReadonlyMap<string, readonly StreamHealth[]> {
   const streamsByServer = new Map<string, readonly StreamHealth[]>();
@@ -37,11 +37,12 @@ function listsStreamsInBothProbes({ request: { clusterState } }: View, server: s
 }
 
 /**
- * True if both probes show it, for longer than two elections take: a replica that was just placed there appears within
- * seconds.
+ * Whether both probes lack the server's replica, and the stream has been unhealthy for two election timeouts. The delay
+ * rules out a newly assigned replica, which appears within seconds.
  */
 function isReplicaMissing({ request }: View, stream: StreamHealth, server: string): boolean {
   const { group, movedFrom, seen, remembered, leader, account, name } = stream;
+  // If the group is unknown, use the ledger's hosts that no longer report the stream (`movedFrom`).
   const isAssigned = (group ?? movedFrom).includes(server);
   const unhealthySince = leader === null ? remembered?.leaderlessSince : remembered?.behindSince;
   if (!isAssigned || unhealthySince == null) return false;
@@ -54,7 +55,7 @@ function isReplicaMissing({ request }: View, stream: StreamHealth, server: strin
 }
 
 /** `streamsByServer`: see {@link serversWithoutTheirStreams}. */
-export function planLostMemory(
+export function planCorruptMetaState(
   view: View,
   streamsByServer: ReadonlyMap<string, readonly StreamHealth[]>,
 ): readonly PlanStep[] {

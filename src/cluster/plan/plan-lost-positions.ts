@@ -1,3 +1,7 @@
+/**
+ * Restores consumer positions with the same mechanism as `relight undo --consumer`. Only consumers that can lose their
+ * position while their stream survives have `progress`: those in memory, or with fewer replicas than the stream.
+ */
 import type { ConsumerProgress } from "../../backup/loss/consumer-state-loss.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
@@ -35,7 +39,10 @@ export function planLostPositions(view: View, earlierSteps: readonly PlanStep[])
   });
 }
 
-/** The step resets the stream's baseline, so both probes must agree on all its consumers first. */
+/**
+ * Whether both probes agree on the stream's consumers. Restoring positions resets the stream's record in the ledger,
+ * which would erase the evidence of a loss that is not yet confirmed.
+ */
 function isSettled({ request, regressions }: View, { account, name, seen }: StreamHealth): boolean {
   const trackedConsumerNames = (stream: ObservedStream | null | undefined): string => {
     const consumers = stream ? knownOr(stream.consumers, []) : [];

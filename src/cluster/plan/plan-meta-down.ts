@@ -3,9 +3,9 @@ import { countText } from "../../text/text.ts";
 import { quorumOf } from "../state/quorum.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications, waitStep } from "./make-step.ts";
-import { isLeftToRepository } from "./saved-account.ts";
+import { reliesOnExistingBackups } from "./saved-account.ts";
 import { askOperatorStep, backUpStep, salvageStep } from "./simple-steps.ts";
-import { isSaved, survivors } from "./survivors.ts";
+import { areSurvivorsBackedUp, survivors } from "./survivors.ts";
 import { serversOfKind, type View } from "./view.ts";
 
 /**
@@ -16,6 +16,7 @@ import { serversOfKind, type View } from "./view.ts";
  */
 export function planMetaDown(view: View): readonly PlanStep[] {
   const { meta, rules, servers } = view;
+  // Only servers that the operator passed to --gone (`byWord`) count. A timeout is not enough here.
   const gone = serversOfKind(view, "gone").filter(({ byWord }) => byWord);
   // A removed server is not a member that could come back.
   const unconfirmed = [...servers.values()].filter(
@@ -113,6 +114,7 @@ function planRegainQuorum(view: View, gone: readonly { readonly name: string }[]
     return [...backups, rescue, waitForLeader];
   }
   if (rules.newNodesGiveMetaQuorum) {
+    // Each new server also enlarges the group, and so may raise the quorum.
     let added = 0;
     while (meta.living.length + added < quorumOf(meta.size + added)) added++;
     const add = makeStep({
@@ -149,7 +151,7 @@ const names = (servers: readonly { readonly name: string }[]): string => servers
 /** Backs up what can be read without a meta leader: streams that have their own leader, and others by direct get. */
 function backUpReadable(view: View): readonly PlanStep[] {
   const steps: PlanStep[] = [];
-  for (const stream of view.streams.filter(({ account }) => !isLeftToRepository(view, account))) {
+  for (const stream of view.streams.filter(({ account }) => !reliesOnExistingBackups(view, account))) {
     if (stream.leader !== null && stream.alive.includes(stream.leader)) {
       const step = backUpStep(
         view,
@@ -157,7 +159,7 @@ function backUpReadable(view: View): readonly PlanStep[] {
         "is still readable without a meta leader, and the next steps risk data loss",
       );
       if (step !== null) steps.push(step);
-    } else if (stream.settings?.allowDirect && survivors(stream).length > 0 && !isSaved(view, stream)) {
+    } else if (stream.settings?.allowDirect && survivors(stream).length > 0 && !areSurvivorsBackedUp(view, stream)) {
       steps.push(salvageStep(view, stream));
     }
   }

@@ -26,24 +26,33 @@ import { serversOfKind, type View } from "./view.ts";
  * lost servers, then scale streams up and restore lost ones.
  */
 export function planWithMetaLeader(view: View): readonly PlanStep[] {
+  // The planners below record here which servers they lack, so its `add-node` steps are complete only after they ran.
   const missingServers = new MissingServers(view);
   const faults = planFaults(view);
   const preparation = new RemovalPreparation(view, missingServers, faults);
-  const always = clusterWidePrerequisites(view, faults);
+  const clusterWideIds = clusterWidePrerequisites(view, faults);
   if (view.meta.changing) {
     preparation.steps.push(holdStep("meta-change", [], "a meta group change is in progress and must finish first"));
-    always.push("wait:meta-change");
+    clusterWideIds.push("wait:meta-change");
   }
-  const removals = planRemovals(view, { ...preparation, steps: preparation.before, always });
+
+  const removals = planRemovals(view, {
+    steps: preparation.prerequisiteIds,
+    blockers: preparation.blockers,
+    short: preparation.short,
+    always: clusterWideIds,
+  });
   const lastRemovalWait = removals.findLast(({ kind }) => kind === "wait");
   const stalePeers = planStalePeers(view, missingServers, lastRemovalWait === undefined ? [] : [lastRemovalWait.id]);
   const healingWaitIds = [...removals, ...stalePeers].filter(({ kind }) => kind === "wait").map(({ id }) => id);
+
   for (const { kind, target } of faults) {
     if (kind === "scale-down") preparation.scaled.add(`${target.account}/${target.stream}`);
   }
   const scaleUps = planScaleUps(view, missingServers, preparation.scaled, healingWaitIds);
   const losses = planLosses(view, missingServers, healingWaitIds);
   const missingReplicas = planMissingReplicas(view, missingServers);
+
   const silentServers = planSilent(view);
   const preliminaries = [...faults, ...silentServers, ...preparation.steps];
   const repairs = [...removals, ...stalePeers, ...scaleUps, ...losses, ...missingReplicas];
@@ -77,7 +86,7 @@ function clusterWidePrerequisites(view: View, faults: readonly PlanStep[]): stri
 class RemovalPreparation {
   readonly steps: PlanStep[] = [];
   /** By stream key: ids of the steps that the removal of its dead peers waits for. */
-  readonly before = new Map<string, string[]>();
+  readonly prerequisiteIds = new Map<string, string[]>();
   readonly blockers = new Map<string, readonly Blocker[]>();
   /** Streams that will be left with fewer replicas than configured. */
   readonly short = new Set<string>();
@@ -100,6 +109,7 @@ class RemovalPreparation {
         stream,
         blockingFaults.map(({ id }) => id),
       );
+      // A move or a divergence must be resolved first. An eviction of dead peers only looks like a move.
       const moving = stream.moving && !isEvicting(view, stream);
       if (!moving && stream.divergence.length === 0) this.#prepare(stream, peersToRemove.length);
     }
@@ -108,10 +118,15 @@ class RemovalPreparation {
   #prepare(stream: StreamHealth, deadCount: number): void {
     const { rules } = this.#view;
     if (stream.kind === "degraded" || stream.kind === "leaderless") {
-      const newServerSteps = this.#missingServers.before(stream, stream.alive, deadCount, true);
+      const newServerSteps = this.#missingServers.requireHosts(stream, {
+        count: deadCount,
+        retained: stream.alive,
+        canRunDegraded: true,
+      });
       this.#addPrerequisites(stream, newServerSteps);
       // If the operator accepts fewer replicas, `newServerSteps` is empty even without a spare server.
-      if (this.#missingServers.lacks(stream, stream.alive, deadCount)) this.short.add(stream.key);
+      if (this.#missingServers.lacksHosts(stream, { count: deadCount, retained: stream.alive }))
+        this.short.add(stream.key);
     } else if (stream.kind === "below-quorum") {
       const rescue = planBelowQuorum(this.#view, stream);
       this.steps.push(...rescue.steps);
@@ -121,8 +136,9 @@ class RemovalPreparation {
       );
       if (rescue.steps.some(({ kind }) => kind === "scale-down")) this.scaled.add(stream.key);
       if (rescue.blockers.length > 0) this.blockers.set(stream.key, rescue.blockers);
-      // The survivors elect a leader without a spare server. The missing replicas can come later.
-      if (!rules.scaleDownNeedsOfflineFlag) this.#missingServers.before(stream, stream.alive, deadCount, true);
+      // On 2.15 the survivors elect a leader without a spare server. Request one, but do not delay the removal for it.
+      if (!rules.scaleDownNeedsOfflineFlag)
+        this.#missingServers.requireHosts(stream, { count: deadCount, retained: stream.alive, canRunDegraded: true });
     } else if (stream.kind === "lost" && lossBlocker(this.#view, stream.account, stream.name) === null) {
       this.#backUpCopies(stream);
     }
@@ -145,7 +161,7 @@ class RemovalPreparation {
 
   #addPrerequisites(stream: StreamHealth, ids: readonly string[]): void {
     if (ids.length === 0) return;
-    this.before.set(stream.key, [...(this.before.get(stream.key) ?? []), ...ids]);
+    this.prerequisiteIds.set(stream.key, [...(this.prerequisiteIds.get(stream.key) ?? []), ...ids]);
   }
 }
 
@@ -167,8 +183,9 @@ function planMissingReplicas(view: View, missingServers: MissingServers): readon
     const { key, group, wanted } = stream;
     if (stream.kind !== "short" || stream.moving || group === null || wanted === null) continue;
     if (stream.divergence.length > 0) continue;
-    if (missingServers.lacks(stream, group, wanted - group.length)) {
-      missingServers.before(stream, group, wanted - group.length, true);
+    if (missingServers.lacksHosts(stream, { count: wanted - group.length, retained: group })) {
+      // This only records the shortage. No step has to wait for the new server.
+      missingServers.requireHosts(stream, { count: wanted - group.length, retained: group, canRunDegraded: true });
       continue;
     }
     const why = `${key} has only ${group.length} of ${wanted} replicas, although a spare server is available`;
@@ -181,8 +198,8 @@ function planMissingReplicas(view: View, missingServers: MissingServers): readon
 }
 
 /**
- * Waits for signs of a loss that only one probe shows so far. They must not be acted on yet, but the plan must not be
- * empty either: a consumer that the last step set back would be forgotten. `planned`: the other steps of the plan.
+ * Adds a wait for each loss that only one probe shows, unless its stream already has a step in `planned`. It is too
+ * early to act, but an empty plan would end the recovery and miss, for example, a consumer that the last step reset.
  */
 function planUncertainLosses(view: View, planned: readonly PlanStep[]): readonly PlanStep[] {
   return view.regressions.flatMap(({ certain, account, stream, consumer, text }) => {

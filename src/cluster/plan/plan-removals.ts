@@ -17,7 +17,7 @@ import { serversOfKind, type View } from "./view.ts";
 
 /** What has to happen before a server can be removed; streams are given by key. */
 export interface Before {
-  /** Steps that must come before any change of its group. */
+  /** By stream key: ids of the steps that must precede any change to its Raft group. */
   readonly steps: ReadonlyMap<string, readonly string[]>;
   /** Why its dead peers may not be removed yet. */
   readonly blockers: ReadonlyMap<string, readonly Blocker[]>;
@@ -39,7 +39,7 @@ export function planRemovals(view: View, before: Before): readonly PlanStep[] {
     .sort((a, b) => Number(a.blockers.length > 0) - Number(b.blockers.length > 0));
   const steps: PlanStep[] = [];
   let previous: string | null = null;
-  for (const { server, blockers, after, evidence, safe, streams, givesUp } of assessments) {
+  for (const { server, blockers, after, evidence, safe, streamCount, givesUp } of assessments) {
     const { name, peer } = server;
     const target = { server: name, peer };
     const copies = copiesAmong(givesUp, view);
@@ -67,7 +67,7 @@ export function planRemovals(view: View, before: Before): readonly PlanStep[] {
     const wait = waitStep({
       id: `healed:${name}`,
       target,
-      why: `${affectedStreamsText(name, streams)} must be healthy before the next change`,
+      why: `${affectedStreamsText(name, streamCount)} must be healthy before the next change`,
       after: [removal.id],
       verify: verifications.healed,
     });
@@ -86,10 +86,14 @@ function affectedStreamsText(name: string, streams: number): string {
 interface RemovalAssessment {
   readonly server: ServerHealth;
   readonly blockers: readonly Blocker[];
+  /** Ids of the steps that must come first. */
   readonly after: readonly string[];
+  /** Facts to show to the operator. */
   readonly evidence: readonly string[];
+  /** The removal needs no confirmation. */
   readonly safe: boolean;
-  readonly streams: number;
+  readonly streamCount: number;
+  /** Streams that lose their last replica, each with the backup to restore. */
   readonly givesUp: readonly GivenUpStream[];
 }
 
@@ -123,8 +127,8 @@ function assessRemoval(view: View, server: ServerHealth, before: Before): Remova
       );
     }
   }
-  const memory = memoryOfServer(view, server);
-  if (!memory.young) evidence.unshift(memory.text);
+  const { young: isLedgerRecent, text: lastSeenText } = memoryOfServer(view, server);
+  if (!isLedgerRecent) evidence.unshift(lastSeenText);
   const unlisted = assessUnlistedAccounts(view, server);
   return {
     server,
@@ -132,7 +136,7 @@ function assessRemoval(view: View, server: ServerHealth, before: Before): Remova
     after,
     evidence: [...evidence, ...unlisted.evidence],
     safe,
-    streams: affected.length,
+    streamCount: affected.length,
     givesUp: [...givesUp, ...unlisted.givesUp],
   };
 }
@@ -164,10 +168,10 @@ function assessUnlistedAccounts(
   const blockers: Blocker[] = [];
   const evidence: string[] = [];
   const givesUp: GivenUpStream[] = [];
-  const memory = memoryOfServer(view, server);
+  const { young: isLedgerRecent, text: lastSeenText } = memoryOfServer(view, server);
   for (const { account, isReported, standaloneWarning } of unlistedAccounts(view)) {
     // If no living server knows the account, a recent ledger still has everything that was on the dead ones.
-    if ((!isReported && memory.young) || request.words.released.includes(`${account}/*`)) continue;
+    if ((!isReported && isLedgerRecent) || request.words.released.includes(`${account}/*`)) continue;
     const saved = standaloneWarning === null ? savedAccount(view, account) : null;
     if (saved !== null) {
       evidence.push(...saved.evidence);
@@ -178,7 +182,7 @@ function assessUnlistedAccounts(
       code: "inventory-unseen",
       text:
         `the streams of account ${account} could not be listed, so removing ${server.name} could delete the last ` +
-        `replica of an unknown stream. ${memory.text}`,
+        `replica of an unknown stream. ${lastSeenText}`,
       hint:
         standaloneWarning === null
           ? `Pass credentials for account ${account}, or specify a repository with its backups (-r). ` +
@@ -247,7 +251,8 @@ function assessStream(view: View, stream: StreamHealth): StreamImpact {
       givenUp: null,
     };
   }
-  // The others below their quorum have steps and blockers of their own.
+  // `planBelowQuorum` supplies the blockers for this case. If all survivors are empty, the removal gives up the last
+  // replica with data, so a restore must follow.
   if (stream.kind === "below-quorum") {
     const coverage = coverageOf(view, account, name);
     const isEmpty = stream.replicas.length > 0 && stream.replicas.every(({ state }) => state.lastSeq === 0);

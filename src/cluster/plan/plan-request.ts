@@ -38,9 +38,9 @@ export interface UsableBackup {
   /** The backup was read to its end and is complete. */
   readonly proven: boolean;
   /**
-   * `single`: it says nothing about other streams, and their backups say nothing about it.
-   * `superseded`: its stream was created again and backed up since, so only a person can ask for it.
-   * Absent: it is part of a backup of a whole account.
+   * - Absent: part of a backup of a whole account.
+   * - `single`: judged on its own. Newer backups of other streams do not imply that this stream was deleted.
+   * - `superseded`: its stream has been recreated and backed up since, so it is restored only on request.
    */
   readonly role?: "single" | "superseded";
   /** A later backup found other messages under its sequences, and nobody has undone or released that loss. */
@@ -49,7 +49,7 @@ export interface UsableBackup {
   readonly replacedWith?: HistoryTrace;
   /** The stream was there when a repository last backed up its account. Together these backups list the account. */
   readonly isListed?: boolean;
-  /** The run that asks for the plan has made it, before a risky step. */
+  /** A safety backup that the current recovery took before a risky step. */
   readonly isOfThisRun?: boolean;
 }
 
@@ -99,7 +99,10 @@ export interface Thresholds {
   readonly freshBackupMs: number;
   /** How long to wait for a leader before a step-down: two elections. */
   readonly electionMs: number;
-  /** A change without progress for this long is stuck. */
+  /**
+   * A change without progress for this long is stuck. Also the longest gap between the last probe of a server and its
+   * failure for which the ledger counts as up to date.
+   */
   readonly stuckMs: number;
 }
 

@@ -3,7 +3,10 @@ import { condition, makeStep, oneMetaLeader, verifications } from "./make-step.t
 import type { MissingServers } from "./missing-servers.ts";
 import type { View } from "./view.ts";
 
-/** After all removals, streams that are or will be scaled down get their replicas back. */
+/**
+ * Restores the replica count of streams that this plan scales down (`scaled`), or that an earlier step did
+ * (`scaledFrom` in the ledger). `before`: ids of the steps to wait for.
+ */
 export function planScaleUps(
   view: View,
   missingServers: MissingServers,
@@ -22,7 +25,7 @@ export function planScaleUps(
     if (!isScaledInThisPlan && !isRunningScaledDown) continue;
     // There must be servers for all of its replicas, not just for one more.
     const retained = isScaledInThisPlan ? stream.alive.slice(0, 1) : (stream.group ?? []);
-    const newServerSteps = missingServers.before(stream, retained, wanted - retained.length, false);
+    const newServerSteps = missingServers.requireHosts(stream, { count: wanted - retained.length, retained });
     const after = [...(isScaledInThisPlan ? [`scale-down:${key}`] : []), ...before, ...newServerSteps];
     steps.push(
       scaleUpStep({ key, target: { account: stream.account, stream: stream.name }, wanted, after, safe: false }),

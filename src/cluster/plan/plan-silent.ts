@@ -11,12 +11,14 @@ import { serversOfKind, type View } from "./view.ts";
  */
 export function planSilent(view: View): readonly PlanStep[] {
   const steps: PlanStep[] = [];
-  const { words, thresholds } = view.request;
+  const { thresholds } = view.request;
   for (const server of serversOfKind(view, "silent")) {
     const { name, peer, silentSince, goneAt, member, removedAt } = server;
     const affected = view.streams.filter(({ dead }) => dead.includes(name));
-    // A removed server does not come back, but its disk may still have streams that were never replaced.
-    if (removedAt !== null || (!member && !affected.some(({ kind }) => kind === "lost"))) continue;
+    if (removedAt !== null) continue;
+    // A non-member is worth waiting for only if its disk may have the last replica of a stream.
+    const mayHaveLastReplica = affected.some(({ kind }) => kind === "lost");
+    if (!member && !mayHaveLastReplica) continue;
     const unavailableKeys = affected
       .filter(({ kind }) => kind === "lost" || kind === "below-quorum")
       .map(({ key }) => key);
@@ -42,7 +44,13 @@ export function planSilent(view: View): readonly PlanStep[] {
       }),
     );
   }
-  for (const nameOrPeerId of words.gone) {
+  return [...steps, ...planGoneButOnline(view)];
+}
+
+/** Asks the operator about servers that were passed to --gone but still respond. */
+function planGoneButOnline(view: View): readonly PlanStep[] {
+  const steps: PlanStep[] = [];
+  for (const nameOrPeerId of view.request.words.gone) {
     const server = [...view.servers.values()].find((candidate) => isMeant(nameOrPeerId, candidate));
     // `checkNames` has refused unknown names. A server that was known only by its id is unknown after its removal.
     if (server === undefined) continue;

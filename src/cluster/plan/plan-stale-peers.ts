@@ -53,7 +53,7 @@ export function planStalePeers(
           ),
           condition("candidates", "a running server can host the replica"),
         ],
-        after: [...previousStepIds, ...missingServers.before(stream, stream.alive, 1, false)],
+        after: [...previousStepIds, ...missingServers.requireHosts(stream, { count: 1, retained: stream.alive })],
         verify: verifications.replicasCurrent,
       });
       const wait = waitStep({

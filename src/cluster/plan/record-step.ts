@@ -1,6 +1,9 @@
 /**
  * Records the steps of a recovery in the ledger. `noteBegun` is the write-ahead record, and `noteDone` follows once
  * the step's effect is verified.
+ *
+ * A step's `givesUp` lists the streams that lose their last replica. The ledger's `accepted` has the time at which a
+ * stream's state was declared correct: older backups that contain more no longer indicate a loss.
  */
 import { isAmong } from "../../jetstream/server-times.ts";
 import {
@@ -19,7 +22,7 @@ import { isDiscard } from "./discard-stream.ts";
 
 type NotedStep = Pick<PlanStep, "kind" | "target" | "arguments"> & Partial<Pick<PlanStep, "givesUp">>;
 
-/** Forgets what released streams without a backup held. A backup that turns up later still shows their loss. */
+/** Forgets the content of streams that were given up without a backup. A backup found later still shows their loss. */
 function forgetDiscardedStreams(ledger: Ledger, { givesUp = [] }: NotedStep): Ledger {
   const released = givesUp.filter(({ backup }) => backup === null);
   return released.reduce((updated, { account, stream }) => acceptStream(updated, streamKey(account, stream)), ledger);
@@ -38,6 +41,7 @@ export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
   }
   const key = streamKey(account, stream);
   const updated = updateLedgerStream(ledger, key, (entry) => entryAfterStep(entry, step, at));
+  // A restore sets `newer` only if it merges into a live stream.
   const isMerge = step.kind === "restore-consumers" || (step.kind === "restore" && step.arguments.newer !== null);
   return isMerge ? withMerged(updated, key, at) : updated;
 }
@@ -117,7 +121,8 @@ export function noteBegun(ledger: Ledger, step: NotedStep, at: string): Ledger {
   const { givesUp = [] } = step;
   switch (step.kind) {
     case "peer-remove":
-      // Released streams are forgotten only after the removal was verified.
+      // Record the removal in advance. `givesUp` is emptied so that `noteDone` does not forget discarded streams before
+      // the removal is verified.
       return notePendingRestores(noteDone(ledger, { ...step, givesUp: [] }, at), givesUp, `${server} was removed`, at);
     case "scale-down":
       return noteDone(ledger, step, at);
@@ -125,7 +130,8 @@ export function noteBegun(ledger: Ledger, step: NotedStep, at: string): Ledger {
       if (account === null || stream === null) return ledger;
       const withPending = notePendingRestores(ledger, givesUp, "the leftover stream was deleted", at);
       const key = streamKey(account, stream);
-      // A person chose between two streams of this name. The backups of the other one show no loss any more.
+      // "keep" means that a recreated mirror is replaced, and its messages stay only in a safety backup. Accept the
+      // state, so that backups of the replaced mirror do not indicate a loss.
       const accepted = step.arguments.newer === "keep" ? { ...ledger.accepted, [key]: at } : ledger.accepted;
       return updateLedgerStream({ ...withPending, accepted }, key, (entry) => ({ ...entry, deletedAt: at }));
     }

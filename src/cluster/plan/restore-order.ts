@@ -4,8 +4,9 @@ import type { MissingServers } from "./missing-servers.ts";
 import type { View } from "./view.ts";
 
 /**
- * What the restore of a lost stream has to wait for: the leftovers of its copies are deleted, and its origins are
- * restored. If a step fails, only the streams that depend on it wait.
+ * Orders restores between copies (mirrors and streams with sources) and the origins that they copy from. An origin
+ * waits until the stubs of its copies are deleted, or they would start copying from it. A copy waits until its origins
+ * are restored. If a step fails, only the streams that depend on it wait.
  */
 export class RestoreOrder {
   readonly #origins: (loss: LostStream) => readonly string[];
@@ -14,7 +15,7 @@ export class RestoreOrder {
   /** A restore only waits for restores that were planned before it. This breaks cycles of sourcing streams. */
   readonly #plannedKeys = new Set<string>();
 
-  /** `unattended`: the losses that can be restored without the operator. No restore waits for any other. */
+  /** `unattended`: the losses that can be restored without the operator. Only these can delay another restore. */
   constructor(unattended: readonly LostStream[], origins: (loss: LostStream) => readonly string[]) {
     this.#origins = origins;
     this.#unattendedKeys = new Set(unattended.map(({ key }) => key));
@@ -41,5 +42,5 @@ export function restoresUnattended(view: View, missingServers: MissingServers, l
   const coverage = coverageOfLoss(view, loss);
   if (coverage.backup === null || blockersOf(view, loss, coverage).length > 0) return false;
   const health = placedStream(view, loss, coverage);
-  return health === null || !missingServers.lacks(health, [], 1);
+  return health === null || !missingServers.lacksHosts(health, { count: 1 });
 }

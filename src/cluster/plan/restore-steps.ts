@@ -27,10 +27,12 @@ export function deleteStubStep(
   { loss, coverage, backup, placed, blockers }: RestorableLoss,
   after: readonly string[],
 ): PlanStep {
-  const { account, name, key, cutOff } = loss;
+  const { account, name, key, cutOff: interruptedRestore, another: isNameReused } = loss;
   const isDamaged = isDamagedMirror(loss.health);
-  const isRecreatedMirror = loss.another && placed?.settings?.mirror;
-  const expectedContent = cutOff ? `all messages in ${key} are also in the backup` : `${key} is offline or empty`;
+  const isRecreatedMirror = isNameReused && placed?.settings?.mirror;
+  const expectedContent = interruptedRestore
+    ? `all messages in ${key} are also in the backup`
+    : `${key} is offline or empty`;
   return makeStep({
     kind: "delete-stub",
     id: key,
@@ -45,7 +47,8 @@ export function deleteStubStep(
     blockers,
     safe: coverage.fresh && !isDamaged,
     evidence: [coverage.text],
-    arguments: { newer: isRecreatedMirror ? "keep" : "follow", lastSeq: cutOff ? backup.lastSeq : null },
+    // Messages that arrived after the loss are merged into the restore ("follow"), or stay in a safety backup ("keep").
+    arguments: { newer: isRecreatedMirror ? "keep" : "follow", lastSeq: interruptedRestore ? backup.lastSeq : null },
     givesUp: [givenUp(account, name, coverage)],
   });
 }

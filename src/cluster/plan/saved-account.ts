@@ -42,10 +42,10 @@ export function savedAccount(view: View, account: string): SavedAccount | null {
 }
 
 /**
- * Whether the backups in a repository have to do for an account, because Relight has no credential of it. A fresher
- * backup is only a precaution, and other accounts must not wait for it.
+ * Whether Relight has no credentials for the account, but a repository has its backups. Safety backups are then
+ * skipped: they are only a precaution, and must not delay the recovery of other accounts.
  */
-export function isLeftToRepository(view: View, account: string): boolean {
+export function reliesOnExistingBackups(view: View, account: string): boolean {
   return lacksCredential(view, account) && listedBackups(view, account).length > 0;
 }
 

@@ -4,7 +4,7 @@ import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { coverageOf } from "./coverage.ts";
 import { isDamagedMirror } from "./damaged-mirrors.ts";
 import { makeStep, type StepDraft, verifications, waitStep } from "./make-step.ts";
-import { isLeftToRepository } from "./saved-account.ts";
+import { reliesOnExistingBackups } from "./saved-account.ts";
 import type { View } from "./view.ts";
 
 /** Reads what can still be read of a stream without a leader, before a step that may lose it. */
@@ -59,7 +59,7 @@ export const consumerRisk = ({ rules }: View, wanted: number | null): string =>
 
 /** Backs up a stream before a step that it may not survive. Null: it has a fresh backup, or none can be made. */
 export function backUpStep(view: View, stream: StreamHealth, why: string): PlanStep | null {
-  if (isLeftToRepository(view, stream.account) || isDamagedMirror(stream)) return null;
+  if (reliesOnExistingBackups(view, stream.account) || isDamagedMirror(stream)) return null;
   // No backup catches up with publishers that never pause, so one in each run has to do.
   if (view.backups.get(stream.name)?.some((candidate) => candidate.isOfThisRun && candidate.account === stream.account))
     return null;

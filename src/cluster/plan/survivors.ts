@@ -1,5 +1,8 @@
 /**
  * Checks whether a stream without a leader can safely continue from its survivors, the replicas on running servers.
+ *
+ * The baseline is the stream's last intact state in the ledger. A stream is `covered` if its backup reaches the
+ * baseline, `unsure` if there is no reliable baseline to compare with, and `released` if the operator accepts data loss.
  */
 import { Flag } from "../../hints/flag.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
@@ -71,15 +74,15 @@ export function isOffline(view: View, stream: StreamHealth, server: string): boo
 }
 
 /** A proven backup has everything that living peers hold. */
-export function isSaved(view: View, stream: StreamHealth): boolean {
+export function areSurvivorsBackedUp(view: View, stream: StreamHealth): boolean {
   const furthest = survivors(stream)[0]?.state.lastSeq;
   const { backup } = coverageOf(view, stream.account, stream.name);
   return backup !== null && furthest !== undefined && backup.lastSeq >= furthest;
 }
 
 /**
- * On 2.15 a stream changes when one of its dead peers is removed, and cannot finish before the others are removed, too.
- * Waiting for this change would not help.
+ * Whether the stream's peer change is only the eviction of dead peers (2.15). It starts when one of their servers is
+ * removed, and cannot finish until the others are removed too. A removal that waited for it would deadlock.
  */
 export function isEvicting(view: View, { kind, moving, dead, seen }: StreamHealth): boolean {
   if (!view.rules.evictsDeadPeers || !moving || seen?.desired == null) return false;

@@ -16,12 +16,14 @@ import { defaultThresholds, noWords, type PlanRequest, type UsableBackup } from 
  */
 export interface View {
   readonly request: PlanRequest;
+  /** How the server versions in this cluster behave. */
   readonly rules: ClusterRules;
   readonly servers: ReadonlyMap<string, ServerHealth>;
   readonly meta: MetaHealth;
   readonly streams: readonly StreamHealth[];
   /** `streams` by key. */
   readonly streamsByKey: ReadonlyMap<string, StreamHealth>;
+  /** Signs that a stream or consumer has less than the ledger recorded. */
   readonly regressions: readonly Regression[];
   /** Reasons why Relight must not do anything now. */
   readonly hold: readonly string[];
@@ -79,7 +81,7 @@ export function originStreamKeys({ account, settings, remembered }: StreamHealth
   return names.map((name) => originKey(account, name));
 }
 
-/** The key of one of the `localOrigins` of a stream in `account`. No stream has "/" in its name. */
+/** The key of an origin, which is given as "STREAM" within `account` and as "ACCOUNT/STREAM" otherwise. */
 export const originKey = (account: string, name: string): string =>
   name.includes("/") ? name : streamKey(account, name);
 
@@ -96,6 +98,6 @@ function group<Value>(entries: readonly (readonly [string, Value])[]): ReadonlyM
 export const serversOfKind = (view: View, ...kinds: readonly ServerHealth["kind"][]): readonly ServerHealth[] =>
   [...view.servers.values()].filter(({ kind }) => kinds.includes(kind)).sort((a, b) => (a.name < b.name ? -1 : 1));
 
-/** The view of a cluster without backups or any word of the operator, and by default without a ledger. */
+/** A view without backups or operator flags, and by default without a ledger. */
 export const bareView = (clusterState: ClusterState, now: string, ledger: Ledger = emptyLedger): View =>
   viewOf({ clusterState, now, ledger, backups: [], words: noWords, thresholds: defaultThresholds });
