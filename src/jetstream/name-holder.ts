@@ -28,7 +28,10 @@ export type HolderKind =
  */
 export interface Holder {
   readonly kind: HolderKind;
-  /** Set if its subjects are renamed to keep publishers out. An incomplete stream can also be blocked or closed. */
+  /**
+   * Set if its subjects are renamed to keep publishers out: `blocked` before a swap deletes it, `restored` from its
+   * restore until it is opened.
+   */
   readonly stage?: AsideStage | undefined;
   /** Identifies the restore that is creating the stream. */
   readonly mark?: string | undefined;
@@ -45,10 +48,12 @@ export function holderOf(response: Pick<StreamInfo, "config"> | "silent" | "stub
   const stage = asideStage(config);
   const mark = creationMark(config);
   const leftover = restoreLeftover(config);
-  const marks = { stage, mark, hasOnlyBackup: stage === "restored" && !config.sources?.length };
-  if (leftover) return { ...marks, leftover, kind: leftover.kind === "origin" ? "temporary" : "incomplete" };
-  if (mark !== undefined) return { ...marks, kind: "creating" };
-  return { ...marks, kind: stage === "restored" ? "closed" : (stage ?? "open") };
+  const markers = { stage, mark, hasOnlyBackup: stage === "restored" && !config.sources?.length };
+  // A leftover and a stream that is being created can also have a stage, so the stage decides last.
+  if (leftover) return { ...markers, leftover, kind: leftover.kind === "origin" ? "temporary" : "incomplete" };
+  if (mark !== undefined) return { ...markers, kind: "creating" };
+  if (stage === "restored") return { ...markers, kind: "closed" };
+  return { ...markers, kind: stage === "blocked" ? "blocked" : "open" };
 }
 
 /** Whether the stream is an incomplete or temporary product of a restore, whose messages are disposable. Pure. */
@@ -66,5 +71,6 @@ const leftovers = new WeakMap<Configured, readonly RestoreLeftover[]>();
 export function leftoversOf(streams: Configured, stream: string): readonly RestoreLeftover[] {
   const all = leftovers.get(streams) ?? streams.flatMap((info) => holderOf(info).leftover ?? []);
   leftovers.set(streams, all);
+  // A temporary stream (kind `origin`) has space for only the beginning of its owner's name: the stem.
   return all.filter(({ of, kind }) => of === (kind === "origin" ? stemOf(stream) : stream));
 }

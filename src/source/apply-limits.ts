@@ -25,14 +25,24 @@ export async function applyLimits(stream: BetweenBackups): Promise<SequenceRange
   return live.difference(await overBytes({ ...stream, live }));
 }
 
+/** The messages of one subject that has added messages. */
+interface SubjectHistory {
+  /** Sequences from the earlier backup. */
+  readonly older: number[];
+  /** Added sequences, from the subject's last rollup on. */
+  readonly newer: number[];
+  /** How many older messages still fit within the limit. Zero or less: none. */
+  room: number;
+}
+
 /** Finds the messages that `max_msgs_per_subject` and rollups removed. */
 export async function overwritten({ config, live, added, gone, read }: BetweenBackups): Promise<SequenceRanges> {
   const maxPerSubject = limitOf(config.max_msgs_per_subject);
   if (!Number.isFinite(maxPerSubject) && !config.allow_rollup_hdrs) return new SequenceRanges();
-  // For each subject with added messages: its `older` and `newer` sequences, and the `room` that is left for older ones.
-  const subjects = new Map<string, { room: number; readonly older: number[]; readonly newer: number[] }>();
-  /** The last message that rolled up all, and the added ones that a rollup of their subject removed. */
+  const subjects = new Map<string, SubjectHistory>();
+  /** The sequence of the last rollup of the whole stream, or 0. */
   let allRolledUpAt = 0;
+  /** The added messages that a later rollup removed. */
   const rolledUp: number[][] = [];
   await read(added, (batch) => {
     for (let row = 0; row < batch.count; row++) {
@@ -46,8 +56,9 @@ export async function overwritten({ config, live, added, gone, read }: BetweenBa
       values.newer.push(batch.rows.sequence[row] as number);
     }
   });
-  // With one value for each key, the values that stay need not be counted.
-  await read((maxPerSubject === 1 ? gone : live).difference(added).above(allRolledUpAt), (batch) => {
+  // With a limit of 1, an added message evicts every older one, so the surviving messages need not be read and counted.
+  const candidates = maxPerSubject === 1 ? gone : live;
+  await read(candidates.difference(added).above(allRolledUpAt), (batch) => {
     for (let row = 0; row < batch.count; row++) {
       subjects.get(subjectOf(batch, row))?.older.push(batch.rows.sequence[row] as number);
     }

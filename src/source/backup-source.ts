@@ -14,11 +14,11 @@ import type { Tail } from "./tail/stream-start.ts";
  * method writes a message of a repository to disk.
  */
 export interface BackupSource {
-  /** Empty if only the description tells. */
+  /** The stream's name. Empty if it is known only after `describe`. */
   readonly stream: string;
   /** For people: a path, or a repository's address with the stream and the time. */
   readonly location: string;
-  /** The backup in a repository of which it has every message, as far as it was read. */
+  /** Set if the source has every message of this repository backup. Unset once a read has skipped damaged messages. */
   readonly whole?: Pick<StreamEntry, "account" | "stream" | "takenAt"> | undefined;
 
   /** Describes the stream. It reads only the messages that it cannot do without, and may not notice damage. */
@@ -63,7 +63,7 @@ export interface BackupDescription {
   readonly inexact: readonly ConsumerOutcome[];
   /** By consumer, the last stream sequence that it had received when the backup read it, if the backup records that. */
   readonly lastDelivered?: ReadonlyMap<string, number> | undefined;
-  /** Set if a start was chosen. The other fields then describe only the messages from there on. */
+  /** Set if the operator chose where the restore starts. The other fields then describe only the messages from there on. */
   readonly tail?: Tail | undefined;
   /** Set if the backup is an archive that a server may get unchanged. */
   readonly archive?: WholeArchive | undefined;

@@ -1,3 +1,5 @@
+// A stream's state at a point in time comes from two backups: its "base", the last one up to that time, and the next one,
+// which has the messages published in between. Either may have "expired": per-stream retention removed it from its snapshot.
 import type { Repository } from "../repository/repository.ts";
 import type { SnapshotName } from "../repository/snapshots/catalogue.ts";
 import { type ExpiredEntry, isNotedExpired, type StreamName } from "../repository/snapshots/kept-backups.ts";
@@ -25,10 +27,10 @@ export async function backupsAt(repository: Repository, at: Date, withSafety: bo
   const search = new NextBackupSearch(repository, await lastBackupsAt(repository, at, withSafety), { at, withSafety });
   await search.run();
   await dropUnusableLaterBackups(repository, search, at);
-  const { earlier, later, withEarlier, expired, withExpiredNext } = search;
+  const { earlier, later, withPinnedBackups, expired, withExpiredNext } = search;
   // After a restore the stream had what the next backup shows, and no longer what the one before it shows.
   for (const [key, next] of later) {
-    const last = withEarlier.has(key) && earlier.get(key);
+    const last = withPinnedBackups.has(key) && earlier.get(key);
     if (last && (await wasRestoredBetween(repository, { last, next }, moment))) earlier.delete(key);
   }
   const states = new Map<string, StreamState>();
@@ -75,22 +77,27 @@ async function lastBackupsAt(repository: Repository, at: Date, withSafety: boole
   if (saved.size === 0) return { entries, expired };
   const name = (await repository.snapshots()).find(({ time }) => time.getTime() === at.getTime());
   const snapshot = name && (await repository.readSnapshot(name));
-  const from = snapshot && isSafetySnapshot(snapshot) ? snapshot.started : at.toISOString();
-  return { entries: new Map([...entries, ...[...saved].filter(([, { takenAt }]) => takenAt >= from)]), expired };
+  const namedFrom = snapshot && isSafetySnapshot(snapshot) ? snapshot.started : at.toISOString();
+  const namedSafetyBackups = [...saved].filter(([, { takenAt }]) => takenAt >= namedFrom);
+  return { entries: new Map([...entries, ...namedSafetyBackups]), expired };
 }
 
-/** After this many snapshots without a new backup of the remaining streams, a search is cheaper than a scan. */
+/** After this many snapshots without a new backup of the remaining streams, a binary search is cheaper than a scan. */
 const manyRepeats = 4;
 
 /** Reads the snapshots after a time, until each stream has its next backup. All keys are "ACCOUNT/STREAM". */
 class NextBackupSearch {
+  /** The base of each stream. */
   readonly earlier: Map<string, StreamEntry>;
+  /** The next backup of each stream. */
   readonly later = new Map<string, StreamEntry>();
-  /** The streams whose next backup also records earlier streams of that name. */
-  readonly withEarlier = new Set<string>();
+  /** The streams whose next backup pins (keeps) backups from before a loss or a restore. */
+  readonly withPinnedBackups = new Set<string>();
+  /** The expired backups that would have been the base. */
   readonly expired: Map<string, ExpiredEntry>;
   /** The streams that no snapshot knows up to that time, and whose first backup after it has expired. */
   readonly expiredFirst = new Map<string, ExpiredEntry>();
+  /** The streams for which the search has passed an expired backup before it found a next one. */
   readonly withExpiredNext = new Set<string>();
   readonly #repository: Repository;
   readonly #at: Date;
@@ -119,13 +126,13 @@ class NextBackupSearch {
     for (let index = 0; index < names.length; index++) {
       const name = names[index] as SnapshotName;
       // The first snapshot of a shard after the moment may have streams that no earlier one has.
-      const isFirst = cover.add(name.shard);
+      const isFirstOfShard = cover.add(name.shard);
       const ofShard = remaining.filter((stream) => isInShard(stream, name.shard));
-      if (!isFirst && ofShard.every((stream) => isNotedExpired(repository, name, stream))) {
+      if (!isFirstOfShard && ofShard.every((stream) => isNotedExpired(repository, name, stream))) {
         for (const stream of ofShard) this.withExpiredNext.add(keyOf(stream));
         continue;
       }
-      await this.#read(name, isFirst);
+      await this.#read(name, isFirstOfShard);
       const before = remaining.length;
       remaining = this.#remainingStreams();
       if (remaining.length === 0 && cover.isComplete) break;
@@ -140,43 +147,49 @@ class NextBackupSearch {
   #remainingStreams(): readonly StreamName[] {
     const existing = [...this.earlier.values()].filter(({ vanishedAt }) => vanishedAt === null);
     // A later snapshot may repeat the very backup that has expired from this one.
-    const unmatched = [...this.expired].flatMap(([key, entry]) =>
+    const withExpiredBase = [...this.expired].flatMap(([key, entry]) =>
       (this.earlier.get(key)?.takenAt ?? "") < entry.takenAt ? entry : [],
     );
-    return [...existing, ...unmatched, ...this.expiredFirst.values()].filter(
+    return [...existing, ...withExpiredBase, ...this.expiredFirst.values()].filter(
       (stream) => !this.later.has(keyOf(stream)),
     );
   }
 
-  async #read(name: SnapshotName, isFirst: boolean): Promise<void> {
+  async #read(name: SnapshotName, isFirstOfShard: boolean): Promise<void> {
     const snapshot = await this.#repository.readSnapshot(name);
     for (const entry of snapshot.streams) {
       if (this.later.has(keyOf(entry))) continue;
-      const kept = entry.takenAt > this.#moment ? await earlierStreams(this.#repository, entry) : [];
-      if (kept.length > 0) this.withEarlier.add(keyOf(entry));
-      for (const backup of [...kept, entry]) this.#place(backup);
+      const pinned = entry.takenAt > this.#moment ? await earlierStreams(this.#repository, entry) : [];
+      if (pinned.length > 0) this.withPinnedBackups.add(keyOf(entry));
+      for (const backup of [...pinned, entry]) this.#recordBackup(backup);
     }
     for (const key of snapshot.expired?.map(keyOf) ?? []) {
-      if (!this.later.has(key) && !this.earlier.get(key)?.vanishedAt) this.withExpiredNext.add(key);
+      const wasDeleted = Boolean(this.earlier.get(key)?.vanishedAt);
+      if (!this.later.has(key) && !wasDeleted) this.withExpiredNext.add(key);
     }
-    if (!isFirst) return;
-    for (const entry of snapshot.expired ?? []) this.#placeExpired(entry);
+    if (!isFirstOfShard) return;
+    for (const entry of snapshot.expired ?? []) this.#recordExpired(entry);
   }
 
   /** A run takes a while: it may have looked at some streams before the moment, and at others after it. */
-  #place(entry: StreamEntry): void {
+  #recordBackup(entry: StreamEntry): void {
     const key = keyOf(entry);
     const base = this.earlier.get(key);
-    // A safety snapshot shows what came before it, and nothing of the time after it.
+    if (entry.takenAt > this.#moment) {
+      if (!this.later.has(key)) this.later.set(key, entry);
+      return;
+    }
+    // A restore changes the stream right after its safety backup, so that is no base for a later time.
     if (entry.isSafety && !this.#withSafety && entry.takenAt < this.#moment) return;
-    if (entry.takenAt > this.#moment) this.later.set(key, this.later.get(key) ?? entry);
-    else if ((base?.takenAt ?? "") < entry.takenAt) this.earlier.set(key, entry);
-    // In a copy, only a later snapshot shows that the stream was deleted while its backups are missing.
-    else if (base?.takenAt === entry.takenAt && this.expired.has(key))
+    if ((base?.takenAt ?? "") < entry.takenAt) {
+      this.earlier.set(key, entry);
+    } else if (base?.takenAt === entry.takenAt && this.expired.has(key)) {
+      // In an off-site copy, the entries that recorded a deletion may be missing, so only a later repeat shows it.
       this.earlier.set(key, { ...base, vanishedAt: base.vanishedAt ?? entry.vanishedAt });
+    }
   }
 
-  #placeExpired(entry: ExpiredEntry): void {
+  #recordExpired(entry: ExpiredEntry): void {
     const key = keyOf(entry);
     const base = this.earlier.get(key) ?? this.expired.get(key);
     if (entry.takenAt > this.#moment) {
@@ -196,11 +209,12 @@ async function wasRestoredBetween(
   { last, next }: { readonly last: StreamEntry; readonly next: StreamEntry },
   moment: string,
 ): Promise<boolean> {
-  const [{ restoredAt = "" } = {}] = (await repository.readRecord(next.record)).before;
+  const [newestPinned] = (await repository.readRecord(next.record)).before;
+  const restoredAt = newestPinned?.restoredAt ?? "";
   return last.takenAt < restoredAt && restoredAt <= moment;
 }
 
-/** The streams that had this name before, oldest first. The snapshots that had them may be forgotten. */
+/** The backups that an entry pins from before losses and restores, oldest first. Their snapshots may be forgotten. */
 export async function earlierStreams(repository: Repository, entry: StreamEntry): Promise<readonly StreamEntry[]> {
   const { before } = await repository.readRecord(entry.record);
   const entries = before.map(async ({ record, packs }) => {

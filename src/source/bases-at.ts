@@ -1,3 +1,7 @@
+// In a `StreamState`, `entry` is the base, `next` the backup after it, and `until` the requested time. `seenUntil` is set
+// if no backup is old enough to be the base: `entry` is then a later one.
+//
+// Runs reuse the record of an unchanged stream, so an entry's `takenAt` can be later than its record's.
 import { parseRfc3339 } from "../formats/rfc3339.ts";
 import type { Repository } from "../repository/repository.ts";
 import { isOutOfReach, isUnreadable, keyOf } from "../repository/snapshots/latest-entries.ts";
@@ -15,6 +19,7 @@ type BackupsAt = (at: Date) => Promise<States>;
 export interface Bases {
   /** By the store's clock alone. It may lack streams. */
   readonly proposed: States;
+  /** Corrected for clock skew. */
   readonly states: States;
   /** By how much the store's clock was ahead of a server's at these backups, or 0. */
   readonly storeAheadMs: number;
@@ -142,11 +147,12 @@ async function jumpForward({ repository, at, around }: Search, proposed: StreamS
   let state = proposed;
   let ms = at.getTime();
   for (;;) {
-    const next = Date.parse(state.entry.takenAt) > ms ? state.entry : state.next;
+    const hasOnlyLaterBackup = Date.parse(state.entry.takenAt) > ms;
+    const next = hasOnlyLaterBackup ? state.entry : state.next;
     if (next === undefined) return state;
     const aheadMs = aheadMsOf(await repository.readRecord(next.record));
-    // A stream that was found unchanged has the record of an earlier run, and the time of this one.
-    if (Date.parse(next.takenAt) - aheadMs >= at.getTime()) return state;
+    const nextByServerMs = Date.parse(next.takenAt) - aheadMs;
+    if (nextByServerMs >= at.getTime()) return state;
     ms = at.getTime() + roundUpToSeconds(aheadMs);
     const later = await around(ms, keyOf(next));
     if (later === undefined || later.entry.takenAt < next.takenAt || Date.parse(later.entry.takenAt) > ms) return state;
@@ -159,8 +165,8 @@ async function goBackToBase(search: Search, proposed: StreamState): Promise<Stre
   const { repository, at } = search;
   for (let state = proposed; ; ) {
     const record = await repository.readRecord(state.entry.record);
-    const seenMs = await seenUntil(repository, record);
-    if (seenMs <= at.getTime()) return await withRunBefore(search, state, record);
+    const seenMs = await lastObservedMs(repository, record);
+    if (seenMs <= at.getTime()) return await goBackToRunBefore(search, state, record);
     const older = await backupBefore(search, record);
     if (!older) return { ...state, seenUntil: new Date(seenMs).toISOString() };
     state = { ...older, next: older.next ?? state.entry };
@@ -170,15 +176,18 @@ async function goBackToBase(search: Search, proposed: StreamState): Promise<Stre
 /** A backup before this one, and near the moment. Undefined if none can be its base. */
 async function backupBefore({ at, around }: Search, record: StreamRecord): Promise<StreamState | undefined> {
   const takenMs = Date.parse(record.takenAt);
+  // Without a recorded server time, the time of the last message gives an estimate.
   const aheadMs = record.serverTime ? aheadMsOf(record) : takenMs - Date.parse(record.state.last_ts) || 0;
-  const [{ restoredAt = "" } = {}] = record.before;
+  const restoredAt = record.before[0]?.restoredAt ?? "";
   // After a restore the stream no longer had what the backups before it show.
   const earliest = Date.parse(restoredAt) - aheadMsOf(record) <= at.getTime() ? restoredAt : "";
-  // With a store's clock that is far behind, many backups are too new. The leap over them may go too far.
-  for (const ms of [Math.min(takenMs - 1, at.getTime() + roundUpToSeconds(aheadMs)), takenMs - 1]) {
+  // If the store's clock is far behind, many backups are too new. Try to jump over them, and else go back by one.
+  const oneBackMs = takenMs - 1;
+  const jumpMs = Math.min(oneBackMs, at.getTime() + roundUpToSeconds(aheadMs));
+  for (const ms of [jumpMs, oneBackMs]) {
     const older = await around(ms, keyOf(record));
     // A stream that was gone at that time has no next backup, so the search could not go forward again.
-    if (older?.next === undefined && ms < takenMs - 1) continue;
+    if (older?.next === undefined && ms < oneBackMs) continue;
     if (older && older.entry.takenAt >= earliest && older.entry.takenAt < record.takenAt) return older;
   }
   return undefined;
@@ -194,7 +203,8 @@ async function advanceToLastBase({ repository, at, around }: Search, start: Stre
     if (next === undefined || next.takenAt <= entry.takenAt) return state;
     const record = await repository.readRecord(next.record);
     const takenMs = Date.parse(next.takenAt);
-    const isOlder = takenMs - aheadMsOf(record) < at.getTime() && (await seenUntil(repository, record)) <= at.getTime();
+    const isOlder =
+      takenMs - aheadMsOf(record) < at.getTime() && (await lastObservedMs(repository, record)) <= at.getTime();
     const later = isOlder ? await around(takenMs, keyOf(next)) : undefined;
     // A safety snapshot is no base, so after it only `next` has moved on.
     const hasMoved = later && (later.next === undefined || later.next.takenAt > next.takenAt);
@@ -204,10 +214,10 @@ async function advanceToLastBase({ repository, at, around }: Search, start: Stre
 }
 
 /**
- * A run after the moment may have found the stream as it was before. A rollback can have made it so, and only a run
- * before the moment leads to what was followed in between.
+ * Among the runs that share `record`, goes back to one before the point in time. A stream can grow and be rolled back
+ * between two runs, and so look unchanged. Only the earlier run leads to the continuous backup log of that interval.
  */
-async function withRunBefore(
+async function goBackToRunBefore(
   { at, around }: Search,
   proposed: StreamState,
   record: StreamRecord,
@@ -217,14 +227,14 @@ async function withRunBefore(
     const takenMs = Date.parse(state.entry.takenAt);
     if (takenMs - aheadMs < at.getTime()) return state;
     const older = await around(Math.min(takenMs - 1, at.getTime() + roundUpToSeconds(aheadMs)), keyOf(record));
-    const isSame = older && older.entry.takenAt >= record.takenAt && older.entry.takenAt < state.entry.takenAt;
-    if (!isSame) return { ...state, next: state.next ?? state.entry };
+    const sharesRecord = older && older.entry.takenAt >= record.takenAt && older.entry.takenAt < state.entry.takenAt;
+    if (!sharesRecord) return { ...state, next: state.next ?? state.entry };
     state = { ...older, next: older.next ?? state.entry };
   }
 }
 
 /** The server's time of the newest thing that a backup has seen, in ms. */
-async function seenUntil(repository: Repository, record: StreamRecord): Promise<number> {
+async function lastObservedMs(repository: Repository, record: StreamRecord): Promise<number> {
   const { state, takenAt, serverTime = takenAt, segments } = record;
   let newest = parseRfc3339(state.last_ts) ?? 0n;
   const last = segments.at(-1);

@@ -1,7 +1,7 @@
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import type { StreamRecord } from "../repository/snapshots/stream-record.ts";
 
-/** What the backups before and after a moment leave open. */
+/** What remains uncertain about a point in time between two backups. */
 export interface BetweenRecords {
   readonly later: StreamRecord;
   /** Messages that may have come before the moment, and that no backup has. */
@@ -11,6 +11,7 @@ export interface BetweenRecords {
 }
 
 export interface MomentContent {
+  /** The messages that the stream is taken to have had at the moment. */
   readonly live: SequenceRanges;
   /** The last message that is old enough. */
   readonly last: number;
@@ -22,14 +23,19 @@ export interface MomentContent {
   readonly replaced: SequenceRanges;
 }
 
-/** Pure. */
+/** `through`: the last sequence that the earlier backup covers. Pure. */
 export function betweenRecords(
   { through }: StreamRecord,
   later: StreamRecord,
   { live, last, cut, stored, replaced }: MomentContent,
 ): BetweenRecords {
   // What came after a message that is too new is too new as well.
-  const tooNew = cut ?? (stored.above(Math.max(through, last)).first || later.through + 1);
-  const came = SequenceRanges.from(tooNew > through + 1 ? [[through + 1, tooNew - 1]] : []);
-  return { later, missed: came.difference(stored), removed: live.difference(later.live).difference(replaced) };
+  const storedAfterMoment = stored.above(Math.max(through, last));
+  const firstTooNew = cut ?? (storedAfterMoment.count > 0 ? storedAfterMoment.first : later.through + 1);
+  const maybePublished = SequenceRanges.from(firstTooNew > through + 1 ? [[through + 1, firstTooNew - 1]] : []);
+  return {
+    later,
+    missed: maybePublished.difference(stored),
+    removed: live.difference(later.live).difference(replaced),
+  };
 }

@@ -1,3 +1,5 @@
+// Resolves the operator's choice of a snapshot or a time to the backups that a restore reads. A "followed" state comes from
+// the continuous backup log. A backup has "expired" if per-stream retention has removed it from its snapshot.
 import { Flag } from "../hints/flag.ts";
 import { latestStates } from "../repository/log/latest-followed.ts";
 import { readDifferences } from "../repository/reports/differences.ts";
@@ -29,7 +31,10 @@ export interface Moment {
   readonly latestAt?: Date | undefined;
   /** Safety snapshots count as backups. Only a merge wants that: it must find every message, and it drops none. */
   readonly withSafety?: boolean | undefined;
-  /** Followed states keep all acknowledgements. An undo wants that, because the live streams still have the results. */
+  /**
+   * By default, a followed state omits the latest acknowledgements, because the log may lack the results that the workers
+   * published for them. An undo keeps them all, because the live streams still have those results.
+   */
   readonly withAllAcks?: boolean | undefined;
   /** The caller finishes killed merges, so they need no warning. */
   readonly finishesMerges?: boolean | undefined;
@@ -49,7 +54,7 @@ export const statesOf = async (repository: Repository, moment: Moment): Promise<
 /** Resolves "latest", a snapshot or a time to the state of each stream, by "ACCOUNT/STREAM". Throws SNAPSHOT_NOT_FOUND. */
 export async function readStatesAt(repository: Repository, moment: Moment): Promise<MomentStates> {
   const { snapshot, at = timeIn(snapshot), withSafety } = moment;
-  const chosen = await (at ? readTime(repository, at, moment) : statesOfSnapshot(repository, moment));
+  const chosen = await (at ? statesOfTime(repository, at, moment) : statesOfSnapshot(repository, moment));
   const reports = await listReports(repository);
   let states: States = [...chosen.states];
   if (at) {
@@ -139,10 +144,10 @@ export async function statesAt(
   at: Date,
   options: Pick<Moment, "withSafety"> = {},
 ): Promise<ReadonlyMap<string, StreamState>> {
-  return (await readTime(repository, at, options)).states;
+  return (await statesOfTime(repository, at, options)).states;
 }
 
-async function readTime(
+async function statesOfTime(
   repository: Repository,
   at: Date,
   { withSafety = false }: Pick<Moment, "withSafety">,
@@ -154,13 +159,15 @@ async function readTime(
   for (const [key, state] of states) {
     const { entry, next, until, seenUntil } = state;
     // The search for the server's time may have found a later backup, which must not stand in for an expired one.
-    if (seenUntil !== undefined && backups.expired.has(key) && !backups.states.has(key)) {
+    const hasOnlyLaterBackup = seenUntil !== undefined;
+    if (hasOnlyLaterBackup && backups.expired.has(key) && !backups.states.has(key)) {
       states.delete(key);
       continue;
     }
-    const isOlderBase = entry.takenAt < (backups.expired.get(key)?.takenAt ?? "");
-    const isLaterNext = backups.withExpiredNext.has(key) && until !== undefined && !next?.record.followed;
-    if (isOlderBase || isLaterNext) states.set(key, withExpiryWarning(state));
+    const hasExpiredBase = entry.takenAt < (backups.expired.get(key)?.takenAt ?? "");
+    const isNextFromLog = next?.record.followed !== undefined;
+    const needsExpiredNext = backups.withExpiredNext.has(key) && until !== undefined && !isNextFromLog;
+    if (hasExpiredBase || needsExpiredNext) states.set(key, withExpiryWarning(state));
   }
   return { states, expired: [...backups.expired].flatMap(([key, entry]) => (states.has(key) ? [] : entry)) };
 }
@@ -189,9 +196,10 @@ async function readEntries(
       withSafety,
     });
     const areLast = until === undefined && saved.size === 0 && holders.size === 0;
-    // What has expired since the backup before a safety snapshot only repeated that snapshot.
+    // If a safety backup (`saved`) was skipped for an older backup, the expired entries were only repeats.
     const lastExpired = [...expired].flatMap(([key, entry]) => (saved.has(key) && entries.has(key) ? [] : entry));
     if (entries.size + expired.size > 0) return { entries, areLast, expired: lastExpired };
+    // There is no regular backup. Fall through: `findSnapshot` throws the right error, or finds a snapshot without any.
   }
   const snapshot = await repository.readSnapshot(await findSnapshot(repository, wanted));
   const selected = snapshot.streams.filter(({ isSafety }) => wanted !== "latest" || !isSafety);

@@ -12,11 +12,13 @@ export function consumersOfMoment(
   { entry: { takenAt }, until, seenUntil }: StreamState,
   { record, between }: StreamReader,
 ): readonly ConsumerOutcome[] {
+  // Without a cutoff time, the state is exactly one backup.
   if (until === undefined) return [];
   const describe = ({ name }: ConsumerInfo, outcome: ConsumerOutcome["outcome"], text: string): ConsumerOutcome => {
     return { name, outcome, text: `consumer "${name}" ${text}` };
   };
-  if (seenUntil !== undefined) {
+  const hasOnlyLaterBackup = seenUntil !== undefined;
+  if (hasOnlyLaterBackup) {
     return record.consumers
       .filter(({ delivered }) => delivered.stream_seq > 0)
       .map((consumer) =>
@@ -30,14 +32,15 @@ export function consumersOfMoment(
   const later = new Map(between?.later.consumers.map((consumer) => [consumer.name, consumer]));
   const rewound = record.consumers.flatMap((consumer) => {
     const inLaterBackup = later.get(consumer.name);
-    later.delete(consumer.name);
     if (inLaterBackup && positionOf(inLaterBackup) === positionOf(consumer)) return [];
     const back = `uses its position from ${timeText(takenAt)} (ack floor ${consumer.ack_floor.stream_seq})`;
     return [
       describe(consumer, "behind", `${back}. ${describeProgress(consumer, inLaterBackup, between !== undefined)}`),
     ];
   });
+  const earlierNames = new Set(record.consumers.map(({ name }) => name));
   const created = [...later.values()]
+    .filter(({ name }) => !earlierNames.has(name))
     .filter((consumer) => consumer.config.durable_name && Date.parse(consumer.created) <= until.getTime())
     .map((consumer) =>
       describe(consumer, "missing", `is missing because it was created after the backup from ${timeText(takenAt)}`),

@@ -44,6 +44,8 @@ export class DirectorySource implements BackupSource {
       const { facts, expired } = await serializeIfSmall(stored, () => proveArchive(stored, options));
       return { facts: withUnarchived(facts, manifest), expired };
     };
+    // Use the counts that the backup declares, and decode the archive only if there are none. A backup without a
+    // configuration is decoded too, so that any damage is reported ahead of the missing configuration.
     const declared = config && (manifest ? withUnarchived(manifest.content, manifest) : factsOfHead(stored));
     const facts = declared ?? (await verify({ signal })).facts;
     if (!config) throw noConfiguration(stored);
@@ -63,14 +65,14 @@ export class DirectorySource implements BackupSource {
 
   async consumers(signal?: AbortSignal): Promise<readonly ArchivedConsumer[]> {
     const stored = await this.#open();
-    const { consumers } = (await this.#inspect(stored, signal)) ?? archiveHead(stored.archive, true);
+    const { consumers } = (await this.#scanIfV1(stored, signal)) ?? archiveHead(stored.archive, true);
     const names = new Set(consumers.map(({ name }) => name));
     return [...consumers, ...unarchivedConsumers(stored.manifest).filter(({ name }) => !names.has(name))];
   }
 
   async *read(take: (batch: EntryBatch) => void, options: ReadOptions): AsyncGenerator<void, StreamEnd> {
     const stored = await this.#open();
-    const report = await this.#inspect(stored, options.signal);
+    const report = await this.#scanIfV1(stored, options.signal);
     const end = yield* readBatches(stored, take, { ...options, live: report?.live.ranges });
     const declared = Math.max(report?.lastSequence ?? 0, stored.manifest?.content.streamLastSequence ?? 0);
     return { ...end, lastSequence: Math.max(end.lastSequence, declared) };
@@ -88,7 +90,7 @@ export class DirectorySource implements BackupSource {
     return (await this.#opened).stored;
   }
 
-  async #inspect(stored: StoredStream, signal: AbortSignal | undefined): Promise<ArchiveReport | undefined> {
+  async #scanIfV1(stored: StoredStream, signal: AbortSignal | undefined): Promise<ArchiveReport | undefined> {
     if (formatOf(stored.archive) === "v1")
       this.#report ??= await serializeIfSmall(stored, () => wholeReport(stored, signal));
     return this.#report;

@@ -14,11 +14,11 @@ import { drain, type ReadEditedOptions, readEdited } from "./read-edited.ts";
 export interface EncodeOptions extends Context, EditTarget, Pick<ReadEditedOptions, "cut" | "onRead"> {
   readonly compress: boolean;
   readonly consumerEdit?: Pick<ArchiveEdit, "leaveOutConsumers" | "changeConsumers"> | undefined;
-  /** v2: the result of an earlier reading, as the archive begins with it. Without it, the source is read twice. */
+  /** The result of an earlier read. A v2 archive begins with the message counts, so without this the source is read twice. */
   readonly known?: EditedStream | undefined;
   /** The stream ends no earlier than at this sequence. */
   readonly continuesAfter?: number | undefined;
-  /** A piece stays valid until so many further ones were taken. Default 1. */
+  /** The yielded buffers ("pieces") are reused. Each stays valid until this many more were taken. Default 1. */
   readonly inUse?: number | undefined;
   /** Sees the messages too. */
   readonly watch?: Pick<ReadEditedOptions, "begin"> | undefined;
@@ -33,16 +33,19 @@ export interface EncodeOptions extends Context, EditTarget, Pick<ReadEditedOptio
 export async function* encodeArchive(source: BackupSource, options: EncodeOptions): AsyncGenerator<Uint8Array> {
   const pieces = new PieceQueue(options.inUse ?? 1);
   const writing = { compress: options.compress, write: (bytes: Uint8Array) => pieces.write(bytes) };
-  const edit = (consumers: readonly ArchivedConsumer[]): readonly ArchivedConsumer[] =>
+  const editConsumers = (consumers: readonly ArchivedConsumer[]): readonly ArchivedConsumer[] =>
     new ConsumerEditor(options.consumerEdit ?? {}).result(consumers, undefined).kept;
   const isV2 = options.format === "v2";
-  const known = isV2
-    ? (options.known ?? (await drain(readEdited(source, { ...options, begin: () => () => {} }))))
-    : undefined;
-  const lastOf = ({ content }: EditedStream): number => Math.max(content.lastSequence, options.continuesAfter ?? 0);
-  const head = known ? describeHead({ ...known.content, lastSequence: lastOf(known) }, edit(known.consumers)) : [];
+  const countMessages = (): Promise<EditedStream> => drain(readEdited(source, { ...options, begin: () => () => {} }));
+  const known = isV2 ? (options.known ?? (await countMessages())) : undefined;
+  const lastSequenceOf = ({ content }: EditedStream): number =>
+    Math.max(content.lastSequence, options.continuesAfter ?? 0);
+  const head = known
+    ? describeHead({ ...known.content, lastSequence: lastSequenceOf(known) }, editConsumers(known.consumers))
+    : [];
+  // The loop below drives both callbacks: `begin` runs before the first part, and `end` after the last.
   let writer: V1Writer | V2Writer;
-  let whole: EditedStream | undefined;
+  let result: EditedStream | undefined;
   const parts = readEdited(source, {
     ...options,
     begin: (kernels, consumers) => {
@@ -58,8 +61,8 @@ export async function* encodeArchive(source: BackupSource, options: EncodeOption
       const { content, consumers, kept } = edited;
       if (known && !known.kept.equals(kept)) throw changedMeanwhile(source);
       if (writer instanceof V2Writer) writer.end(head);
-      else writer.end(lastOf(edited), content.lastTime ?? 0n, edit(consumers));
-      whole = edited;
+      else writer.end(lastSequenceOf(edited), content.lastTime ?? 0n, editConsumers(consumers));
+      result = edited;
     },
   });
   for await (const _part of parts) {
@@ -67,7 +70,8 @@ export async function* encodeArchive(source: BackupSource, options: EncodeOption
     // The socket sends only while the event loop turns.
     await setImmediate();
   }
-  await options.beforeEnd?.(whole as EditedStream);
+  // The end of the archive is now queued, and is withheld if this check throws.
+  await options.beforeEnd?.(result as EditedStream);
   yield* pieces.take();
 }
 
@@ -75,7 +79,7 @@ export const changedMeanwhile = ({ location }: BackupSource): RelightError =>
   new RelightError("ARCHIVE_DAMAGED", `the messages in ${location} changed between reads`);
 
 const pieceBytes = 512 * 1024;
-/** A smaller rest is copied, so that a small archive takes no piece with it. */
+/** A remainder below this size is copied, so that a small archive does not hold a whole pooled buffer. */
 const smallBytes = 64 * 1024;
 /** Pieces that are free. Reusing them saves the garbage collector gigabytes. */
 const spare: Uint8Array[] = [];
@@ -86,7 +90,7 @@ class PieceQueue {
   readonly #inUse: number;
   readonly #full: Uint8Array[] = [];
   /** The memory of the pieces that were handed out last. Undefined stands for a copy. */
-  readonly #handed: (Uint8Array | undefined)[] = [];
+  readonly #handedOut: (Uint8Array | undefined)[] = [];
   #open: Uint8Array | undefined;
   #filled = 0;
 
@@ -116,18 +120,18 @@ class PieceQueue {
     if (this.#full.length === 0 && !open) return;
     this.#open = undefined;
     this.#filled = 0;
-    for (const piece of this.#full.splice(0)) yield* this.#hand(piece, piece);
-    if (open && filled >= smallBytes) yield* this.#hand(open.subarray(0, filled), open);
+    for (const piece of this.#full.splice(0)) yield* this.#handOut(piece, piece);
+    if (open && filled >= smallBytes) yield* this.#handOut(open.subarray(0, filled), open);
     else if (open) {
       const copy = new Uint8Array(open.subarray(0, filled));
       release(open);
-      yield* this.#hand(copy, undefined);
+      yield* this.#handOut(copy, undefined);
     }
   }
 
-  *#hand(piece: Uint8Array, memory: Uint8Array | undefined): Generator<Uint8Array> {
+  *#handOut(piece: Uint8Array, memory: Uint8Array | undefined): Generator<Uint8Array> {
     yield piece;
-    if (this.#handed.push(memory) > this.#inUse) release(this.#handed.shift());
+    if (this.#handedOut.push(memory) > this.#inUse) release(this.#handedOut.shift());
   }
 }
 

@@ -43,17 +43,24 @@ export interface ExpectedStream {
  */
 export async function evaluateStream(live: JudgedStream, expected: ExpectedStream): Promise<Verdict> {
   const { state, created } = live.info;
+  /** Whether both streams have the same message at this sequence. Undefined: it cannot be compared. */
   const isSame = async (sequence: number): Promise<boolean | undefined> => {
     const isShared = sequence >= Math.max(1, state.first_seq) && sequence <= expected.lastSequence;
     if (state.messages === 0 || !isShared || !expected.canTell(sequence)) return undefined;
     const timeMs = await live.timeOf(sequence);
     return timeMs === undefined ? undefined : await expected.has(sequence, timeMs);
   };
-  const isLong = state.last_seq >= expected.lastSequence;
-  const last = await isSame(expected.lastKnown(state.last_seq));
-  const first = last || (await isSame(state.first_seq));
-  if (first) return isLong && last !== false ? "back" : "partial";
-  if (first === false || last === false || !isLong) return "other";
+  const reachesEnd = state.last_seq >= expected.lastSequence;
+  const lastMatches = await isSame(expected.lastKnown(state.last_seq));
+  if (lastMatches) return reachesEnd ? "back" : "partial";
+
+  // The last message differs or cannot be compared. The first one shows whether the stream began as the restored one.
+  const lastDiffers = lastMatches === false;
+  const firstMatches = await isSame(state.first_seq);
+  if (firstMatches) return reachesEnd && !lastDiffers ? "back" : "partial";
+  if (firstMatches === false || lastDiffers || !reachesEnd) return "other";
+
+  // No message could be compared.
   return expected.isEmpty || isAmong(created, expected.created) ? "back" : "unproven";
 }
 
@@ -97,7 +104,8 @@ export async function expectBackup(
     has: async (sequence, timeMs) => {
       const stored = await firstFrom(history, sequence);
       const isEqual = stored?.sequence === sequence && Number(stored.time / 1_000_000n) === timeMs;
-      return isEqual || (mayHaveNewTimes ? undefined : false);
+      if (isEqual) return true;
+      return mayHaveNewTimes ? undefined : false;
     },
   };
 }

@@ -40,14 +40,14 @@ export async function exportStreams(
   const lost: LostMessages[] = [];
   const warnings: ExportedStreams["warnings"][number][] = [];
   const nameOf = await namesOnVolume(directory, names);
-  for (const source of repositorySources(repository, states, salvage ? (one) => lost.push(one) : undefined)) {
+  for (const source of repositorySources(repository, states, salvage ? (messages) => lost.push(messages) : undefined)) {
     const { stream } = source;
     const path = join(directory, nameOf(stream));
-    const { storedBytes: total, warnings: described } = await source.describe();
+    const { storedBytes: total, warnings: knownWarnings } = await source.describe();
     const onRead = (done: number): void => onEvent?.({ stream, done, total });
     if (dryRun) await refuseExport(path, { force });
-    const found = dryRun ? described : await exportStream(source, path, { force, signal, onRead });
-    for (const text of found) warnings.push({ stream, text });
+    const streamWarnings = dryRun ? knownWarnings : await exportStream(source, path, { force, signal, onRead });
+    for (const text of streamWarnings) warnings.push({ stream, text });
     await source.close();
   }
   return { names, lost, warnings };

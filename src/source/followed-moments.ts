@@ -25,6 +25,9 @@ const concurrency = 16;
  * apart, each of which continues a backup. Where a chain covers the time, its two nearest states replace the two
  * backups.
  *
+ * A followed state has the changes between `seen.from` and `seen.to` (server time), and is named by `seen.at`. A
+ * result has the state before the time in `entry`, and the one after it in `next`. It has no `until` if `entry` is exact.
+ *
  * `backupsAt` finds the states from snapshots alone. Throws the repository's read errors.
  */
 export async function followedAt(
@@ -33,10 +36,12 @@ export async function followedAt(
   backupsAt: (at: Date) => Promise<States>,
 ): Promise<States> {
   const { proposed, states, storeAheadMs } = await basesAt(repository, at, backupsAt);
-  const isOlder = ({ entry }: StreamState): boolean => entry.takenAt <= at.toISOString();
+  const isTakenByThen = ({ entry }: StreamState): boolean => entry.takenAt <= at.toISOString();
+  // The log is needed after two kinds of backup: the base by the server's clock (`states`), and that by the store's clock
+  // (`proposed`), in case the time is the exact name of a followed state.
   const bases = [
     ...[...states.values()].filter(({ seenUntil }) => seenUntil === undefined),
-    ...[...proposed.values()].filter(isOlder),
+    ...[...proposed.values()].filter(isTakenByThen),
   ];
   // The names of the log's objects have the store's time.
   const atByStoreMs = at.getTime() + storeAheadMs;
@@ -45,8 +50,8 @@ export async function followedAt(
       atByStoreMs + maxLookaheadMs,
       next ? Math.max(atByStoreMs, Date.parse(next.takenAt)) + 6 * marginMs : Number.POSITIVE_INFINITY,
     );
-  const begins = await repository.log.begins();
-  if (begins === undefined || bases.every((base) => begins > lastLogTimeFor(base))) return states;
+  const logStartMs = await repository.log.begins();
+  if (logStartMs === undefined || bases.every((base) => logStartMs > lastLogTimeFor(base))) return states;
   const listings = await Promise.all([lastListed(repository, at), lastListed(repository)]);
   const spans = bases.map((base) => ({
     entry: base.entry,
@@ -58,9 +63,10 @@ export async function followedAt(
   await inParallel([...states], concurrency, async ([key, state]) => {
     // The time of a backup or of a followed state means that one, whatever the server's clock said.
     if (state.until === undefined) return;
-    const moment = { log, begins, at, atByStoreMs };
+    const moment = { log, logStartMs, at, atByStoreMs };
     const byStore = proposed.get(key);
-    const named = byStore && isOlder(byStore) && namedState(at, await continuationsOf(repository, log, byStore.entry));
+    const named =
+      byStore && isTakenByThen(byStore) && namedState(at, await continuationsOf(repository, log, byStore.entry));
     if (named) {
       refined.set(key, named);
       return;
@@ -81,7 +87,7 @@ export async function followedAt(
 interface FollowedMoment {
   readonly log: LogPart;
   /** When the whole log begins, in ms. */
-  readonly begins: number;
+  readonly logStartMs: number;
   readonly at: Date;
   /** The moment by the store's clock, in ms. */
   readonly atByStoreMs: number;
@@ -103,8 +109,11 @@ function inChain(at: Date, older: StreamEntry, chains: readonly Continued[]): St
     const index = states.findIndex(({ seen }) => seen.to > at.getTime());
     const last = states[index - 1];
     const following = states[index];
-    if (following === undefined || (last === undefined && base !== older)) continue;
+    if (following === undefined) continue;
+    // A chain that begins after the moment helps only if it directly continues the last backup.
+    if (last === undefined && base !== older) continue;
     const entry = last ? followedEntry(base, last) : base;
+    // The last state that may still add a message from before the moment.
     const next = states.slice(index).findLast(({ seen }) => seen.from - commitMs <= at.getTime());
     // Without a state before the moment, only the base's times can show that it has no later message.
     if (next === undefined) return last ? { entry } : { entry, next: entry, until: at };
@@ -127,18 +136,18 @@ function spanWarnings(at: Date, { seen, end }: SeenChange): readonly string[] | 
 
 /** The state at a moment that no chain reaches: the last followed state before it, and the next backup. Pure. */
 function afterChain(moment: FollowedMoment, state: StreamState, chains: readonly Continued[]): StreamState {
-  const { log, begins, at, atByStoreMs } = moment;
+  const { log, logStartMs, at, atByStoreMs } = moment;
   const chainEnds = chains.flatMap((chain) => chain.states.slice(-1).map((last) => ({ ...chain, last })));
   const older = chainEnds.filter(({ last }) => last.seen.to <= at.getTime());
   const newest = older.sort((a, b) => a.last.seen.to - b.last.seen.to).at(-1);
   const entry = newest ? followedEntry(newest.base, newest.last) : state.entry;
-  // The next backup has other messages under these sequences, and may have begun too early to know that.
+  // The chain ended with a rollback. The next backup is unusable: it reuses these sequences, and may not record that.
   if (newest?.changes.at(-1)?.end?.wentBack) return { entry, until: at, warnings: damageWarnings(log) };
-  // Chain and backup may have looked at nearly the same time.
+  // If the next backup is no newer than the chain's end, it adds nothing, and that state serves as its own successor.
   const isLater = state.next && (state.next.takenAt > entry.takenAt || state.next.lastSequence > entry.lastSequence);
   const next = isLater ? state.next : state.next && entry;
   const hasExpired = hasExpiredChanges(entry, log.expired, new Date(atByStoreMs));
-  const isGap = next && next.lastSequence !== entry.lastSequence && begins <= atByStoreMs && !hasExpired;
+  const isGap = next && next.lastSequence !== entry.lastSequence && logStartMs <= atByStoreMs && !hasExpired;
   const gap = isGap ? [gapWarning(entry.takenAt, next.takenAt)] : [];
   return { entry, next, until: at, warnings: [...damageWarnings(log), ...gap] };
 }

@@ -19,6 +19,7 @@ export function momentWarnings(state: StreamState, reader: StreamReader): readon
   ];
 }
 
+/** A restore from continuous backup requeues recently finished jobs, because their results may not be backed up. */
 function requeuedWarnings({ requeued, unread }: StreamReader): readonly string[] {
   const groups = [
     [requeued, "will be requeued"],
@@ -28,14 +29,15 @@ function requeuedWarnings({ requeued, unread }: StreamReader): readonly string[]
     .filter(([sequences]) => sequences.count > 0)
     .map(
       ([sequences, what]) =>
-        `${named(sequences, what)}. Processing results from the last few seconds may not be backed up`,
+        `${describeSequences(sequences, what)}. Processing results from the last few seconds may not be backed up`,
     );
 }
 
+/** The state's own warnings, and those for a state from the continuous backup log (`followed`). */
 function logWarnings({ warnings = [] }: StreamState, { record, requeued }: StreamReader): readonly string[] {
   const { followed, live, state, takenAt } = record;
   if (followed?.missed.count) {
-    const missed = named(followed.missed, "may be missing");
+    const missed = describeSequences(followed.missed, "may be missing");
     return [
       ...warnings,
       `up to ${missed}. They were removed before they could be backed up. Older values may be included instead`,
@@ -53,12 +55,14 @@ function logWarnings({ warnings = [] }: StreamState, { record, requeued }: Strea
 export const differenceWarnings = ({ differences = [] }: StreamState): readonly string[] =>
   differences.map(({ text }) => `a later backup found that this backup does not match the server: ${text}`);
 
+/** For a time (`until`) that is not exactly a backup's. `between` is set if the backups on both sides of it are usable. */
 function timeWarnings(state: StreamState, { between, record, requeued }: StreamReader): readonly string[] {
   const { entry, next, until, seenUntil } = state;
   if (until === undefined) return [];
-  if (seenUntil !== undefined) {
+  const hasOnlyLaterBackup = seenUntil !== undefined;
+  if (hasOnlyLaterBackup) {
     return [
-      `messages deleted before ${timeText(seenUntil)} are missing, because that is the time of the ${firstBackup(record, until)}`,
+      `messages deleted before ${timeText(seenUntil)} are missing, because that is the time of the ${describeFirstBackup(record, until)}`,
     ];
   }
   if (between === undefined) {
@@ -72,28 +76,28 @@ function timeWarnings(state: StreamState, { between, record, requeued }: StreamR
   const warnings: string[] = [];
   if (missed.count > 0) {
     warnings.push(
-      `up to ${named(missed, "may be missing")}. Messages published after the backup from ${timeText(entry.takenAt)} and deleted ` +
+      `up to ${describeSequences(missed, "may be missing")}. Messages published after the backup from ${timeText(entry.takenAt)} and deleted ` +
         "before the next backup were never saved. Older messages or values that they replaced may be included",
     );
   }
   if (removed.count > 0) {
     warnings.push(
-      `the result includes up to ${named(removed, "that may not have existed at the specified time")}. The purge, deletion or overwrite happened ` +
+      `the result includes up to ${describeSequences(removed, "that may not have existed at the specified time")}. The purge, deletion or overwrite happened ` +
         `between the backups from ${timeText(entry.takenAt)} and ${timeText(next?.takenAt ?? between.later.takenAt)}`,
     );
   }
   return warnings;
 }
 
-/** What makes a backup the first that can show a moment. */
-function firstBackup({ before: [earlier], created }: StreamReader["record"], until: Date): string {
+/** Says why no earlier backup could be used. */
+function describeFirstBackup({ before: [earlier], created }: StreamReader["record"], until: Date): string {
   if (earlier?.restoredAt && earlier.restoredAt <= until.toISOString())
     return "first backup after the stream was restored";
   const isNew = earlier !== undefined && Date.parse(created) > Date.parse(earlier.takenAt);
   return isNew ? "first backup after the stream was recreated" : "oldest backup";
 }
 
-/** The same for a restore, which also brings back the stream's settings and consumers. Pure. */
+/** {@link momentWarnings}, plus warnings about earlier losses, the configuration and the consumers. Pure. */
 export function restoreWarnings(state: StreamState, reader: StreamReader): readonly string[] {
   const { entry, until } = state;
   const [beforeLoss] = entry.beforeLosses ?? [];
@@ -115,7 +119,7 @@ export function restoreWarnings(state: StreamState, reader: StreamReader): reado
 }
 
 /** "3 messages may be missing (sequences 4, 8 to 9)". */
-function named(sequences: SequenceRanges, what: string): string {
+function describeSequences(sequences: SequenceRanges, what: string): string {
   const runs: string[] = [];
   for (const [first, last] of sequences) {
     if (runs.push(first === last ? `${first}` : `${first} to ${last}`) === maxRuns) break;

@@ -2,21 +2,21 @@ import type { Repository } from "../repository/repository.ts";
 import type { Segment } from "../repository/snapshots/stream-record.ts";
 
 /** A search goes back and forth between two neighbours, and compares with an end of the stream. */
-const kept = 4;
+const maxCachedSegments = 4;
 
-/** The newest last. They are shared by all streams, so that thousands of streams need no more memory than one. */
-const probed = new WeakMap<Repository, Map<string, Uint8Array>>();
+/** An LRU cache, newest last. All streams share it, so that thousands of streams need no more memory than one. */
+const caches = new WeakMap<Repository, Map<string, Uint8Array>>();
 
-/** Reads segments one at a time, and keeps the last few for the next probe. Throws the repository's read errors. */
+/** Reads segments one at a time, and keeps the last few for the next lookup. Throws the repository's read errors. */
 export async function* probeSegments(
   repository: Repository,
   segments: readonly Segment[],
 ): AsyncGenerator<readonly [Segment, Uint8Array]> {
   for (const segment of segments) {
     const key = `${segment.pack} ${segment.offset}`;
-    const entries = probed.get(repository)?.get(key) ?? (await repository.readPiece(segment));
-    const others = [...(probed.get(repository) ?? [])].filter(([one]) => one !== key);
-    probed.set(repository, new Map([...others, [key, entries] as const].slice(-kept)));
+    const entries = caches.get(repository)?.get(key) ?? (await repository.readPiece(segment));
+    const others = [...(caches.get(repository) ?? [])].filter(([cachedKey]) => cachedKey !== key);
+    caches.set(repository, new Map([...others, [key, entries] as const].slice(-maxCachedSegments)));
     yield [segment, entries];
   }
 }

@@ -23,16 +23,16 @@ export interface ReadEditedOptions
   readonly end?: (edited: EditedStream) => void;
 }
 
-/** New kernels cost more than the restore of a small stream. Those that a giant message has enlarged are not kept. */
+/** A pool of WebAssembly instances: creating one costs more than restoring a small stream. Oversized ones are dropped. */
 const spareKernels: Kernels[] = [];
-const keptBytes = 48 * 1024 * 1024;
+const maxPooledBytes = 48 * 1024 * 1024;
 
 /** Kernels for one reading. They are reset when it ends. */
 export function borrowKernels(): { readonly kernels: Kernels } & Disposable {
   const kernels = spareKernels.pop() ?? Kernels.create();
   const giveBack = (): void => {
     kernels.reset();
-    if (kernels.memoryBytes <= keptBytes) spareKernels.push(kernels);
+    if (kernels.memoryBytes <= maxPooledBytes) spareKernels.push(kernels);
   };
   return { kernels, [Symbol.dispose]: giveBack };
 }

@@ -60,8 +60,8 @@ export class RepositorySource implements BackupSource {
   readonly state: StreamState;
   readonly #onLost: OnLost;
   readonly #latest: Latest;
-  /** The first sequence of each loss that was reported. */
-  readonly #lost: number[] = [];
+  /** The first sequence of each damaged range that was reported. */
+  readonly #reportedStarts: number[] = [];
   #unreadable = new SequenceRanges();
   #opened: StreamReader | undefined;
 
@@ -81,7 +81,8 @@ export class RepositorySource implements BackupSource {
   }
 
   get whole(): BackupSource["whole"] {
-    const isPart = this.hasLostMessages || this.state.seenUntil !== undefined || this.firstSequence > 0;
+    const isCutFromLaterBackup = this.state.seenUntil !== undefined;
+    const isPart = this.hasLostMessages || isCutFromLaterBackup || this.firstSequence > 0;
     return isPart ? undefined : this.state.entry;
   }
 
@@ -97,10 +98,10 @@ export class RepositorySource implements BackupSource {
 
   /** Whether a reading has left out damaged messages. */
   get hasLostMessages(): boolean {
-    return this.#lost.length > 0;
+    return this.#reportedStarts.length > 0;
   }
 
-  /** How many those are. */
+  /** How many damaged messages were left out. */
   async countLostMessages(): Promise<number> {
     return this.hasLostMessages ? (await this.#open()).record.live.intersection(this.#unreadable).count : 0;
   }
@@ -125,7 +126,7 @@ export class RepositorySource implements BackupSource {
       last_ts: live.count > 0 ? (this.state.until?.toISOString() ?? state.last_ts) : null,
     };
     const consumers = (await this.consumers()).map(consumerFacts);
-    const atFloors = rolledBack(await consumersWithStartFloors(reader));
+    const redelivering = consumersBehind(await consumersWithStartFloors(reader));
     // A run may describe thousands of streams before it reads one. A small record is quickly read again.
     if (!this.state.until && record.segments.length <= 1) await this.close();
     return {
@@ -139,7 +140,7 @@ export class RepositorySource implements BackupSource {
       tail,
       warnings: restoreWarnings(this.state, reader),
       lastDelivered: new Map(record.consumers.map(({ name, delivered }) => [name, delivered.stream_seq])),
-      inexact: [...consumersOfMoment(this.state, reader), ...atFloors, ...skipping(reader)],
+      inexact: [...consumersOfMoment(this.state, reader), ...redelivering, ...consumersAhead(reader)],
     };
   }
 
@@ -202,8 +203,8 @@ export class RepositorySource implements BackupSource {
       });
     }
     this.#unreadable = this.#unreadable.union(SequenceRanges.from(lost.messages > 0 ? [[first, last]] : []));
-    if (this.#lost.includes(first)) return;
-    this.#lost.push(first);
+    if (this.#reportedStarts.includes(first)) return;
+    this.#reportedStarts.push(first);
     this.#onLost(lost);
   }
 }
@@ -214,23 +215,23 @@ export class RepositorySource implements BackupSource {
  */
 function lastBeforeIn({ record, segments }: StreamReader, live: SequenceRanges): (time: bigint) => number {
   const { first_ts, last_ts, last_seq } = record.state;
-  // Times in ms, each with a sequence that is no younger.
-  const marks = segments.flatMap(slicesOf).map(({ time, first }) => [time + 999, first]);
-  marks.push([Date.parse(first_ts), record.live.first]);
-  if (live.last <= last_seq) marks.push([Date.parse(last_ts), live.last]);
-  return lastOlder(marks);
+  // Pairs of a time in ms and a sequence that was stored by then. Slice times are rounded down to seconds, hence the 999.
+  const timedSequences = segments.flatMap(slicesOf).map(({ time, first }) => [time + 999, first]);
+  timedSequences.push([Date.parse(first_ts), record.live.first]);
+  if (live.last <= last_seq) timedSequences.push([Date.parse(last_ts), live.last]);
+  return lastOlder(timedSequences);
 }
 
 const lastOlder =
-  (marks: readonly (readonly number[])[]) =>
+  (timedSequences: readonly (readonly number[])[]) =>
   (time: bigint): number =>
-    marks.reduce(
+    timedSequences.reduce(
       (last, [at = 0, sequence = 0]) => (at < Number(time / 1_000_000n) ? Math.max(last, sequence) : last),
       0,
     );
 
 /** Consumers whose unacknowledged messages the server did not name. */
-const rolledBack = (consumers: readonly StoredConsumer[]): readonly ConsumerOutcome[] =>
+const consumersBehind = (consumers: readonly StoredConsumer[]): readonly ConsumerOutcome[] =>
   consumers
     .filter(({ exactState }) => exactState === undefined)
     .flatMap((consumer) =>
@@ -244,7 +245,7 @@ function redeliveryNotes(consumer: StoredConsumer): string[] {
 }
 
 /** Consumers that had skipped messages, because they were ahead of the stream. A restore does not put them back. */
-const skipping = ({ record: { former = [] } }: StreamReader): readonly ConsumerOutcome[] =>
+const consumersAhead = ({ record: { former = [] } }: StreamReader): readonly ConsumerOutcome[] =>
   former
     .filter(({ cause }) => cause === "ahead")
     .map(({ name, position }) => ({

@@ -22,7 +22,7 @@ export interface StreamSelection extends Moment {
   readonly onGone?: ((entries: readonly StreamEntry[]) => void) | undefined;
   /** "All streams" and patterns include those that are gone, until somebody releases them. It is the default of `withSafety`. */
   readonly withGone?: boolean | undefined;
-  /** Gets the streams that "all streams" or a pattern leaves out, because their backups have expired. Without it, that is an error. */
+  /** Gets the streams that "all streams" or a pattern leaves out, because their backups have expired. Default: throw. */
   readonly onExpired?: ((streams: readonly StreamName[]) => void) | undefined;
   /** The command that the hint of BACKUP_EXPIRED suggests. Default: `relight ls`. */
   readonly backupCommand?: BackupCommand | undefined;
@@ -36,7 +36,7 @@ export interface StreamMatches {
   readonly names: readonly string[];
 }
 
-/** A similar name would be a dangerous suggestion here: it is that of another tenant. */
+/** Throws if the stream was deleted as expected. The usual "did you mean" could suggest another tenant's stream. */
 async function refuseExpectedDeletion(repository: Repository, name: string): Promise<void> {
   const releases = await readReleases(repository);
   if (!releases.some((release) => release.isExpectedDeletion && matchesStreamName(release, name))) return;
@@ -80,6 +80,7 @@ export async function matchStreams(
     await throwNotFound(repository, name, available, { ...moment, withSafety });
   }
   const isSelected = (entry: ExpiredEntry, includesGone = false): boolean => {
+    // A deleted stream can always be selected by its exact name.
     const isIncluded = includesGone || entry.vanishedAt === null;
     if (names.length === 0) return isIncluded;
     return names.some((name) => matchesStreamName(entry, name) && (isIncluded || !isPattern(name)));
@@ -116,6 +117,7 @@ async function throwNotFound(
   });
 }
 
+/** A wildcard that only stands for the account's JetStream domain does not make a name a pattern. */
 export const isPattern = (name: string): boolean => name.replace("@*/", "/").includes("*");
 
 /** The rest of a selection can do without expired streams, unless one was named or nothing is left. */
@@ -158,6 +160,7 @@ export async function selectStreams(
   return matches.states;
 }
 
+/** Picks one account for each stream name, or one for all streams if no names were typed. Throws USAGE. */
 function inOneAccount<Match extends { readonly entry: StreamName }>(
   matches: readonly Match[],
   typed: readonly string[],

@@ -1,3 +1,5 @@
+// A consumer that starts in the middle of a stream can report an "unset" ack floor of 0 until its first message is
+// acknowledged. Restored with that floor, it would receive the messages from before its start.
 import { isRelightError } from "../errors.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { effectiveFloor, encodeConsumerState } from "../formats/filestore/consumer-state.ts";

@@ -31,6 +31,7 @@ export interface ReadStreamOptions extends ReadOptions {
 let scanner: SegmentReader | undefined;
 const sharedScanner = (): SegmentReader => (scanner ??= new SegmentReader());
 
+/** What one backup contributes: its segments, and the sequences in them that count (`live`). */
 interface Part {
   readonly segments: readonly Segment[];
   readonly live: SequenceRanges;
@@ -51,6 +52,9 @@ export interface LostMessages {
  * Reads the messages that a stream had at one point in time. For a time between two backups, it combines two parts: the
  * earlier backup, and the messages of the later one up to that time. It then replays the stream's limits, to remove
  * what those messages had evicted.
+ *
+ * Either backup may be a "followed" state, from the log of continuous backup. Opening a reader can require a scan of the
+ * messages, for which the static methods create temporary readers.
  */
 export class StreamReader {
   readonly record: StreamRecord;
@@ -62,9 +66,10 @@ export class StreamReader {
   unread = new SequenceRanges();
   readonly #repository: Repository;
   readonly #parts: readonly Part[];
+  /** Messages after this time are left out; in nanoseconds. */
   readonly #until: bigint | undefined;
 
-  private constructor(repository: Repository, record: StreamRecord, parts: readonly Part[], until: Date | undefined) {
+  private constructor(repository: Repository, record: StreamRecord, parts: readonly Part[], until?: Date) {
     this.record = record;
     this.#repository = repository;
     this.#parts = parts;
@@ -76,7 +81,10 @@ export class StreamReader {
     return await StreamReader.#open(repository, state, await StreamReader.#readRecord(repository, state.entry));
   }
 
-  /** Like `open`, but it applies `coveredAcksOnly`: consumers may be earlier, and a queue may have finished messages. */
+  /**
+   * Like `open`, but applies `coveredAcksOnly`. An acknowledgement is "covered" once the log must also have the result that
+   * the worker published for it. Later ones are undone: consumers move back, and a queue gets those messages again.
+   */
   static async openToRestore(repository: Repository, state: StreamState): Promise<StreamReader> {
     const record = await StreamReader.#readRecord(repository, state.entry);
     const covered = state.coveredAcksOnly && record.followed?.covered;
@@ -84,12 +92,7 @@ export class StreamReader {
     const { config } = record;
     let { live } = record;
     if (removesAcknowledged(config)) {
-      const all = new StreamReader(
-        repository,
-        record,
-        [{ ...record, ...covered, place: state.entry.record }],
-        undefined,
-      );
+      const all = new StreamReader(repository, record, [{ ...record, ...covered, place: state.entry.record }]);
       // New messages may have taken the place of finished ones, and a server would not accept both.
       const added = covered.live.intersection(record.followed?.came ?? live);
       live = await all.#withinLimits({ config, live: covered.live, added, gone: covered.live.difference(live) });
@@ -118,7 +121,7 @@ export class StreamReader {
     if (until === undefined || record.config.allow_atomic !== true) return reader;
     try {
       const { live } = await reader.#inWholeBatches();
-      return new StreamReader(repository, record, [{ ...part, live }], undefined);
+      return new StreamReader(repository, record, [{ ...part, live }]);
     } catch (error) {
       // Reading the messages reports the damage, and can continue after it.
       if (isDamage(error)) return reader;
@@ -154,11 +157,11 @@ export class StreamReader {
     ];
 
     // A second replay up to the later state tells evictions, whose time is known, from deletions, whose time is not.
-    const unbounded = new StreamReader(repository, record, [older, newer], undefined);
+    const unbounded = new StreamReader(repository, record, [older, newer]);
     const notEvicted = later.followed
       ? await unbounded.#withinLimits({ config, added: stored, live: everStored, gone })
       : everStored;
-    const reader = new StreamReader(repository, { ...record, config }, parts, undefined);
+    const reader = new StreamReader(repository, { ...record, config }, parts);
     reader.between = betweenRecords(record, later, {
       live,
       last: all.last,
@@ -169,6 +172,7 @@ export class StreamReader {
     return reader;
   }
 
+  /** Narrows a record to the messages that a purge can have removed: those that match its subjects and did not survive. */
   static async #withOnlyPurged(
     repository: Repository,
     state: StreamState,
@@ -179,7 +183,7 @@ export class StreamReader {
       ? record.live.difference(SequenceRanges.fromBytes(Buffer.from(survivors, "base64")))
       : record.live;
     if (!subjects) return { ...record, live: gone };
-    const reader = new StreamReader(repository, record, [{ ...record, place: state.entry.record }], undefined);
+    const reader = new StreamReader(repository, record, [{ ...record, place: state.entry.record }]);
     const live = new SequenceRanges();
     const take = ({ rows, count }: EntryBatch): void => {
       for (let row = 0; row < count; row++) live.append(rows.sequence[row] as number);
@@ -191,7 +195,7 @@ export class StreamReader {
   /** The sequences of the moment, without an atomic batch that was being stored just then. `cut`: where that begins. */
   async #inWholeBatches(): Promise<{ readonly live: SequenceRanges; readonly cut?: number | undefined }> {
     const live = await this.sequences();
-    const unbounded = new StreamReader(this.#repository, this.record, this.#parts, undefined);
+    const unbounded = new StreamReader(this.#repository, this.record, this.#parts);
     const cut = await batchCutAfter((take, options) => unbounded.#read(sharedScanner(), take, options), live.last);
     return { live: cut === undefined ? live : live.upTo(cut - 1), cut };
   }
@@ -201,7 +205,8 @@ export class StreamReader {
     const record = await repository.readRecord(entry.record);
     const { config, live, exactThrough } = record;
     if (exactThrough === undefined) return record;
-    const reader = new StreamReader(repository, record, [{ ...record, place: entry.record }], undefined);
+    // `live` is exact up to that sequence. Later messages may have replaced any value, so replay the limits for them.
+    const reader = new StreamReader(repository, record, [{ ...record, place: entry.record }]);
     return {
       ...record,
       live: await reader.#withinLimits({ config, live, added: live.above(exactThrough), gone: live }),
@@ -263,6 +268,7 @@ export class StreamReader {
       const isWanted = ({ first, last }: Segment): boolean =>
         last >= firstSequence && first <= lastSequence && live.countUpTo(last) > live.countUpTo(first - 1);
       let wanted = part.segments.filter(isWanted);
+      // A retry loop. After an error, reading resumes at the segments' new location, or after the damaged segment.
       for (let next = 0; next < wanted.length; ) {
         try {
           const rest = wanted.slice(next);
@@ -283,7 +289,8 @@ export class StreamReader {
             yield;
           }
         } catch (error) {
-          const moved = isRelightError(error, "OBJECT_MISSING") && (await this.#moved(part, wanted.slice(next)));
+          const moved =
+            isRelightError(error, "OBJECT_MISSING") && (await this.#findMovedSegments(part, wanted.slice(next)));
           if (moved) {
             wanted = moved.filter(isWanted);
             next = 0;
@@ -299,7 +306,7 @@ export class StreamReader {
   }
 
   /** Where these segments are now, if the log was merged during the reading. */
-  async #moved({ place }: Part, rest: readonly Segment[]): Promise<readonly Segment[] | undefined> {
+  async #findMovedSegments({ place }: Part, rest: readonly Segment[]): Promise<readonly Segment[] | undefined> {
     const first = rest[0];
     const last = rest.at(-1);
     if (!place.followed || !first || !last) return undefined;

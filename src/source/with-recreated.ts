@@ -13,23 +13,24 @@ const concurrency = 16;
  * repository's read errors.
  */
 export async function withRecreated(repository: Repository, states: States): Promise<States> {
-  const found = new Map(states);
+  const corrected = new Map(states);
   await inParallel([...states], concurrency, async ([key, { entry, next, until, warnings }]) => {
-    // A followed state continues a backup, so it is of no new stream.
+    // A state from the continuous backup log (`followed`) continues a backup, so it cannot be of a recreated stream.
     if (!next || !until || next.record.followed) return;
     try {
       const later = await repository.readRecord(next.record);
       const createdMs = Date.parse(later.created);
-      if (later.before.length === 0 || createdMs > until.getTime()) return;
+      const hasPredecessor = later.before.length > 0;
+      if (!hasPredecessor || createdMs > until.getTime()) return;
       const earlier = await repository.readRecord(entry.record);
       // Older servers change the time of creation at a restart, so the messages must differ too.
       if (createdMs <= Date.parse(seenAt(earlier)) || !isOtherBranch(earlier, later)) return;
-      found.set(key, { entry: next, until, seenUntil: new Date(seenAt(later)).toISOString(), warnings });
+      corrected.set(key, { entry: next, until, seenUntil: new Date(seenAt(later)).toISOString(), warnings });
     } catch (error) {
       ignoreUnreadableBase(error);
     }
   });
-  return found;
+  return corrected;
 }
 
 const seenAt = ({ takenAt, serverTime = takenAt }: StreamRecord): string => serverTime;

@@ -60,32 +60,41 @@ async function applyRestores(
   const skewMs = Math.abs(aheadMsOf(record)) > noticedMs ? aheadMsOf(record) : 0;
   const toServerMs = (time: string): number => Date.parse(time) - skewMs;
   const isBefore = (restore: RestoreRecord): boolean => toServerMs(restore.at) <= at.getTime();
-  const last = until ? restores.findLast(isBefore) : undefined;
+  const lastRestore = until ? restores.findLast(isBefore) : undefined;
   const next = restores.find((restore) => !isBefore(restore));
-  const sinceMs = Math.max(seenUntil ? 0 : toServerMs(entry.takenAt), last ? toServerMs(last.at) : 0);
-  const around = { restored: last?.after, nextRestore: next && { at: next.at, sinceMs } };
-  if (!last) return { ...state, ...around };
-  if (!seenUntil && !hasGoneBack(last, state, record)) {
-    const warnings = [...(state.warnings ?? []), ...leftOutWarnings(last, state, record)];
-    return { ...state, ...around, warnings };
+  const hasOnlyLaterBackup = Boolean(seenUntil);
+  // The next restore may add messages with old timestamps. Those after `sinceMs` were published to the stream itself.
+  const sinceMs = Math.max(
+    hasOnlyLaterBackup ? 0 : toServerMs(entry.takenAt),
+    lastRestore ? toServerMs(lastRestore.at) : 0,
+  );
+  const adjacentRestores = { restored: lastRestore?.after, nextRestore: next && { at: next.at, sinceMs } };
+  if (!lastRestore) return { ...state, ...adjacentRestores };
+  if (!hasOnlyLaterBackup && !hasGoneBack(lastRestore, state, record)) {
+    const warnings = [...(state.warnings ?? []), ...leftOutWarnings(lastRestore, state, record)];
+    return { ...state, ...adjacentRestores, warnings };
   }
 
-  const { after } = last;
-  const restoredState = isFromOtherStream(last) ? undefined : await findRestoredState(repository, last, stateAt);
-  if (seenUntil) return { ...state, ...around, restoredFrom: restoredState };
+  const { after } = lastRestore;
+  const restoredState = isFromOtherStream(lastRestore)
+    ? undefined
+    : await findRestoredState(repository, lastRestore, stateAt);
+  // A backup from after the restore already reflects it. One from before must give way to the state that was restored.
+  if (hasOnlyLaterBackup) return { ...state, ...adjacentRestores, restoredFrom: restoredState };
   const what = restoredState
     ? "the same backup as that restore. Messages that the restore skipped are included, and later messages are missing"
     : "the state before that restore instead of the state at the specified time";
-  const warning = `the stream was not backed up after a restore replaced it with ${countText(after.messages, "message")} at ${timeText(last.at)}. Using ${what}`;
+  const warning = `the stream was not backed up after a restore replaced it with ${countText(after.messages, "message")} at ${timeText(lastRestore.at)}. Using ${what}`;
   const chosen = restoredState ?? state;
-  return { ...chosen, ...around, hasGoneBack: true, warnings: [...(chosen.warnings ?? []), warning] };
+  return { ...chosen, ...adjacentRestores, hasGoneBack: true, warnings: [...(chosen.warnings ?? []), warning] };
 }
 
 /** The backup after which restores matter. If the state is the first backup after a restore, that is the one before. */
 async function findBaseline(repository: Repository, { entry, seenUntil }: StreamState): Promise<StreamEntry> {
-  const record = seenUntil ? await repository.readRecord(entry.record).catch(ignoreUnreadableBase) : undefined;
-  const [{ restoredAt, takenAt = entry.takenAt } = {}] = record?.before ?? [];
-  return restoredAt ? { ...entry, takenAt } : entry;
+  if (!seenUntil) return entry;
+  const record = await repository.readRecord(entry.record).catch(ignoreUnreadableBase);
+  const previous = record?.before[0];
+  return previous?.restoredAt ? { ...entry, takenAt: previous.takenAt } : entry;
 }
 
 /** The state that a restore was made from. A restore to a time names only the backup before that time. */
@@ -98,6 +107,7 @@ async function findRestoredState(
   const named = backups.length === 1 ? await stateAt(Date.parse(backups[0] ?? "")) : undefined;
   const record = named && (await repository.readRecord(named.entry.record).catch(ignoreUnreadableBase));
   const isWhole = record && (Date.parse(record.state.last_ts) >= lastMs || record.through === after.lastSequence);
+  // If the restored stream went beyond the named backup, use the time just after its last message.
   return isWhole ? named : await stateAt(lastMs + 1);
 }
 

@@ -1,8 +1,12 @@
 // A merge blocks a live stream, saves it, deletes it, and recreates it with the lost messages added. Its notes are a
 // write-ahead log in the repository, from which any host can finish an interrupted merge.
 //
-// A merge is finished once a restore of its stream is recorded. It is "repaired" if a regular backup has instead seen the
-// stream accept messages again, as after a manual fix. Otherwise it is unfinished.
+// A noted merge is in the first of these states that applies:
+// - Finished: a restore of its stream was recorded after the merge began. The note is ignored.
+// - Repaired: a regular backup has since seen the stream "open" (accepting messages), as after a manual fix. Two kinds of
+//   note are excepted, because they are still needed: that of a completely merged queue, and that of a stream whose
+//   mirror or sourcing stream is in a merge and has not been seen open.
+// - Unfinished: the stream may still be blocked or deleted.
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
@@ -17,7 +21,7 @@ import type { ConsumerMoves } from "./consumer-move.ts";
 import { OpenInBackups } from "./open-in-backups.ts";
 import type { RestoreRecord } from "./restore-records.ts";
 
-/** A backup that a merge reads, in its stored form. */
+/** A backup that a merge reads: the stored form of a `StreamState`. This file only passes it through. */
 export interface NotedState {
   readonly entry: StreamEntry;
   readonly next?: StreamEntry | undefined;
@@ -32,7 +36,7 @@ export interface NotedState {
 export interface MergeNote {
   readonly account: string;
   readonly stream: string;
-  /** RFC 3339. */
+  /** When the merge began; RFC 3339. */
   readonly since: string;
   /** The final configuration of the merged stream. */
   readonly config: StreamConfig;
@@ -40,20 +44,21 @@ export interface MergeNote {
   readonly consumers?: readonly string[] | undefined;
   /** Consumers are rewound, so that they receive all messages in order. */
   readonly keepOrder?: boolean | undefined;
+  /** The consumers that the merge resets to earlier positions. */
   readonly moved?: ConsumerMoves | undefined;
   /** The backups to merge, oldest first. */
   readonly backups: readonly NotedState[];
   /** The safety backups of the live stream, taken before each deletion, oldest first. */
   readonly saved: readonly StreamEntry[];
-  /** The creation time of the merged stream, once that is complete. */
+  /** The creation time of the merged stream, once it has all its messages. That alone does not finish the merge. */
   readonly complete?: string | undefined;
 }
 
-/** One report has the notes of several streams. */
+/** A stored object with the notes of several streams. Reports are immutable, so each update of a note is a new report. */
 export interface MergeReport {
   readonly name: string;
   readonly merges: readonly MergeNote[];
-  /** Never stored. "ACCOUNT/STREAM" of the streams that an ordinary backup has seen open since. */
+  /** Never stored. "ACCOUNT/STREAM" of the streams that a regular backup has seen open after this report. */
   readonly seenOpen?: ReadonlySet<string> | undefined;
 }
 
@@ -66,7 +71,10 @@ export async function writeMergeNotes(repository: Reports, merges: readonly Merg
   return { name: (await writeReport(repository, kind, { merges })).name, merges };
 }
 
-/** Oldest first. A run deletes its reports when it ends, if it may. Throws the repository's read errors. */
+/**
+ * Returns the reports, oldest first. They can include finished merges, because a run may lack the permission to delete its
+ * reports. `listed`: an existing listing of all reports. Throws the repository's read errors.
+ */
 export async function readMergeReports(
   repository: Catalogue,
   listed?: readonly ReportName[],
@@ -77,7 +85,7 @@ export async function readMergeReports(
     try {
       reports.push({ ...((await readReport(repository, { name })) as MergeReport), name, time });
     } catch (error) {
-      // The snapshots still have all that the note named.
+      // Skipping an unreadable report loses no messages: the backups that it names are also in snapshots.
       if (!isUnreadable(error)) throw error;
     }
   }
@@ -89,27 +97,31 @@ export async function readMergeReports(
   return await Array.fromAsync(reports, async ({ name, time, merges }): Promise<MergeReport> => {
     const seenOpen = new Set<string>();
     for (const note of merges) {
-      const writtenAt = newestTime([time.toISOString(), ...note.saved.map(({ takenAt }) => takenAt)]);
-      // A later merge may have blocked the stream again, so the last backup before that one counts too.
-      const laterMergeStarts = (notesByStream.get(keyOf(note)) ?? []).flatMap(({ since }) =>
-        since > writtenAt ? since : [],
-      );
-      if (await backups.wasOpenAfter(keyOf(note), writtenAt, laterMergeStarts)) seenOpen.add(keyOf(note));
+      const key = keyOf(note);
+      const lastActiveAt = lastActivityTime(note, time);
+      // The stream may have been repaired and then blocked by another merge. Only a backup between the two shows that.
+      const mergeStarts = (notesByStream.get(key) ?? []).map(({ since }) => since);
+      const laterMergeStarts = mergeStarts.filter((start) => start > lastActiveAt);
+      if (await backups.wasOpenAfter(key, lastActiveAt, laterMergeStarts)) seenOpen.add(key);
     }
     return { name, merges, seenOpen };
   });
 }
 
 /**
- * The merges that have to be finished, by "ACCOUNT/STREAM". A merge ends with the record of a restore, or when a backup
- * sees its stream open. Pure.
+ * When the merge was last known to be running. Only a later backup can show a repair. The merge's own safety backups must
+ * not count as later, even if a store that rounds its time down has dated the report before them.
  */
+const lastActivityTime = ({ saved }: MergeNote, reportTime: Date): string =>
+  newestTime([reportTime.toISOString(), ...saved.map(({ takenAt }) => takenAt)]);
+
+/** The merges that are neither finished nor repaired, by "ACCOUNT/STREAM". Pure. */
 export const unfinishedMerges = (
   reports: readonly MergeReport[],
   restores: readonly RestoreRecord[],
 ): ReadonlyMap<string, MergeNote> => combineByStream(classifyNotes(reports, restores).unfinished);
 
-/** The merges that a repair has ended. Their backups and saved streams are older backups like any others. Pure. */
+/** The repaired merges, by "ACCOUNT/STREAM". They are not resumed, but the next undo still reads their backups. Pure. */
 export const repairedMerges = (
   reports: readonly MergeReport[],
   restores: readonly RestoreRecord[],
@@ -125,7 +137,7 @@ export async function isMergeRepaired(
   live: StreamInfo | undefined,
 ): Promise<boolean> {
   if (!live || complete !== undefined || holderOf(live).kind !== "open") return false;
-  // A merge deletes a stream only after it has noted it as saved.
+  // Each deletion follows a noted safety backup. If all of those are of the live stream, it was never deleted.
   for (const { record } of saved) {
     const savedStream = await repository.readRecord(record).catch(unlessUnreadable);
     if (savedStream?.created !== live.created) return false;
@@ -133,15 +145,16 @@ export async function isMergeRepaired(
   return true;
 }
 
-/** Leaves out finished merges: those that began before the last recorded restore of their stream. */
+/** Applies the rules at the top of this file. Finished merges are left out. */
 function classifyNotes(
   reports: readonly MergeReport[],
   restores: readonly RestoreRecord[],
 ): Readonly<Record<"unfinished" | "repaired", readonly MergeNote[]>> {
   const lastRestoredAt = new Map(restores.map((restore) => [keyOf(restore), restore.at]));
+  const isFinished = (note: MergeNote): boolean => (lastRestoredAt.get(keyOf(note)) ?? "") >= note.since;
   const notes = reports
     .flatMap(({ merges, seenOpen }) => merges.map((note) => ({ note, wasOpen: seenOpen?.has(keyOf(note)) })))
-    .filter(({ note }) => (lastRestoredAt.get(keyOf(note)) ?? "") < note.since);
+    .filter(({ note }) => !isFinished(note));
   // An unfinished mirror or sourcing stream needs the note of its origin, to know how the sequences were renumbered.
   const neededOrigins = new Set(notes.flatMap(({ note, wasOpen }) => (wasOpen ? [] : originNames(note.config))));
   // A queue deletes consumed messages, so only its note shows that the lost ones were already restored.

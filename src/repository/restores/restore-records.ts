@@ -95,7 +95,7 @@ export interface RestoredStream {
   /** The lost messages that the stream has under new sequences. No later merge may bring them back again. */
   readonly appended?: readonly Appended[] | undefined;
   /**
-   * A merge has raised the sequences from `first` to `last` by so much, for messages from `since` on (nanoseconds since
+   * A merge has raised the sequences from `first` to `last` by `by`, for messages from `since` on (nanoseconds since
    * 1970). Copies in other accounts are merged later, and need to know.
    */
   readonly renumbered?:
@@ -269,6 +269,7 @@ export const onlyPublishes = ({ action }: { readonly action: string }): boolean 
 export function isMadeBy(restore: RestoreRecord, created: string, replaced: string): boolean {
   const createdMs = Date.parse(created);
   if (createdMs === Date.parse(restore.after.created)) return true;
+  // Otherwise accept any stream that already existed when the restore was recorded, except the one that it replaced.
   return !onlyPublishes(restore) && createdMs <= Date.parse(restore.at) && createdMs !== Date.parse(replaced);
 }
 
@@ -286,7 +287,7 @@ const createsStream = ({ action }: RestoreRecord): boolean => action === "create
  */
 export function isSuperseded(restores: readonly RestoreRecord[], takenAt: string): boolean {
   const current = inEffect(restores);
-  // A restore from a directory names no backups.
+  // A restore from a directory names no backups, so the losses that it closed show which ones it included.
   const includesLastBackup = ({ backups, undoes }: RestoreRecord): boolean =>
     (backups.length > 0 ? backups : undoes).some((time) => time >= takenAt);
   return current.some(createsStream) && !current.some(includesLastBackup);

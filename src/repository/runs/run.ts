@@ -34,6 +34,7 @@ interface RunStart {
   readonly time: RunTime;
   readonly checkpoints: RunCheckpoints;
   readonly lastEntries: ReadonlyMap<string, StreamEntry>;
+  /** Partial backups from the checkpoints of other runs. */
   readonly parts: ReadonlyMap<string, StreamRecord>;
   readonly packs: UsablePacks;
   readonly sampleStart: string;
@@ -138,6 +139,7 @@ export class Run implements AsyncDisposable {
       latest: committedPacks,
     });
     const resumableBackups = resumable.flatMap(({ entries, parts }) => [...entries, ...parts]);
+    // A pack can exist and still be useless, if a prune has trimmed the needed pieces out of it.
     const trimmedAway = await findTrimmedAway(repository, resumableBackups, shard);
 
     const inherited = inheritedProgress(resumable, committed, { packs, trimmedAway });
@@ -287,7 +289,7 @@ export class Run implements AsyncDisposable {
     return await usablePacks(this.#repository, packs, { now, from: this.#sampleStart, shard: this.shard });
   }
 
-  /** If true, prunes trim unused pieces out of packs, so the run need not repack a stream to free them. */
+  /** If true, prunes trim unused pieces out of packs, so the run need not rewrite a stream to free the space. */
   get hasPerStreamRetention(): boolean {
     return this.#repository.timeline?.expiry.isPerStream ?? false;
   }

@@ -16,26 +16,29 @@ export function reuse(built: Uint8Array): void {
   if (built.buffer instanceof SharedArrayBuffer) spares.give(new Uint8Array(built.buffer));
 }
 
-/** Builds the entries of one segment at a time, in the same memory as their messages. */
+/**
+ * A growing buffer in WebAssembly memory, in which one segment at a time is encoded. A "row" describes a decoded message
+ * in that memory, and an "entry" is its encoded form.
+ */
 export class BuildArea {
   readonly #kernels: Kernels;
-  #at: number;
+  #address: number;
   #capacity = 256 * 1024;
   #used = 0;
 
   constructor(kernels: Kernels) {
     this.#kernels = kernels;
-    this.#at = kernels.allocate(this.#capacity);
+    this.#address = kernels.allocate(this.#capacity);
   }
 
   /** Appends entries of the rows `from` to `to`; returns their bytes. */
   build(rows: EntryRows, from: number, to: number): number {
     const before = this.#used;
     for (let row = from; row < to; ) {
-      this.#make(entryRowBytes(rows, row) + headBytes);
-      const area = { out: this.#at + this.#used, outEnd: this.#at + this.#capacity };
+      this.#reserve(entryRowBytes(rows, row) + headBytes);
+      const area = { out: this.#address + this.#used, outEnd: this.#address + this.#capacity };
       const built = this.#kernels.buildEntries(rows, row, to, area);
-      this.#used = built.next - this.#at;
+      this.#used = built.next - this.#address;
       row += built.count;
     }
     return this.#used - before;
@@ -43,10 +46,10 @@ export class BuildArea {
 
   /** Returns the entries and empties the area. Pass the result to {@link reuse} when you are done with it. */
   take(): Uint8Array {
-    const built = this.#kernels.bytes.subarray(this.#at, this.#at + this.#used);
+    const built = this.#kernels.bytes.subarray(this.#address, this.#address + this.#used);
     this.#used = 0;
     if (built.length < sharedBytes) return built.slice();
-    // The compressed data overwrites the content.
+    // The segment is later compressed in place, so the buffer must fit the worst-case compressed size.
     const copy = spares.take(2 ** Math.ceil(Math.log2(compressBound(built)))).subarray(0, built.length);
     copyBytes(built, copy);
     return copy;
@@ -54,16 +57,16 @@ export class BuildArea {
 
   /** Like `take`, but the result is valid only until the kernels' memory is used again. */
   takeView(): Uint8Array {
-    const built = this.#kernels.bytes.subarray(this.#at, this.#at + this.#used);
+    const built = this.#kernels.bytes.subarray(this.#address, this.#address + this.#used);
     this.#used = 0;
     return built;
   }
 
-  #make(room: number): void {
-    const wanted = this.#used + room;
+  #reserve(extraBytes: number): void {
+    const wanted = this.#used + extraBytes;
     if (wanted <= this.#capacity) return;
     const capacity = Math.max(wanted, 2 * this.#capacity);
-    this.#at = this.#kernels.enlarge(this.#at, this.#capacity, capacity);
+    this.#address = this.#kernels.enlarge(this.#address, this.#capacity, capacity);
     this.#capacity = capacity;
   }
 }

@@ -1,3 +1,8 @@
+// Consumer info has only counters and the ack floor, up to which all messages are acknowledged. The "exact state" also
+// lists the pending messages, but not every backup can get it. A backup without one "carries" an earlier one forward, so
+// that a restore does not redeliver everything above the floor.
+//
+// Each position has two numbers: `stream` is a stream sequence, and `consumer` counts deliveries.
 import {
   type ConsumerState,
   decodeConsumerState,

@@ -21,7 +21,7 @@ export interface SnapshotName {
 }
 
 export interface WantedSnapshots {
-  /** The list may begin later, to save requests. It has at least the `newestRuns` last snapshots. */
+  /** Allows a cheaper listing that omits old snapshots. It has at least the last `newestRuns`. */
   readonly newest?: boolean | undefined;
   /** With `newest`: about how many are wanted, if that is more. */
   readonly atLeast?: number | undefined;
@@ -33,13 +33,13 @@ export interface Move {
   readonly time: Date;
 }
 
-/** What tells the order of snapshots without the store's clock, and corrects their times. */
+/** Provides what is needed to order snapshots that a wrong clock has dated, and stores the corrected times. */
 export interface SnapshotOrder {
   /** When the repository was made. */
   readonly created: Date;
   /** As of the last listing of snapshots. */
   readonly corrections: TimeCorrections;
-  /** As of the last listing of snapshots. */
+  /** The backups that per-stream retention has removed, as of the last listing of snapshots. */
   readonly expiry: Pick<ExpiryReader, "isPerStream" | "backups" | "notes">;
   /** The snapshot as it was written. Undefined if it cannot be read. */
   stored(name: SnapshotName): Promise<Snapshot | undefined>;
@@ -54,7 +54,7 @@ export interface Catalogue {
   readonly store: Pick<Store, "list" | "listEnds" | "lookUp" | "delete" | "now" | "renewLocks" | "history" | "asOf">;
   /** The only way to delete a snapshot, a hold or a pack. src/architecture.test.ts lists who may use it. */
   readonly deleting: Pick<Store, "delete">;
-  /** The same site, with the snapshots that are set aside among the others. */
+  /** The same site, including the snapshots that are set aside: hidden, because other servers stored them as this site. */
   readonly withSetAside: Catalogue;
   /** Without it, the times of snapshots are never corrected. */
   readonly timeline?: SnapshotOrder;

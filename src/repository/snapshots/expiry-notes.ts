@@ -1,3 +1,5 @@
+// Snapshots are immutable, so per-stream retention removes a stream's backup from one by listing it in an "expiry note".
+// Older releases would ignore those notes, so a marker object locks them out of the site.
 import { randomBytes } from "node:crypto";
 import { isRelightError } from "../../errors.ts";
 import { withoutWithdrawn } from "../store/deletions.ts";
@@ -38,7 +40,8 @@ export class ExpiryReader {
   /** `listed`: a listing of `snapshots/` that has all notes. Throws the store's errors. */
   async refresh(listed: readonly StoredObject[]): Promise<void> {
     this.isPerStream = listed.some(({ name }) => name === perStreamMarker);
-    for (let attempt = 1, objects = listed; ; attempt++) {
+    let objects = listed;
+    for (let attempt = 1; ; attempt++) {
       try {
         return await this.#read(withoutWithdrawn(objects.filter(({ name }) => name.startsWith(expiryNotePrefix))));
       } catch (error) {
@@ -55,7 +58,8 @@ export class ExpiryReader {
       if (set) sets.set(name, set);
     }
     this.notes = objects.map(({ name }) => name);
-    if ([...sets.keys()].join() === [...this.#sets.keys()].join()) return;
+    const isUnchanged = [...sets.keys()].join() === [...this.#sets.keys()].join();
+    if (isUnchanged) return;
     this.#sets = sets;
     this.backups = new ExpiredBackups([...sets.values()]);
   }

@@ -53,9 +53,9 @@ export interface OlderBackup {
 interface StreamSearch {
   readonly stream: StreamName;
   readonly result: OlderBackup;
-  /** Snapshots after this only repeat a safety snapshot; in ms. */
+  /** In ms. It drops to the time of each skipped safety backup, because later snapshots only repeat that. */
   notAfter: number;
-  /** Snapshots before this had ended when the one that was found began; in ms. */
+  /** In ms. Undefined until a usable snapshot is found, and then the start of that snapshot's run. */
   notBefore: number | undefined;
 }
 
@@ -89,7 +89,8 @@ export async function findOlderBackups(
       const { stream, result } = search;
       const entry = entries.get(keyOf(stream));
       if (expired.has(keyOf(stream)) || isNotedExpired(catalogue, name, stream)) {
-        if (search.notBefore === undefined) result.expiredAt ??= name.time.toISOString();
+        const hasFoundSnapshot = search.notBefore !== undefined;
+        if (!hasFoundSnapshot) result.expiredAt ??= name.time.toISOString();
         continue;
       }
       if (!snapshot) continue;

@@ -15,7 +15,7 @@ export interface LastBackups {
   readonly entries: ReadonlyMap<string, StreamEntry>;
   /** The newest entry of each stream that a safety snapshot has saved since its last backup. */
   readonly saved: ReadonlyMap<string, StreamEntry>;
-  /** The ids of the snapshots with the last backups of those streams. The newest snapshots no longer list them. */
+  /** The ids of the snapshots with the last backups of the streams in `saved` and `expired`. */
   readonly holders: ReadonlySet<string>;
   /** The streams whose last backup has expired. `entries` has an older backup instead, if there is one. */
   readonly expired: ReadonlyMap<string, ExpiredEntry>;
@@ -32,7 +32,7 @@ export interface LastBackupSearch extends Pick<RunSearch, "until" | "isExact"> {
 interface ListedState {
   readonly entry: StreamEntry;
   readonly holder: string;
-  /** True if any snapshot flags the state. Release bd56c26f drops the flag when it repeats an entry. */
+  /** True if any snapshot flags the state. An early release (commit bd56c26f) drops the flag when it repeats an entry. */
   readonly isSafety: boolean;
 }
 
@@ -74,6 +74,7 @@ function expiredInLastRuns(runs: readonly Snapshot[]): Map<string, ExpiredEntry>
   return expired;
 }
 
+/** Moves each safety backup from `entries` to `saved`, and puts the last regular backup in its place. */
 async function skipSafetySnapshots(
   catalogue: Catalogue,
   runs: readonly Snapshot[],
@@ -95,17 +96,19 @@ async function skipSafetySnapshots(
   }
 }
 
-/** `readBack` stops at a snapshot without the stream, so the backups before safety snapshots are searched here too. */
+/** Replaces each expired last backup with the newest one that retention has kept. */
 async function skipExpired(
   catalogue: Catalogue,
   { entries, saved, holders, expired }: FoundBackups,
   search: LastBackupSearch,
 ): Promise<void> {
-  const newest = new Map<string, ExpiredEntry>(catalogue.timeline?.expiry.isPerStream ? saved : []);
-  for (const [key, entry] of expired) if (search.withDeleted || entry.vanishedAt === null) newest.set(key, entry);
-  for (const [key, { backup, expiredAt }] of await findOlderBackups(catalogue, [...newest.values()], search)) {
+  // The backup before a safety backup may have expired too, and `readBack` does not search past that.
+  const toSearch = new Map<string, ExpiredEntry>(catalogue.timeline?.expiry.isPerStream ? saved : []);
+  for (const [key, entry] of expired) if (search.withDeleted || entry.vanishedAt === null) toSearch.set(key, entry);
+  for (const [key, { backup, expiredAt }] of await findOlderBackups(catalogue, [...toSearch.values()], search)) {
+    // The search passed no expired backup, so `entries` is already correct.
     if (expiredAt === undefined) continue;
-    const { account, stream, vanishedAt } = newest.get(key) as ExpiredEntry;
+    const { account, stream, vanishedAt } = toSearch.get(key) as ExpiredEntry;
     if (!expired.has(key)) expired.set(key, { account, stream, vanishedAt, takenAt: expiredAt });
     if (backup === undefined) continue;
     entries.set(key, withVanishing(backup.entry, { vanishedAt }));
@@ -166,7 +169,10 @@ class StatesOfStreams {
     return this.#newestFirst(key).find(({ isSafety }) => !isSafety);
   }
 
-  /** Where the search continues: the latest start of any stream's series of safety backups before `time`. In ms. */
+  /**
+   * Where the search continues, in ms. Takes each stream's first safety backup since its last known regular backup, and
+   * returns the latest of them before `time`, or -Infinity if there is none.
+   */
   lastSavedBefore(time: number): number {
     let last = Number.NEGATIVE_INFINITY;
     for (const key of this.#listed.keys()) {

@@ -25,6 +25,7 @@ export async function latestEntries(
 /** The readable ones among the last snapshots up to a time, oldest first. With shards, those of each shard. */
 export async function lastRuns(repository: Catalogue, search: RunSearch = {}): Promise<readonly Snapshot[]> {
   const runs = await storedRuns(repository, search);
+  // Released losses are removed only from the current state. A past state is returned as it was.
   return search.until ? runs : await withoutReleased(repository, runs);
 }
 
@@ -57,14 +58,14 @@ async function readRuns(
   names: readonly SnapshotName[],
   read: (name: SnapshotName) => Promise<Snapshot | undefined>,
 ): Promise<readonly Snapshot[]> {
-  let withheld: RelightError | undefined;
-  const skipIfWithheld = (error: unknown): undefined => {
+  let accessError: RelightError | undefined;
+  const skipIfDenied = (error: unknown): undefined => {
     if (!isWithheld(error)) throw error;
-    withheld = error;
+    accessError = error;
   };
-  const results = await Promise.all(names.map((name) => read(name).catch(skipIfWithheld)));
+  const results = await Promise.all(names.map((name) => read(name).catch(skipIfDenied)));
   const snapshots = results.filter((snapshot) => snapshot !== undefined);
-  if (withheld && snapshots.length === 0) throw withheld;
+  if (accessError && snapshots.length === 0) throw accessError;
   return snapshots;
 }
 

@@ -2,7 +2,7 @@ import { countText, groupDigits, shortNameList } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { type AuditEvent, joinSubjects } from "./audit-event.ts";
 
-/** The stored words for a loss. `went-back`: the same stream does not continue what it had. */
+/** The stored words for a loss. In order: the stream was deleted, recreated, rolled back, or is missing messages. */
 export const lossKinds = ["vanished", "created-anew", "went-back", "messages-lost"] as const;
 export type LossKind = (typeof lossKinds)[number];
 
@@ -15,7 +15,7 @@ export interface LossRecord {
   /** When that run ended. The ids of the alarm and of its incident derive from this time and from `kind`. */
   readonly detectedAt: string;
   readonly kind: LossKind;
-  /** The run's evidence, as a clause that is about the stream. */
+  /** What the run observed, as a clause for display. */
   readonly text: string;
   readonly audit?: AuditEvidence | undefined;
 }
@@ -61,7 +61,7 @@ export function auditText({ kind, at, client, messages = 0, subjects, isRepeated
   return `was purged ${repeats}${request}: ${countText(messages, "message")} removed${scope}${unsavedText(messages, jobs)}`;
 }
 
-/** A follower always misses the last second, so only a large share is worth a sentence. */
+/** Continuous backup always misses the last second, so only a large share is worth a sentence. */
 export const isNotable = (count: number, purged: number): boolean => count > 0 && count >= purged / 10;
 
 function unsavedText(purged: number, jobs: PurgedJobs | undefined): string {

@@ -12,29 +12,30 @@ import type { Snapshot, StreamEntry } from "./snapshot.ts";
  * Without such evidence a snapshot stays where it is, because the clock that doubts it may be the wrong one. All lists
  * are sorted oldest first.
  */
-export async function placeByContent(evidence: SnapshotOrder, names: ByTrust): Promise<readonly Move[]> {
+export async function placeByContent(timeline: SnapshotOrder, names: ByTrust): Promise<readonly Move[]> {
   const moves: Move[] = [];
   // Snapshots without common streams say nothing about each other.
   for (const [key, [first]] of Map.groupBy([...names.past, ...names.future], shardKey)) {
     const isOfShard = (snapshot: SnapshotName): boolean => shardKey(snapshot) === key;
     const trusted = names.trusted.filter(({ shard }) => overlaps(shard, first?.shard));
     const ofShard = { past: names.past.filter(isOfShard), trusted, future: names.future.filter(isOfShard) };
-    moves.push(...(await placeOfOneShard(evidence, ofShard)));
+    moves.push(...(await placeOfOneShard(timeline, ofShard)));
   }
   return moves;
 }
 
 type ByTrust = Readonly<Record<"past" | "trusted" | "future", readonly SnapshotName[]>>;
 
-async function placeOfOneShard(evidence: SnapshotOrder, { past, trusted, future }: ByTrust): Promise<readonly Move[]> {
+async function placeOfOneShard(timeline: SnapshotOrder, { past, trusted, future }: ByTrust): Promise<readonly Move[]> {
   const isAfter = async (snapshot: SnapshotName | undefined, other: SnapshotName | undefined): Promise<boolean> => {
     if (snapshot === undefined || other === undefined) return false;
-    const later = await evidence.stored(snapshot);
-    const earlier = await evidence.stored(other);
+    const later = await timeline.stored(snapshot);
+    const earlier = await timeline.stored(other);
     return later !== undefined && earlier !== undefined && continues(later, earlier);
   };
   // `index`: the first trusted snapshot that comes after the misdated one.
   const insertions: { readonly name: SnapshotName; readonly index: number }[] = [];
+  // Both loops work outwards from the trusted snapshots, and stop at the first one whose content does not refute its date.
   for (const name of past.toReversed()) {
     if (!(await isAfter(name, trusted[0]))) break;
     insertions.unshift({ name, index: await findFirstIndex(trusted, (snapshot) => isAfter(snapshot, name)) });
@@ -46,13 +47,13 @@ async function placeOfOneShard(evidence: SnapshotOrder, { past, trusted, future 
   const moves: Move[] = [];
   for (const [index, group] of Map.groupBy(insertions, (insertion) => insertion.index)) {
     const next = trusted[index];
-    const nextStarted = next && (await evidence.stored(next))?.started;
+    const nextStarted = next && (await timeline.stored(next))?.started;
     const before = Math.min(
       Number(next?.time ?? systemClock.now()),
       Date.parse(nextStarted ?? "") || systemClock.now(),
     );
     const names = group.map(({ name }) => name);
-    moves.push(...(await placeBetween(evidence, names, { after: trusted[index - 1]?.time.getTime() ?? 0, before })));
+    moves.push(...(await placeBetween(timeline, names, { after: trusted[index - 1]?.time.getTime() ?? 0, before })));
   }
   return moves;
 }
@@ -62,14 +63,14 @@ async function placeOfOneShard(evidence: SnapshotOrder, { past, trusted, future 
  * fits: no message came between that one and the backup, so a restore to a time finds the right messages.
  */
 export async function placeBetween(
-  evidence: SnapshotOrder,
+  timeline: SnapshotOrder,
   names: readonly SnapshotName[],
   { after, before }: { readonly after: number; readonly before: number },
 ): Promise<readonly Move[]> {
   const moves: Move[] = [];
   let last = after;
   for (const [index, name] of names.entries()) {
-    const preferred = (await evidence.serverTime(name)) + 1;
+    const preferred = (await timeline.serverTime(name)) + 1;
     // Leave a millisecond for each remaining snapshot.
     const latestAllowed = before - (names.length - index);
     last = Math.max(last + 1, Math.min(preferred, latestAllowed));

@@ -7,13 +7,16 @@ import { decodeRecord, isSlice, type PageSlice, type Segment, type StreamRecord 
 
 type ReadPiece = (place: PiecePlace) => Promise<Uint8Array>;
 
-/** Collects the pieces that backups need: records, index pages, segments, and the same for the pinned backups. */
+/**
+ * Collects the pieces that backups need: records, index pages and segments. A record "pins" earlier backups in its field
+ * `before`, such as the last one before a loss. Their pieces are collected too.
+ */
 export class NeededPieces {
   readonly #read: ReadPiece;
   /** By pack, the length of the piece at each offset. */
   readonly #pieces = new Map<string, Map<number, number>>();
   readonly #records = new Map<string, Promise<boolean>>();
-  readonly #slices = new Set<string>();
+  readonly #visitedSlices = new Set<string>();
 
   constructor(read: ReadPiece) {
     this.#read = read;
@@ -49,12 +52,12 @@ export class NeededPieces {
   async #addStored(place: PiecePlace): Promise<boolean> {
     this.#add(place);
     const stored = decodeRecord(await this.#read(place));
-    // Thousands of records share the same slices of index pages.
-    const listed = stored.listed.filter((item) => !isSlice(item) || !this.#slices.has(sliceKey(item)));
+    // Thousands of records share the same slices of index pages, so each slice is expanded only once.
+    const listed = stored.listed.filter((item) => !isSlice(item) || !this.#visitedSlices.has(sliceKey(item)));
     for (const copy of listed.filter(isSlice).flatMap(({ page }) => page)) this.#add(copy);
     const record = await withSegments({ ...stored, listed }, this.#read);
     const isComplete = await this.addRecord(record);
-    for (const slice of listed.filter(isSlice)) this.#slices.add(sliceKey(slice));
+    for (const slice of listed.filter(isSlice)) this.#visitedSlices.add(sliceKey(slice));
     return isComplete;
   }
 

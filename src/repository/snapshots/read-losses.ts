@@ -88,6 +88,8 @@ export class LossReader {
     last: StreamEntry,
     pinnedAt: string,
   ): Promise<{ readonly notBefore: string; readonly seenAt: string }> {
+    // Runs reuse the record of an unchanged stream, so the last intact backup can be later than its record. The list is
+    // sorted newest first, so this finds the earliest time from `pinnedAt` on.
     const notBefore = last.beforeLosses?.findLast((time) => time >= pinnedAt) ?? pinnedAt;
     const record = (await this.#readRecords([last])).get(keyOf(last))?.find(({ backupAt }) => backupAt === notBefore);
     return { notBefore, seenAt: record?.seenAt ?? last.takenAt };

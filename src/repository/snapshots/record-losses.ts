@@ -17,7 +17,9 @@ const causeOfKind: Readonly<Record<LossKind, AuditEvent["kind"] | undefined>> = 
 
 /** The last backups before the open losses of an entry, newest first. */
 export function backupsWithLosses({ takenAt, vanishedAt, isRestart, beforeLosses = [] }: StreamEntry): string[] {
-  return vanishedAt === null || isRestart ? [...beforeLosses] : [takenAt, ...beforeLosses];
+  // A memory stream is expected to disappear with a server restart.
+  const wasDeleted = vanishedAt !== null && !isRestart;
+  return wasDeleted ? [takenAt, ...beforeLosses] : [...beforeLosses];
 }
 
 /** The losses that this run has detected, by "ACCOUNT/STREAM". It also reads snapshots without stored records. Pure. */
@@ -53,15 +55,15 @@ export function withLossRecords(
   return run.streams.map((entry) => {
     const { losses: _outdated, ...plain } = entry;
     const key = keyOf(entry);
-    const open = backupsWithLosses(entry);
-    const fresh = detected.get(key) ?? [];
+    const openLossTimes = backupsWithLosses(entry);
+    const newRecords = detected.get(key) ?? [];
     // A stream can be restored and lost again without a backup in between.
     const isReplaced = (old: LossRecord): boolean =>
-      fresh.some(({ backupAt, kind }) => backupAt === old.backupAt && kind === old.kind);
+      newRecords.some(({ backupAt, kind }) => backupAt === old.backupAt && kind === old.kind);
     const carried = previous.get(key)?.losses?.filter((old) => !isReplaced(old)) ?? [];
-    const losses = [...carried, ...fresh]
-      .filter(({ backupAt }) => open.includes(backupAt))
-      .map((record) => withEvidence(record, eventsByStream.get(key) ?? []));
+    const losses = [...carried, ...newRecords]
+      .filter(({ backupAt }) => openLossTimes.includes(backupAt))
+      .map((record) => withAuditEvents(record, eventsByStream.get(key) ?? []));
     return losses.length > 0 ? { ...plain, losses } : plain;
   });
 }
@@ -74,8 +76,8 @@ export function mayHaveCaused(event: AuditEvent, loss: Pick<LossRecord, "kind" |
   return event.kind === causeOfKind[loss.kind] && isAfterBackup && isBeforeDetection;
 }
 
-/** A run can find a loss before its event is stored, so a later run may add the evidence. */
-function withEvidence(record: LossRecord, events: readonly AuditEvent[]): LossRecord {
+/** Adds the request that caused a loss. Its audit event may be stored after the loss is detected, so each run tries again. */
+function withAuditEvents(record: LossRecord, events: readonly AuditEvent[]): LossRecord {
   if (record.audit) return record;
   const candidates = events.filter((event) => mayHaveCaused(event, record));
   // The margin is for clocks only. An event just before the backup belongs to an earlier loss, if a later event exists.

@@ -9,11 +9,11 @@ import type { MessageMark, Segment } from "./stream-record.ts";
 /** A segment that is not stored yet. */
 export interface CutSegment extends Omit<Segment, "pack" | "offset" | "length"> {
   readonly content: Uint8Array;
-  /** The marks of the last messages up to the segment's end. */
+  /** Hashes of the last messages up to the segment's end, by which the next backup recognises the stream. */
   readonly marks: readonly MessageMark[];
 }
 
-const leastBytes = 1024 * 1024;
+const minBytes = 1024 * 1024;
 const maxBytes = 8 * 1024 * 1024;
 /** An entry's header counts with a fixed size, because its real one is known only once the entry is built. */
 const headBytes = 40;
@@ -24,8 +24,8 @@ const headBytes = 40;
  */
 export class SegmentCutter {
   readonly #hash: KeyedHash;
-  readonly #leastBytes: number;
-  readonly #take: (segment: CutSegment) => void;
+  readonly #minBytes: number;
+  readonly #onSegment: (segment: CutSegment) => void;
   /** Entries that were built outside the current `#area`. */
   #parts: Uint8Array[] = [];
   #bytes = 0;
@@ -34,7 +34,7 @@ export class SegmentCutter {
   #firstTime = 0;
   #last = 0;
   #outline = new OutlineBuilder();
-  /** One build area for each memory that messages arrive in. */
+  /** One build area for each WebAssembly instance that messages arrive in. */
   readonly #areas = new Map<Kernels, BuildArea>();
   #area: BuildArea | undefined;
   /** The sequences of all messages received. */
@@ -44,9 +44,9 @@ export class SegmentCutter {
 
   /** `onlyOnFlush`: the caller sets all boundaries. */
   constructor(hash: KeyedHash, take: (segment: CutSegment) => void, { onlyOnFlush = false } = {}) {
-    this.#leastBytes = onlyOnFlush ? Number.POSITIVE_INFINITY : leastBytes;
+    this.#minBytes = onlyOnFlush ? Number.POSITIVE_INFINITY : minBytes;
     this.#hash = hash;
-    this.#take = take;
+    this.#onSegment = take;
   }
 
   messages(batch: EntryBatch): void {
@@ -58,24 +58,24 @@ export class SegmentCutter {
       const columns = { nameLength, headerLength, payloadLength };
       let to = from;
       let bytes = this.#bytes;
-      let cut = false;
-      while (to < count && !cut) {
+      let endsSegment = false;
+      while (to < count && !endsSegment) {
         const size = entryRowBytes(columns, to);
         bytes += size + headBytes;
         this.taken.append(sequence[to] as number);
-        cut = bytes >= this.#leastBytes && (isBoundary(sequence[to] as number, size) || bytes >= maxBytes);
+        endsSegment = bytes >= this.#minBytes && (isBoundary(sequence[to] as number, size) || bytes >= maxBytes);
         to++;
       }
       this.#bytes = bytes;
       this.#outline.add(batch, from, to);
       this.#build(batch, from, to);
-      if (cut || to === count) this.#mark({ ...batch, count: to });
-      if (cut) this.flush();
+      if (endsSegment || to === count) this.#updateMarks({ ...batch, count: to });
+      if (endsSegment) this.flush();
       from = to;
     }
   }
 
-  #mark(batch: EntryBatch): void {
+  #updateMarks(batch: EntryBatch): void {
     const last = this.marks.at(-1)?.sequence ?? 0;
     const fresh = lastMarks(batch, this.#hash).filter(({ sequence }) => sequence > last);
     this.marks = [...this.marks, ...fresh].slice(-marked);
@@ -89,8 +89,8 @@ export class SegmentCutter {
   /** Ends the last segment. */
   flush(): void {
     if (this.#messages === 0) return;
-    const content = this.#content();
-    this.#take({
+    const content = this.#takeContent();
+    this.#onSegment({
       first: this.#first,
       last: this.#last,
       messages: this.#messages,
@@ -106,7 +106,7 @@ export class SegmentCutter {
     this.#messages = 0;
   }
 
-  #content(): Uint8Array {
+  #takeContent(): Uint8Array {
     const last = this.#area?.take() ?? new Uint8Array(0);
     const parts = this.#parts;
     this.#parts = [];
@@ -128,8 +128,11 @@ export class SegmentCutter {
   }
 }
 
-/** Picks boundaries so that the average segment size does not depend on the message size. */
+/**
+ * Hashes the sequence to a number between 0 and 1, so that a message ends a segment with the probability
+ * `size / minBytes`. The average segment size then does not depend on the message size.
+ */
 function isBoundary(sequence: number, size: number): boolean {
   const mixed = Math.imul(sequence ^ (sequence / 0x1_0000_0000), 0x9e37_79b1) >>> 0;
-  return mixed / 0x1_0000_0000 < size / leastBytes;
+  return mixed / 0x1_0000_0000 < size / minBytes;
 }

@@ -10,13 +10,16 @@ import { limitOf } from "../../jetstream/limit-of.ts";
 export interface SegmentOutline {
   /** The size of the largest message: subject, headers and payload. If it is set, `rollups` is complete. */
   readonly largest?: number;
-  /** Three numbers for each slice: its first sequence after `first`, its seconds after `firstTime`, and its size. */
+  /**
+   * A slice is a group of consecutive messages. Each has three numbers here: its first sequence and its time in seconds,
+   * both relative to the start of the segment, and its size.
+   */
   readonly slices?: readonly number[];
   /**
    * One number for each rollup message. It is the sum of three parts: 512 × the distance from the rollup before, 256 if
    * it rolls up "all", and the hash of its subject.
    *
-   * The description of an object always counts as a rollup, because nats.js renames without that header.
+   * The metadata message of an object always counts as a rollup, because nats.js renames without that header.
    */
   readonly rollups?: readonly number[];
   /** How many of its messages mark a key or an object as deleted by a client. */
@@ -48,14 +51,15 @@ export interface Rollup {
   readonly subject: number;
 }
 
-/** A segment has between half as many slices and this many, so one slice is far less than a loss. */
+/** At this count, slices are joined in pairs. A slice stays far smaller than a loss that a backup must detect. */
 const maxSlices = 32;
-/** In a stream of more segments, each segment is a small enough part. */
+/** A stream with more segments stores no slices, because whole segments are precise enough. */
 const maxSlicedSegments = 128;
 const rollupHeader = Buffer.from("\nNats-Rollup:");
 const keyHeader = Buffer.from("\nKV-Operation:");
 const deletedObject = Buffer.from('"deleted":true');
 const dollar = 36;
+const lineFeed = 10;
 const space = 32;
 const dot = 46;
 const letterM = 77;
@@ -64,7 +68,7 @@ const letterO = 79;
 /** Collects the outline of one segment. */
 export class OutlineBuilder {
   #slices: { readonly first: number; readonly seconds: number; bytes: number }[] = [];
-  #sliceMessages = 1;
+  #messagesPerSlice = 1;
   #messages = 0;
   #largest = 0;
   readonly #rollups: number[] = [];
@@ -75,34 +79,36 @@ export class OutlineBuilder {
     const { sequence, timestamp, offset, nameLength, headerLength, payloadLength } = rows;
     let slice = this.#slices.at(-1);
     for (let row = from; row < to; row++) {
-      if (this.#messages++ % this.#sliceMessages === 0 || slice === undefined) {
-        if (this.#slices.length === maxSlices) this.#joinSlices();
+      if (this.#messages++ % this.#messagesPerSlice === 0 || slice === undefined) {
+        if (this.#slices.length === maxSlices) this.#joinSlicePairs();
         const seconds = Number((timestamp[row] as bigint) / 1_000_000_000n);
         slice = { first: sequence[row] as number, seconds, bytes: 0 };
         this.#slices.push(slice);
         this.#lastRollup ||= slice.first;
       }
-      const headers = headerLength[row] as number;
-      const size = (nameLength[row] as number) + headers + (payloadLength[row] as number);
+      const headerBytes = headerLength[row] as number;
+      const size = (nameLength[row] as number) + headerBytes + (payloadLength[row] as number);
       slice.bytes += size;
       if (size > this.#largest) this.#largest = size;
+      // The subjects of KV buckets and object stores begin with "$".
       const isOfBucket = bytes[offset[row] as number] === dollar;
       const subjectEnd = (offset[row] as number) + (nameLength[row] as number);
-      const describes = isOfBucket && isDescription(bytes, offset[row] as number, subjectEnd);
-      if (headers === 0 && !describes) continue;
-      const kind = rollupIn(bytes, subjectEnd, subjectEnd + headers) ?? (describes ? "sub" : undefined);
-      if (isOfBucket && isDeletion(bytes, subjectEnd, headers, kind ? (payloadLength[row] as number) : 0))
-        this.#deletions++;
-      if (kind === undefined) continue;
+      const isMetadata = isOfBucket && isObjectMetadata(bytes, offset[row] as number, subjectEnd);
+      if (headerBytes === 0 && !isMetadata) continue;
+      const rollup = rollupIn(bytes, subjectEnd, subjectEnd + headerBytes) ?? (isMetadata ? "sub" : undefined);
+      // Object metadata is always a rollup, so no other payload needs to be searched.
+      const metadataBytes = rollup ? (payloadLength[row] as number) : 0;
+      if (isOfBucket && isDeletion(bytes, subjectEnd, headerBytes, metadataBytes)) this.#deletions++;
+      if (rollup === undefined) continue;
       const subject = crc32(bytes.subarray(offset[row], subjectEnd)) & 255;
-      this.#rollups.push(((sequence[row] as number) - this.#lastRollup) * 512 + (kind === "all" ? 256 : 0) + subject);
+      this.#rollups.push(((sequence[row] as number) - this.#lastRollup) * 512 + (rollup === "all" ? 256 : 0) + subject);
       this.#lastRollup = sequence[row] as number;
     }
   }
 
   finish(): SegmentOutline {
     const { first = 0, seconds = 0 } = this.#slices[0] ?? {};
-    const slices = this.#slices.flatMap((one) => [one.first - first, one.seconds - seconds, one.bytes]);
+    const slices = this.#slices.flatMap((slice) => [slice.first - first, slice.seconds - seconds, slice.bytes]);
     return {
       largest: this.#largest,
       slices,
@@ -111,49 +117,49 @@ export class OutlineBuilder {
     };
   }
 
-  #joinSlices(): void {
-    this.#slices = this.#slices.flatMap((one, index, all) =>
-      index % 2 === 0 ? { ...one, bytes: one.bytes + (all[index + 1]?.bytes ?? 0) } : [],
+  #joinSlicePairs(): void {
+    this.#slices = this.#slices.flatMap((slice, index, all) =>
+      index % 2 === 0 ? { ...slice, bytes: slice.bytes + (all[index + 1]?.bytes ?? 0) } : [],
     );
-    this.#sliceMessages *= 2;
+    this.#messagesPerSlice *= 2;
   }
 }
 
 /** Where the value of a header begins. This runs for every message with headers, so it makes no strings. */
-function fieldAt(bytes: Uint8Array, from: number, to: number, header: Uint8Array): number | undefined {
+function findHeaderValue(bytes: Uint8Array, from: number, to: number, header: Uint8Array): number | undefined {
   // The headers begin with "NATS/1.0\r".
   for (let at = from + 9; at < to - header.length; at++) {
-    if (bytes[at] !== 10) continue;
-    let same = 1;
-    while (same < header.length && bytes[at + same] === header[same]) same++;
-    if (same < header.length) continue;
-    while (bytes[at + same] === space) same++;
-    return at + same;
+    if (bytes[at] !== lineFeed) continue;
+    let matched = 1;
+    while (matched < header.length && bytes[at + matched] === header[matched]) matched++;
+    if (matched < header.length) continue;
+    while (bytes[at + matched] === space) matched++;
+    return at + matched;
   }
   return undefined;
 }
 
 /** The rollup in a header block. Servers take its value in any letter case. */
 export function rollupIn(bytes: Uint8Array, from: number, to: number): "sub" | "all" | undefined {
-  const at = fieldAt(bytes, from, to, rollupHeader);
+  const at = findHeaderValue(bytes, from, to, rollupHeader);
   if (at === undefined) return undefined;
   const value = String.fromCharCode(...bytes.subarray(at, at + 3)).toLowerCase();
   return value === "all" || value === "sub" ? value : undefined;
 }
 
 /** Whether a subject that begins with "$" is `$O.<bucket>.M.<name>`. */
-function isDescription(bytes: Uint8Array, from: number, to: number): boolean {
+function isObjectMetadata(bytes: Uint8Array, from: number, to: number): boolean {
   if (bytes[from + 1] !== letterO || bytes[from + 2] !== dot) return false;
   let at = from + 3;
   while (at < to && bytes[at] !== dot) at++;
   return at + 2 < to && bytes[at + 1] === letterM && bytes[at + 2] === dot;
 }
 
-/** A key has a header for that, and an object a field in its description, which has so many bytes. */
-function isDeletion(bytes: Uint8Array, headersAt: number, headers: number, description: number): boolean {
-  const end = headersAt + headers;
-  if (fieldAt(bytes, headersAt, end, keyHeader) !== undefined) return true;
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset + end, description);
+/** A deleted key has a KV-Operation header. A deleted object has a field in its JSON metadata, which follows the headers. */
+function isDeletion(bytes: Uint8Array, headersAt: number, headerBytes: number, metadataBytes: number): boolean {
+  const end = headersAt + headerBytes;
+  if (findHeaderValue(bytes, headersAt, end, keyHeader) !== undefined) return true;
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset + end, metadataBytes);
   return text.includes(deletedObject) || text.includes('"deleted": true');
 }
 
@@ -161,6 +167,7 @@ function isDeletion(bytes: Uint8Array, headersAt: number, headers: number, descr
 export function slicesOf({ first, last, firstTime, bytes, largest = bytes, slices }: Outlined): readonly Slice[] {
   const numbers = slices ?? [0, 0, bytes];
   return Array.from({ length: numbers.length / 3 }, (_, index) => {
+    // The fourth number is the start of the next slice. The last slice ends with the segment.
     const [start = 0, seconds = 0, size = 0, next = last + 1 - first] = numbers.slice(3 * index, 3 * index + 4);
     const time = (firstTime + seconds) * 1_000;
     return { first: first + start, last: first + next - 1, time, bytes: size, largest: Math.min(largest, size) };

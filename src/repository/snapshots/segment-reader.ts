@@ -41,7 +41,7 @@ export class SegmentReader {
   }
 }
 
-/** Removes all other rows from the batch. */
+/** Keeps only the messages with the wanted sequences. It changes the batch's rows in place. */
 export function onlySequences(batch: EntryBatch, wanted: SequenceRanges): EntryBatch {
   const { rows } = batch;
   const { sequence } = rows;
@@ -55,7 +55,7 @@ export function onlySequences(batch: EntryBatch, wanted: SequenceRanges): EntryB
   return { ...batch, count };
 }
 
-/** Returns the number of rows if there is no such row. */
+/** The index of the first message with a sequence above `last`, or the number of rows if there is none. */
 export function firstRowAfter({ rows, count }: EntryBatch, last: number): number {
   const row = rows.sequence.subarray(0, count).findIndex((sequence) => sequence > last);
   return row < 0 ? count : row;

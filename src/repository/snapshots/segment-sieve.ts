@@ -12,29 +12,29 @@ import type { Segment } from "./stream-record.ts";
 export const countIn = ({ first, last }: Pick<Segment, "first" | "last">, sequences: SequenceRanges): number =>
   sequences.countUpTo(last) - sequences.countUpTo(first - 1);
 
-/** Those sequences. It takes time only for that part of the set. */
+/** The sequences of a set that are in the range of a segment. It does not scan the rest of the set. */
 export function sequencesInSegment(
   { first, last }: Pick<Segment, "first" | "last">,
   sequences: SequenceRanges,
 ): SequenceRanges {
-  const found = new SequenceRanges();
+  const inRange = new SequenceRanges();
   for (const range = sequences.cursor(first); range.next() && range.first <= last; ) {
-    if (range.last >= first) found.appendRun(Math.max(first, range.first), Math.min(last, range.last));
+    if (range.last >= first) inRange.appendRun(Math.max(first, range.first), Math.min(last, range.last));
   }
-  return found;
+  return inRange;
 }
 
 /** Takes messages out of stored segments, so that the rest can be stored without them. */
 export class SegmentSieve {
   readonly reader = new SegmentReader();
   readonly #area = new BuildArea(this.reader.kernels);
-  readonly #stored: KeyedHash;
-  readonly #target: KeyedHash;
+  readonly #sourceHash: KeyedHash;
+  readonly #targetHash: KeyedHash;
 
   /** The hashes of the repository that has the segments, and of the one that gets them. */
-  constructor(stored: KeyedHash, target = stored) {
-    this.#stored = stored;
-    this.#target = target;
+  constructor(sourceHash: KeyedHash, targetHash = sourceHash) {
+    this.#sourceHash = sourceHash;
+    this.#targetHash = targetHash;
   }
 
   /**
@@ -42,16 +42,16 @@ export class SegmentSieve {
    * REPOSITORY_DAMAGED if the content is not what was stored.
    */
   keep(segment: Segment, content: Uint8Array, wanted: SequenceRanges): Omit<CutSegment, "marks"> {
-    const { pack, offset, length: _length, ...about } = segment;
+    const { pack, offset, length: _length, ...metadata } = segment;
     const damaged = (): RelightError => {
-      const message = `checksum mismatch for messages ${about.first} to ${about.last} in ${objectOf(pack)}`;
+      const message = `checksum mismatch for messages ${metadata.first} to ${metadata.last} in ${objectOf(pack)}`;
       return new RelightError("REPOSITORY_DAMAGED", message, { context: { pack, offset } });
     };
-    if (this.#stored.ofSegment(content) !== about.name) throw damaged();
+    if (this.#sourceHash.ofSegment(content) !== metadata.name) throw damaged();
     const outline = new OutlineBuilder();
-    let { first, last, firstTime } = about;
+    let { first, last, firstTime } = metadata;
     let messages = 0;
-    const found = this.reader.read(content, (batch) => {
+    const decodedCount = this.reader.read(content, (batch) => {
       const kept = onlySequences(batch, wanted);
       const { rows, count } = kept;
       if (count === 0) return;
@@ -65,11 +65,15 @@ export class SegmentSieve {
       this.#area.build(rows, 0, count);
     });
     const built = this.#area.takeView();
-    if (found !== about.messages) throw damaged();
-    if (messages === found) {
-      return { ...about, content, name: this.#target === this.#stored ? about.name : this.#target.ofSegment(content) };
+    if (decodedCount !== metadata.messages) throw damaged();
+    if (messages === decodedCount) {
+      return {
+        ...metadata,
+        content,
+        name: this.#targetHash === this.#sourceHash ? metadata.name : this.#targetHash.ofSegment(content),
+      };
     }
-    const name = this.#target.ofSegment(built);
+    const name = this.#targetHash.ofSegment(built);
     return { first, last, firstTime, messages, bytes: built.length, name, ...outline.finish(), content: built.slice() };
   }
 }

@@ -39,6 +39,7 @@ export class ShardCover {
     const indexes = this.#byCount.get(count) ?? new Set();
     if (this.isComplete || indexes.has(index) || !overlaps(shard, this.#wanted)) return false;
     this.#byCount.set(count, indexes.add(index));
+    // Only shards of the same count are combined. For example, 1/2 is covered by two shards of four, or by all of three.
     const overlappingShards = count / commonDivisor(count, this.#wanted.count);
     this.isComplete = indexes.size === overlappingShards;
     return true;
@@ -59,6 +60,7 @@ export function newestCover<Item extends OfShard>(
   const selected: Item[] = [];
   for (let index = items.length - 1; index >= 0 && !isComplete(); index--) {
     const item = items[index] as Item;
+    // An item counts only for the first cover that needs it.
     if (covers.some((cover) => cover.add(item.shard))) selected.push(item);
   }
   return { items: selected.reverse(), isComplete: isComplete() };

@@ -1,4 +1,4 @@
-import { isRelightError, type RelightError } from "../../errors.ts";
+import type { RelightError } from "../../errors.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { isWithheld } from "../store/store.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
@@ -38,7 +38,10 @@ export async function listBack(
   return isEnough(longer) ? longer : await catalogue.snapshots();
 }
 
-/** `lastRuns` for a repository with shards. Each snapshot lists only the streams of its own shard. */
+/**
+ * Reads the snapshots with the latest backups in a repository with shards, oldest first. Each snapshot lists only its own
+ * shard's streams, so this reads the last "round" (the newest snapshot of each shard) and the runs that overlapped it.
+ */
 export async function lastShardRuns(
   catalogue: Catalogue,
   newest: readonly SnapshotName[],
@@ -47,18 +50,17 @@ export async function lastShardRuns(
   // Undefined marks a snapshot that could not be read.
   const snapshotsById = new Map<string, Snapshot | undefined>();
   let accessError: RelightError | undefined;
-  const readAll = (names: readonly SnapshotName[], mustRead = false): Promise<void> =>
-    inParallel(
-      names.filter(({ id }) => !snapshotsById.has(id)),
-      concurrency,
-      async (name) => {
-        const snapshot = await (mustRead ? catalogue.readSnapshot(name) : read(name)).catch((error: unknown) => {
-          if (mustRead || !isRelightError(error) || !isWithheld(error)) throw error;
-          accessError = error;
-        });
-        snapshotsById.set(name.id, snapshot ?? undefined);
-      },
-    );
+  const skipIfDenied = (error: unknown): undefined => {
+    if (!isWithheld(error)) throw error;
+    accessError = error;
+  };
+  const readAll = (names: readonly SnapshotName[], mustRead = false): Promise<void> => {
+    const unread = names.filter(({ id }) => !snapshotsById.has(id));
+    return inParallel(unread, concurrency, async (name) => {
+      const snapshot = mustRead ? await catalogue.readSnapshot(name) : await read(name).catch(skipIfDenied);
+      snapshotsById.set(name.id, snapshot);
+    });
+  };
   const isUsable = ({ id, time }: SnapshotName): boolean => {
     const isTooNew = until !== undefined && time > until;
     const isUnreadable = snapshotsById.has(id) && snapshotsById.get(id) === undefined;

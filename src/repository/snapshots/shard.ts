@@ -40,21 +40,25 @@ export function shardOf({ account, stream }: Named, count: number): number {
 export const isInShard = (stream: Named, shard: Shard | undefined): boolean =>
   shard === undefined || shardOf(stream, shard.count) === shard.index;
 
-/** One shard of one is no shard, and writes what every release reads. */
+/** Treats 0/1 as unsharded, so that its snapshots keep the format that every release reads. */
 export const realShard = (shard: Shard | undefined): Shard | undefined => (shard?.count === 1 ? undefined : shard);
 
 /**
  * The random part of a name: eight hexadecimal digits. For a shard it has four, and then the index and the count in
- * three digits each. So a listing tells whose an object is.
+ * three digits each. So a listing shows which shard wrote an object.
  */
 export function randomPart(shard?: Shard): string {
-  const own = realShard(shard);
-  if (own === undefined) return randomBytes(4).toString("hex");
-  return randomBytes(2).toString("hex") + [own.index, own.count].map((one) => String(one).padStart(3, "0")).join("");
+  const effective = realShard(shard);
+  if (effective === undefined) return randomBytes(4).toString("hex");
+  return (
+    randomBytes(2).toString("hex") +
+    [effective.index, effective.count].map((value) => String(value).padStart(3, "0")).join("")
+  );
 }
 
 /** The shard in a name that ends with a {@link randomPart}, such as the id of a snapshot. */
 export function shardOfId(id: string): Shard | undefined {
+  // The pending notes of shards have the padding "ffffff" before the random part.
   const [, index, count] = /(?:^|-|-ffffff)[0-9a-f]{4}(\d{3})(\d{3})$/.exec(id) ?? [];
   return index === undefined ? undefined : parseShard(`${index}/${count}`);
 }

@@ -87,11 +87,11 @@ export interface Snapshot {
   readonly whole?: readonly string[] | undefined;
   /** The id of the site record, if the run backed up all accounts. */
   readonly siteRecord?: string | undefined;
-  /** Streams whose subjects a merge had set aside. Undefined if the run listed no account. */
+  /** Streams whose subjects a merge had renamed to block publishers. Undefined if the run listed no account. */
   readonly blocked?: readonly Pick<StreamEntry, "account" | "stream">[] | undefined;
   /** Streams that a running restore had blocked. They raise no alarm, but the run has not seen them open. */
   readonly restoring?: readonly Pick<StreamEntry, "account" | "stream">[] | undefined;
-  /** Set on the safety snapshot of a replacement. It is the only sign of one that bd56c26f reads. */
+  /** Set on the safety snapshot of a replacement. The release at commit bd56c26f reads this instead of `isSafety`. */
   readonly beforeReplacing?: true | undefined;
   /** Every stream that the run found, also those that have not changed since the snapshot before. */
   readonly streams: readonly StreamEntry[];
@@ -133,8 +133,8 @@ type StoredEntry = readonly [
 /** The encoding is compact, because even a run without changes lists every stream. */
 export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot): object {
   const packs = [...new Set(streams.flatMap((entry) => [entry.record.pack, ...entry.packs]))];
-  const index = new Map(packs.map((name, at) => [name, at]));
-  const at = (pack: string): number => index.get(pack) as number;
+  const packIndexes = new Map(packs.map((name, index) => [name, index]));
+  const indexOfPack = (pack: string): number => packIndexes.get(pack) as number;
   const safety = streams.flatMap(({ isSafety }, index) => (isSafety ? [index] : []));
   const restarted = streams.flatMap(({ isRestart, vanishedAt }, index) => (isRestart && vanishedAt ? [index] : []));
   const lossRecords = streams.flatMap(({ account, stream, losses, auditedUntil }) =>
@@ -152,8 +152,8 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
     streams: streams.map((entry) => [
       entry.account,
       entry.stream,
-      [at(entry.record.pack), entry.record.offset, entry.record.length],
-      entry.packs.map(at),
+      [indexOfPack(entry.record.pack), entry.record.offset, entry.record.length],
+      entry.packs.map(indexOfPack),
       entry.messages,
       entry.lastSequence,
       entry.takenAt,
@@ -165,8 +165,8 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
 }
 
 /**
- * The first release checks no version, and would take a shard's streams for all: its `forget` would thin out the other
- * shards. It fails on this entry before it changes anything, and its error quotes the text.
+ * A deliberately invalid entry. The first release checks no format version, so it would mistake a shard's snapshot for a
+ * full one, and its `forget` would delete those of other shards. It fails on this entry first, and quotes the text.
  */
 const poisonEntries = [["", "", ["a snapshot of a shard. Upgrade Relight", 0, 0], []]];
 
@@ -220,14 +220,18 @@ export function decodeSnapshot(id: string, stored: unknown): Snapshot {
 }
 
 /**
- * bd56c26f marked no entries. But only its safety snapshots have asked servers and listed no account. The same holds
- * for its snapshot after writing keys, so a bucket counts only in a replacement.
+ * Infers the indexes of the safety backups in a snapshot from the release at commit bd56c26f, which did not flag them.
+ * Its restores wrote `site` without `blocked`, and its regular backups wrote both. It also took such a snapshot after
+ * reverting keys, so the entry of a bucket is a safety backup only in a replacement.
  */
 function savedByOlderRelease({ site, blocked, beforeReplacing, started, streams }: StoredSnapshot): readonly number[] {
-  if (!beforeReplacing && (site === undefined || blocked !== undefined)) return [];
-  return streams.flatMap(([, stream, , , , , takenAt], index) =>
-    takenAt >= started && (beforeReplacing || !/^(?:KV|OBJ)_/.test(stream)) ? [index] : [],
-  );
+  const isFromRestore = beforeReplacing || (site !== undefined && blocked === undefined);
+  if (!isFromRestore) return [];
+  return streams.flatMap(([, stream, , , , , takenAt], index) => {
+    const isFromThisRun = takenAt >= started;
+    const isBucket = /^(?:KV|OBJ)_/.test(stream);
+    return isFromThisRun && (beforeReplacing || !isBucket) ? [index] : [];
+  });
 }
 
 /** Whether a restore made it. Later snapshots repeat its entries until they back up those streams. */

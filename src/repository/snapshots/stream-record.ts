@@ -1,3 +1,7 @@
+// A record is the stored description of one backup of one stream. Its field names must not change. Terms:
+// - The "follower" is continuous backup. A "followed state" is a record plus a "chain" of changes from the follower's log.
+// - A record "pins" the earlier records in `before`, which keeps their packs from being pruned.
+// - A "queue" is a stream that deletes acknowledged messages.
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
 import type { Limits } from "../../jetstream/limit-of.ts";
@@ -149,7 +153,10 @@ interface FollowedPart {
   readonly came: SequenceRanges;
   /** New messages that this state may have had, and that were gone before they were read. */
   readonly missed: SequenceRanges;
-  /** Set if the log may lack the results of the latest acknowledgements: the state without those, and without later deletions. */
+  /**
+   * A worker publishes a result and then acknowledges its input, but the log may record the acknowledgement first. While
+   * that is possible, this has the state without those acknowledgements, and without later deletions.
+   */
   readonly covered?: CoveredState | undefined;
 }
 
@@ -180,9 +187,9 @@ export interface KeyLevel {
 
 /** Deletions over one or more backups, between which the number of keys has not risen. */
 export interface KeyFall {
-  /** The fewest keys that a backup has seen in it. */
+  /** The lowest key count that a backup has seen during the fall. */
   readonly lowest?: number | undefined;
-  /** The last backup before it, and the keys that it has. */
+  /** The last backup before the fall. `keys` is its key count. */
   readonly backup: { readonly record: PiecePlace; readonly takenAt: string };
   readonly keys: number;
   readonly deleted: number;
@@ -214,6 +221,7 @@ export interface StoredRecord extends Omit<StreamRecord, "segments" | "pages"> {
   readonly listed: readonly (Segment | PageSlice)[];
 }
 
+/** A pinned record: the last backup of the stream before a loss or a restore. */
 export interface EarlierStream {
   readonly record: PiecePlace;
   readonly packs: readonly string[];
@@ -227,16 +235,16 @@ export interface EarlierStream {
   readonly restoredAt?: string | undefined;
   /** Set if the loss was found by a followed state: its chain, and its number in that. */
   readonly followed?: { readonly chain: string; readonly number: number } | undefined;
-  /**
-   * Set if the loss is a mass deletion of keys or objects: how many, and the last sequence that the backup after it saw.
-   * `during`: the time of the last backup that was made while it went on. `moments`: times around its beginning, at
-   * which a follower has the keys that no backup has.
-   */
+  /** Set if the loss is a mass deletion of keys or objects. */
   readonly deletion?:
     | {
+        /** How many were deleted. */
         readonly keys: number;
+        /** The last sequence that the backup after the deletion saw. */
         readonly upTo: number;
+        /** The time of the last backup that was taken while the deletion was in progress. */
         readonly during?: string | undefined;
+        /** Times around the start of the deletion, at which followed states have keys that no backup has. */
         readonly moments?: readonly string[] | undefined;
       }
     | undefined;
@@ -257,13 +265,16 @@ export interface AuditedPurge {
   readonly followedAt?: string | undefined;
 }
 
-/** The backups before the losses that a stream's last backup still lists, newest first, with the times of that list. */
+/**
+ * The pinned record for each open loss, newest first. Its `takenAt` is replaced by the time in `beforeLosses`, which can be
+ * later, because runs reuse the record of an unchanged stream.
+ */
 export const backupsBeforeLosses = (
   { beforeLosses = [] }: Pick<StreamEntry, "beforeLosses">,
   { before }: Pick<StreamRecord, "before">,
 ): readonly EarlierStream[] =>
   beforeLosses.flatMap((takenAt) => {
-    const earlier = before.find((one) => one.takenAt <= takenAt);
+    const earlier = before.find((pinned) => pinned.takenAt <= takenAt);
     return earlier ? [{ ...earlier, takenAt }] : [];
   });
 
@@ -308,7 +319,7 @@ export const packsOfRecord = ({ segments, pages = [], before }: StreamRecord): r
   ]),
 ];
 
-/** The packs to name when a stream pins an earlier record. The pins that `last` still has name their own. */
+/** The packs that a new pin of `earlier` must list. Its own pins are skipped if `last` has them too, and so protects them. */
 export function packsToPin(earlier: StreamRecord, last: Pick<StreamRecord, "before">): readonly string[] {
   const stillPinned = new Set(last.before.map(({ record }) => pieceLocationKey(record)));
   return packsOfRecord({

@@ -98,14 +98,15 @@ export class Timeline implements SnapshotOrder {
   }
 
   #groupByTrust(names: readonly SnapshotName[], objects: readonly StoredObject[]): ByTrust {
-    // Imports and copies are older than the repository too, but their objects are not.
-    const tooOld = new Set(
-      objects.filter(({ modified }) => isInFuture(this.created, modified)).map(({ name }) => name),
+    // An imported or copied snapshot may predate the repository, but the modification time of its object cannot.
+    const isBeforeCreation = (time: Date): boolean => isInFuture(this.created, time);
+    const writtenBeforeCreation = new Set(
+      objects.filter(({ modified }) => isBeforeCreation(modified)).map(({ name }) => name),
     );
     const now = systemClock.now();
     return Object.groupBy(names, ({ name, time }) => {
       if (isInFuture(time, now)) return "future";
-      return tooOld.has(name) && isInFuture(this.created, time) ? "past" : "trusted";
+      return writtenBeforeCreation.has(name) && isBeforeCreation(time) ? "past" : "trusted";
     });
   }
 
@@ -132,7 +133,7 @@ export class Timeline implements SnapshotOrder {
         newest = Math.max(newest, Date.parse(created) || 0, Date.parse(state.last_ts) || 0);
       }
     } catch (error) {
-      if (!isNoEvidence(error)) throw error;
+      if (!isSkippable(error)) throw error;
     }
     return newest;
   }
@@ -158,18 +159,18 @@ export class Timeline implements SnapshotOrder {
     return corrections;
   }
 
-  /** What cannot be read is no evidence. `relight verify` reports it. */
+  /** Returns undefined for an unreadable object, which must not stop a listing. `relight verify` reports it. */
   async #read<Content>(name: string): Promise<Content | undefined> {
     try {
       return (await this.#objects.readNote(name)) as Content;
     } catch (error) {
-      if (isNoEvidence(error)) return undefined;
+      if (isSkippable(error)) return undefined;
       throw error;
     }
   }
 }
 
-const isNoEvidence = (error: unknown): boolean => isUnreadable(error) || isRelightError(error, "WRONG_KEY");
+const isSkippable = (error: unknown): boolean => isUnreadable(error) || isRelightError(error, "WRONG_KEY");
 
 const namesOf = (objects: readonly StoredObject[]): readonly SnapshotName[] =>
   objects.flatMap(({ name }) => {
