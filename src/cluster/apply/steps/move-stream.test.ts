@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SleeplessClock } from "../../../../test/support/test-clock.ts";
+import { RelightError } from "../../../errors.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { moveStream } from "./move-stream.ts";
 import type { StepContext } from "./step-context.ts";
@@ -30,16 +31,29 @@ function emptySecondReplica() {
   return { api, group };
 }
 
+const move = (api: object): Promise<unknown> =>
+  moveStream({
+    step: { id: "move", target: { account: "APP", server: "old", stream: "ONE" } },
+    view: { rules: { movesResetConsumers: true } },
+    account: { api },
+    clock: new SleeplessClock(),
+    say: () => {},
+  } as unknown as StepContext);
+
 describe("moving a stream through a second replica", () => {
   it("keeps the replica that has the messages, if an empty one has become the leader", async () => {
     const { api, group } = emptySecondReplica();
-    await moveStream({
-      step: { id: "move", target: { account: "APP", server: "old", stream: "ONE" } },
-      view: { rules: { movesResetConsumers: true } },
-      account: { api },
-      clock: new SleeplessClock(),
-      say: () => {},
-    } as unknown as StepContext);
+    await move(api);
     assert.equal(group.kept, "old");
+  });
+
+  it("keeps both replicas if no leader confirms that it has the messages", async () => {
+    const { api, group } = emptySecondReplica();
+    const streamInfo = async (): ReturnType<typeof api.streamInfo> => {
+      if (group.leader === "new") throw new RelightError("TIMEOUT", "no response");
+      return await api.streamInfo();
+    };
+    await assert.rejects(move({ ...api, streamInfo }), { code: "STEP_UNVERIFIED" });
+    assert.equal(group.replicas, 2);
   });
 });

@@ -74,10 +74,10 @@ async function moveByReplica(context: StepContext, { config, state }: StreamInfo
 async function awaitUpToDateLeader(context: StepContext, lastSequence: number): Promise<void> {
   const { api } = accountOf(context);
   const stream = streamOf(context);
-  let problem = "";
+  let problem = `keeping two replicas of ${stream} because no leader has responded`;
   await pollUntilResolved(context, async () => {
     const info = await api.streamInfo(stream).catch(ignoring());
-    // Without a response from a leader, the last finding stands. At first, that is "no problem".
+    // Without a response from a leader, the last finding stands.
     if (!info || !isLeaderResponse(info)) return problem;
     problem =
       info.state.last_seq < lastSequence
