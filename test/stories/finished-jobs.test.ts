@@ -54,8 +54,9 @@ describe("an undo and the jobs that were finished since the accident", () => {
     const { plan } = await scene.undo({ dryRun: true });
     const planned = mergePlanText(plan ?? assert.fail(), plan?.merge ?? assert.fail());
     assert.match(planned, /Restored messages will arrive after newer messages.*--keep-order/s);
-    assert.ok(
-      describePlanSteps(plan ?? assert.fail(), "").includes("Restored messages will arrive after newer messages."),
+    assert.match(
+      describePlanSteps(plan ?? assert.fail(), "").join("\n"),
+      /"busy".* Restored messages will arrive after newer messages\./,
     );
     assert.doesNotMatch(planned, /will be redelivered/);
 
