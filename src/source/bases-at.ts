@@ -1,7 +1,10 @@
 // In a `StreamState`, `entry` is the base, `next` the backup after it, and `until` the requested time. `seenUntil` is set
 // if no backup is old enough to be the base: `entry` is then a later one.
 //
-// Runs reuse the record of an unchanged stream, so an entry's `takenAt` can be later than its record's.
+// An entry is a stream's line in a snapshot, and its record describes the content. Backup runs reuse the record of an
+// unchanged stream, so an entry's `takenAt` can be later than its record's.
+//
+// There are two clocks. `at` and `...ServerMs` are on the NATS server's. `takenAt` and `...StoreMs` are on the store's.
 import { parseRfc3339 } from "../formats/rfc3339.ts";
 import type { Repository } from "../repository/repository.ts";
 import { isOutOfReach, isUnreadable, keyOf } from "../repository/snapshots/latest-entries.ts";
@@ -25,6 +28,13 @@ export interface Bases {
   readonly storeAheadMs: number;
 }
 
+interface Search {
+  readonly repository: Repository;
+  readonly at: Date;
+  /** The backups of one stream before and after a time on the store's clock. */
+  readonly proposeAt: (storeMs: number, key: string) => Promise<StreamState | undefined>;
+}
+
 const concurrency = 16;
 /** Smaller clock skew is ignored, because rounding and slow links can explain it. */
 export const noticedMs = 5_000;
@@ -39,12 +49,12 @@ let scanner: SegmentReader | undefined;
  */
 export async function basesAt(repository: Repository, at: Date, backupsAt: BackupsAt): Promise<Bases> {
   const cache = new Map<number, Promise<States>>();
-  const allAround = (ms: number): Promise<States> => {
-    const states = cache.get(ms) ?? backupsAt(new Date(ms));
-    cache.set(ms, states);
+  const proposeAllAt = (storeMs: number): Promise<States> => {
+    const states = cache.get(storeMs) ?? backupsAt(new Date(storeMs));
+    cache.set(storeMs, states);
     return states;
   };
-  const search = createSearch(repository, at, allAround);
+  const search = createSearch(repository, at, proposeAllAt);
   const byStore = await backupsAt(at);
   const states = new Map(byStore);
   let storeAheadMs = 0;
@@ -59,36 +69,41 @@ export async function basesAt(repository: Repository, at: Date, backupsAt: Backu
   if (storeAheadMs > noticedMs) {
     // The first proposal was too early, and misses the streams that were created since. The second errs on the late
     // side, because the search cannot go forward from a deleted stream.
-    const laterMs = at.getTime() + roundUpToSeconds(storeAheadMs) + noticedMs;
-    await addFromLaterProposal(search, await allAround(laterMs), states);
+    const laterStoreMs = toStoreMs(at, storeAheadMs) + noticedMs;
+    await addFromLaterProposal(search, await proposeAllAt(laterStoreMs), states);
   }
   return { proposed: byStore, states, storeAheadMs };
 }
 
-function createSearch(repository: Repository, at: Date, allAround: (ms: number) => Promise<States>): Search {
-  const around: Search["around"] = async (ms, key) => {
-    const state = (await allAround(ms)).get(key);
+function createSearch(repository: Repository, at: Date, proposeAllAt: (storeMs: number) => Promise<States>): Search {
+  const proposeAt: Search["proposeAt"] = async (storeMs, key) => {
+    const state = (await proposeAllAt(storeMs)).get(key);
     if (!state) return undefined;
     if (state.until) return { ...state, until: at };
     // The exact time of a backup returns it without its successor, so ask again 1 ms later. That may hit the successor.
-    const after = await around(ms + 1, key);
-    const isSuccessor = after && Date.parse(after.entry.takenAt) === ms + 1 && !state.entry.isSafety;
+    const after = await proposeAt(storeMs + 1, key);
+    const isSuccessor = after && Date.parse(after.entry.takenAt) === storeMs + 1 && !state.entry.isSafety;
     return isSuccessor ? { entry: state.entry, next: after.entry, until: at } : after;
   };
-  return { repository, at, around };
+  return { repository, at, proposeAt };
 }
 
 async function addFromLaterProposal(search: Search, proposal: States, states: Map<string, StreamState>): Promise<void> {
   const { repository, at } = search;
   await inParallel([...proposal], concurrency, async ([key, proposed]) => {
     const current = states.get(key);
-    const isSettled = current && (current.next || !current.until || current.entry.takenAt === proposed.entry.takenAt);
-    if (isSettled) return;
+    if (current && !mayImproveOn(current, proposed)) return;
     const { state } = (await correctForSkew(search, { ...proposed, until: at })) ?? {};
     if (!state) return;
     const hasBase = !state.seenUntil;
     if (hasBase || (await existedAt(repository, state.entry, at))) states.set(key, state);
   });
+}
+
+function mayImproveOn(current: StreamState, proposed: StreamState): boolean {
+  const namesExactBackup = current.until === undefined;
+  const hasNextBackup = current.next !== undefined;
+  return !namesExactBackup && !hasNextBackup && current.entry.takenAt !== proposed.entry.takenAt;
 }
 
 /**
@@ -128,34 +143,31 @@ export async function existedAt(repository: Repository, entry: StreamEntry, at: 
   return times.some((time) => Date.parse(time) <= at.getTime());
 }
 
-interface Search {
-  readonly repository: Repository;
-  readonly at: Date;
-  /** The backups of a stream before and after a time of the store, in ms. */
-  readonly around: (ms: number, key: string) => Promise<StreamState | undefined>;
-}
-
 /** By how much the store's clock was ahead of the server's at a backup; 0 if that is not known. */
 export const aheadMsOf = ({ takenAt, serverTime = takenAt }: StreamRecord): number =>
   Date.parse(takenAt) - Date.parse(serverTime);
 
-/** Rounds up to whole seconds, so that streams with similar skew share a cached lookup. */
-const roundUpToSeconds = (ms: number): number => 1_000 * Math.ceil(ms / 1_000);
+/** Rounds the skew up to whole seconds, so that streams with similar skew share a cached lookup. */
+const toStoreMs = (serverTime: Date, aheadMs: number): number =>
+  serverTime.getTime() + 1_000 * Math.ceil(aheadMs / 1_000);
 
 /** Moves forward while the proposed next backup precedes the point in time on the server's clock. */
-async function jumpForward({ repository, at, around }: Search, proposed: StreamState): Promise<StreamState> {
+async function jumpForward({ repository, at, proposeAt }: Search, proposed: StreamState): Promise<StreamState> {
   let state = proposed;
-  let ms = at.getTime();
+  let storeMs = at.getTime();
   for (;;) {
-    const hasOnlyLaterBackup = Date.parse(state.entry.takenAt) > ms;
+    const hasOnlyLaterBackup = Date.parse(state.entry.takenAt) > storeMs;
     const next = hasOnlyLaterBackup ? state.entry : state.next;
     if (next === undefined) return state;
     const aheadMs = aheadMsOf(await repository.readRecord(next.record));
-    const nextByServerMs = Date.parse(next.takenAt) - aheadMs;
-    if (nextByServerMs >= at.getTime()) return state;
-    ms = at.getTime() + roundUpToSeconds(aheadMs);
-    const later = await around(ms, keyOf(next));
-    if (later === undefined || later.entry.takenAt < next.takenAt || Date.parse(later.entry.takenAt) > ms) return state;
+    const nextServerMs = Date.parse(next.takenAt) - aheadMs;
+    if (nextServerMs >= at.getTime()) return state;
+    storeMs = toStoreMs(at, aheadMs);
+    const later = await proposeAt(storeMs, keyOf(next));
+    if (later === undefined) return state;
+    const fallsShortOfNext = later.entry.takenAt < next.takenAt;
+    const overshoots = Date.parse(later.entry.takenAt) > storeMs;
+    if (fallsShortOfNext || overshoots) return state;
     state = later;
   }
 }
@@ -165,50 +177,64 @@ async function goBackToBase(search: Search, proposed: StreamState): Promise<Stre
   const { repository, at } = search;
   for (let state = proposed; ; ) {
     const record = await repository.readRecord(state.entry.record);
-    const seenMs = await lastObservedMs(repository, record);
-    if (seenMs <= at.getTime()) return await goBackToRunBefore(search, state, record);
+    const observedServerMs = await lastObservedServerMs(repository, record);
+    if (observedServerMs <= at.getTime()) return await goBackToRunBefore(search, state, record);
     const older = await backupBefore(search, record);
-    if (!older) return { ...state, seenUntil: new Date(seenMs).toISOString() };
+    if (!older) return { ...state, seenUntil: new Date(observedServerMs).toISOString() };
     state = { ...older, next: older.next ?? state.entry };
   }
 }
 
 /** A backup before this one, and near the moment. Undefined if none can be its base. */
-async function backupBefore({ at, around }: Search, record: StreamRecord): Promise<StreamState | undefined> {
-  const takenMs = Date.parse(record.takenAt);
-  // Without a recorded server time, the time of the last message gives an estimate.
-  const aheadMs = record.serverTime ? aheadMsOf(record) : takenMs - Date.parse(record.state.last_ts) || 0;
-  const restoredAt = record.before[0]?.restoredAt ?? "";
-  // After a restore the stream no longer had what the backups before it show.
-  const earliest = Date.parse(restoredAt) - aheadMsOf(record) <= at.getTime() ? restoredAt : "";
+async function backupBefore({ at, proposeAt }: Search, record: StreamRecord): Promise<StreamState | undefined> {
+  const takenStoreMs = Date.parse(record.takenAt);
+  const earliestTakenAt = findEarliestBaseTime(record, at);
   // If the store's clock is far behind, many backups are too new. Try to jump over them, and else go back by one.
-  const oneBackMs = takenMs - 1;
-  const jumpMs = Math.min(oneBackMs, at.getTime() + roundUpToSeconds(aheadMs));
-  for (const ms of [jumpMs, oneBackMs]) {
-    const older = await around(ms, keyOf(record));
+  const oneBackStoreMs = takenStoreMs - 1;
+  const jumpStoreMs = Math.min(oneBackStoreMs, toStoreMs(at, estimateAheadMs(record)));
+  for (const storeMs of [jumpStoreMs, oneBackStoreMs]) {
+    const older = await proposeAt(storeMs, keyOf(record));
     // A stream that was gone at that time has no next backup, so the search could not go forward again.
-    if (older?.next === undefined && ms < oneBackMs) continue;
-    if (older && older.entry.takenAt >= earliest && older.entry.takenAt < record.takenAt) return older;
+    if (older?.next === undefined && storeMs < oneBackStoreMs) continue;
+    if (older && older.entry.takenAt >= earliestTakenAt && older.entry.takenAt < record.takenAt) return older;
   }
   return undefined;
+}
+
+/** Without a recorded server time, the time of the last message gives an estimate. */
+function estimateAheadMs(record: StreamRecord): number {
+  if (record.serverTime) return aheadMsOf(record);
+  return Date.parse(record.takenAt) - Date.parse(record.state.last_ts) || 0;
+}
+
+/** If the stream was restored by `at`, no backup from before that restore can be the base. Empty: any backup can. */
+function findEarliestBaseTime(record: StreamRecord, at: Date): string {
+  const restoredAt = record.before[0]?.restoredAt;
+  if (!restoredAt) return "";
+  const restoredServerMs = Date.parse(restoredAt) - aheadMsOf(record);
+  return restoredServerMs <= at.getTime() ? restoredAt : "";
 }
 
 /**
  * Goes on to the last backup before the moment, one by one. A leap by the difference of the clocks can miss it, because
  * a slow answer makes that difference seem larger.
  */
-async function advanceToLastBase({ repository, at, around }: Search, start: StreamState): Promise<StreamState> {
+async function advanceToLastBase({ repository, at, proposeAt }: Search, start: StreamState): Promise<StreamState> {
   for (let state = start; ; ) {
     const { entry, next } = state;
     if (next === undefined || next.takenAt <= entry.takenAt) return state;
     const record = await repository.readRecord(next.record);
-    const takenMs = Date.parse(next.takenAt);
-    const isOlder =
-      takenMs - aheadMsOf(record) < at.getTime() && (await lastObservedMs(repository, record)) <= at.getTime();
-    const later = isOlder ? await around(takenMs, keyOf(next)) : undefined;
-    // A safety snapshot is no base, so after it only `next` has moved on.
-    const hasMoved = later && (later.next === undefined || later.next.takenAt > next.takenAt);
-    if (!hasMoved || later.entry.takenAt > next.takenAt) return state;
+    const takenStoreMs = Date.parse(next.takenAt);
+    const canNextBeBase =
+      takenStoreMs - aheadMsOf(record) < at.getTime() &&
+      (await lastObservedServerMs(repository, record)) <= at.getTime();
+    if (!canNextBeBase) return state;
+    const later = await proposeAt(takenStoreMs, keyOf(next));
+    if (later === undefined) return state;
+    // Progress is measured on `next`. A safety snapshot cannot become the base, so passing one leaves `entry` unchanged.
+    const hasAdvanced = later.next === undefined || later.next.takenAt > next.takenAt;
+    const overshoots = later.entry.takenAt > next.takenAt;
+    if (!hasAdvanced || overshoots) return state;
     state = later;
   }
 }
@@ -218,15 +244,15 @@ async function advanceToLastBase({ repository, at, around }: Search, start: Stre
  * between two runs, and so look unchanged. Only the earlier run leads to the continuous backup log of that interval.
  */
 async function goBackToRunBefore(
-  { at, around }: Search,
+  { at, proposeAt }: Search,
   proposed: StreamState,
   record: StreamRecord,
 ): Promise<StreamState> {
   const aheadMs = aheadMsOf(record);
   for (let state = proposed; ; ) {
-    const takenMs = Date.parse(state.entry.takenAt);
-    if (takenMs - aheadMs < at.getTime()) return state;
-    const older = await around(Math.min(takenMs - 1, at.getTime() + roundUpToSeconds(aheadMs)), keyOf(record));
+    const takenStoreMs = Date.parse(state.entry.takenAt);
+    if (takenStoreMs - aheadMs < at.getTime()) return state;
+    const older = await proposeAt(Math.min(takenStoreMs - 1, toStoreMs(at, aheadMs)), keyOf(record));
     const sharesRecord = older && older.entry.takenAt >= record.takenAt && older.entry.takenAt < state.entry.takenAt;
     if (!sharesRecord) return { ...state, next: state.next ?? state.entry };
     state = { ...older, next: older.next ?? state.entry };
@@ -234,18 +260,18 @@ async function goBackToRunBefore(
 }
 
 /** The server's time of the newest thing that a backup has seen, in ms. */
-async function lastObservedMs(repository: Repository, record: StreamRecord): Promise<number> {
+async function lastObservedServerMs(repository: Repository, record: StreamRecord): Promise<number> {
   const { state, takenAt, serverTime = takenAt, segments } = record;
-  let newest = parseRfc3339(state.last_ts) ?? 0n;
-  const last = segments.at(-1);
+  let newestMessageNs = parseRfc3339(state.last_ts) ?? 0n;
+  const lastSegment = segments.at(-1);
   // The backup may have read messages that are newer than its recorded state.
-  if (last && last.last > state.last_seq && repository.readsMessages) {
+  if (lastSegment && lastSegment.last > state.last_seq && repository.readsMessages) {
     scanner ??= new SegmentReader();
-    scanner.read(await repository.readPiece(last), ({ rows, count }) => {
-      newest = rows.timestamp[count - 1] as bigint;
+    scanner.read(await repository.readPiece(lastSegment), ({ rows, count }) => {
+      newestMessageNs = rows.timestamp[count - 1] as bigint;
     });
   }
-  return Math.max(Math.ceil(Number(newest / 1_000n) / 1_000), Date.parse(serverTime));
+  return Math.max(Math.ceil(Number(newestMessageNs / 1_000n) / 1_000), Date.parse(serverTime));
 }
 
 function clockWarning(record: StreamRecord): string {

@@ -14,7 +14,7 @@ import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { timeIn } from "../repository/snapshots/times.ts";
 import { timeText } from "../text/text.ts";
-import { backupsAt } from "./backups-at.ts";
+import { type BackupsAround, backupsAt } from "./backups-at.ts";
 import { followedAt } from "./followed-moments.ts";
 import type { StreamState } from "./stream-state.ts";
 import { withRecreated } from "./with-recreated.ts";
@@ -54,9 +54,9 @@ export const statesOf = async (repository: Repository, moment: Moment): Promise<
 /** Resolves "latest", a snapshot or a time to the state of each stream, by "ACCOUNT/STREAM". Throws SNAPSHOT_NOT_FOUND. */
 export async function readStatesAt(repository: Repository, moment: Moment): Promise<MomentStates> {
   const { snapshot, at = timeIn(snapshot), withSafety } = moment;
-  const chosen = await (at ? statesOfTime(repository, at, moment) : statesOfSnapshot(repository, moment));
+  const chosen = await (at ? resolveTime(repository, at, moment) : resolveSnapshot(repository, moment));
   const reports = await listReports(repository);
-  let states: States = [...chosen.states];
+  let states: KeyedStates = [...chosen.states];
   if (at) {
     const search = { at, reports, statesAt: (time: Date) => statesAt(repository, time, moment) };
     states = await withRestores(repository, states, search);
@@ -66,33 +66,34 @@ export async function readStatesAt(repository: Repository, moment: Moment): Prom
   if (isLastBackup) states = await warnOfMerges(repository, states, reports, moment);
 
   const annotate = (state: StreamState): StreamState => {
+    // Mismatches with the server that a later backup has found in either of the two backups.
     const differences = [...new Set([state.entry, state.next ?? state.entry].flatMap(differencesOf))];
-    const chosenAt = at?.toISOString() ?? (snapshot === "latest" ? undefined : state.entry.takenAt);
-    const coveredAcksOnly = state.entry.record.followed !== undefined && !moment.withAllAcks;
-    return {
-      ...state,
-      ...(differences.length > 0 && { differences }),
-      ...(chosenAt && { chosenAt }),
-      ...(coveredAcksOnly && { coveredAcksOnly }),
-    };
+    return withOperatorChoice({ ...state, ...(differences.length > 0 && { differences }) }, { ...moment, at });
   };
   return { states: new Map(states.map(([key, state]) => [key, annotate(state)])), expired: chosen.expired };
 }
 
-type States = readonly (readonly [string, StreamState])[];
+function withOperatorChoice(state: StreamState, { snapshot, at, withAllAcks }: Moment): StreamState {
+  const snapshotTime = snapshot === "latest" ? undefined : state.entry.takenAt;
+  const chosenAt = at?.toISOString() ?? snapshotTime;
+  const omitsLatestAcks = state.entry.record.followed !== undefined && !withAllAcks;
+  return { ...state, ...(chosenAt && { chosenAt }), ...(omitsLatestAcks && { coveredAcksOnly: true }) };
+}
+
+type KeyedStates = readonly (readonly [string, StreamState])[];
 
 /** Warns where the last backup predates a merge, or lacks messages that an interrupted merge has saved. */
 async function warnOfMerges(
   repository: Repository,
-  states: States,
+  states: KeyedStates,
   reports: readonly ReportName[],
   { finishesMerges }: Moment,
-): Promise<States> {
+): Promise<KeyedStates> {
   const restores = await readRestores(repository, { after: states.map(([, { entry }]) => entry), reports });
-  const since = restoresSince(restores);
+  const restoresAfter = restoresSince(restores);
   const unfinished = unfinishedMerges(finishesMerges ? [] : await readMergeReports(repository, reports), restores);
   return states.map(([key, state]) => {
-    const merge = inEffect(since(state.entry)).findLast(({ action, safety }) => action === "merge" && safety);
+    const merge = inEffect(restoresAfter(state.entry)).findLast(({ action, safety }) => action === "merge" && safety);
     const saved = unfinished
       .get(key)
       ?.saved.filter((entry) => entry.messages > 0 && entry.takenAt > state.entry.takenAt);
@@ -109,14 +110,14 @@ const savedText = ({ takenAt }: StreamEntry): string =>
   `an unfinished undo or merge saved messages that may be missing from this backup. To add them, restore the stream with ${Flag.at} ${takenAt} ${Flag.ifExists} merge`;
 
 /** "latest" includes what a follower has stored since the last snapshot. */
-async function statesOfSnapshot(repository: Repository, moment: Moment): Promise<MomentStates> {
+async function resolveSnapshot(repository: Repository, moment: Moment): Promise<MomentStates> {
   const { entries, areLast, expired: allExpired } = await readEntries(repository, moment);
   const expired = allExpired.filter((entry) => !entries.has(keyOf(entry)));
   if (moment.snapshot !== "latest")
     return { states: new Map([...entries].map(([key, entry]) => [key, { entry }])), expired };
   const latest = await latestStates(repository, entries, { areLast, until: moment.latestAt });
   const expiredAt = new Map(allExpired.map((entry) => [keyOf(entry), entry.takenAt]));
-  const states = [...latest].map(([key, { entry, warnings }]): States[number] => {
+  const states = [...latest].map(([key, { entry, warnings }]): KeyedStates[number] => {
     const state: StreamState = { entry, isLatest: true, ...(warnings.length > 0 && { warnings }) };
     return [key, entry.takenAt < (expiredAt.get(key) ?? "") ? withExpiryWarning(state) : state];
   });
@@ -144,10 +145,10 @@ export async function statesAt(
   at: Date,
   options: Pick<Moment, "withSafety"> = {},
 ): Promise<ReadonlyMap<string, StreamState>> {
-  return (await statesOfTime(repository, at, options)).states;
+  return (await resolveTime(repository, at, options)).states;
 }
 
-async function statesOfTime(
+async function resolveTime(
   repository: Repository,
   at: Date,
   { withSafety = false }: Pick<Moment, "withSafety">,
@@ -157,24 +158,30 @@ async function statesOfTime(
     (+time === +at ? backups : await backupsAt(repository, time, withSafety)).states;
   const states = new Map(await withRecreated(repository, await followedAt(repository, at, proposeBackups)));
   for (const [key, state] of states) {
-    const { entry, next, until, seenUntil } = state;
     // The search for the server's time may have found a later backup, which must not stand in for an expired one.
-    const hasOnlyLaterBackup = seenUntil !== undefined;
-    if (hasOnlyLaterBackup && backups.expired.has(key) && !backups.states.has(key)) {
-      states.delete(key);
-      continue;
-    }
-    const hasExpiredBase = entry.takenAt < (backups.expired.get(key)?.takenAt ?? "");
-    const isNextFromLog = next?.record.followed !== undefined;
-    const needsExpiredNext = backups.withExpiredNext.has(key) && until !== undefined && !isNextFromLog;
-    if (hasExpiredBase || needsExpiredNext) states.set(key, withExpiryWarning(state));
+    const hasOnlyLaterBackup = state.seenUntil !== undefined;
+    const hasOnlyExpiredBase = backups.expired.has(key) && !backups.states.has(key);
+    if (hasOnlyLaterBackup && hasOnlyExpiredBase) states.delete(key);
+    else if (hasCloserBackupExpired(backups, key, state)) states.set(key, withExpiryWarning(state));
   }
   return { states, expired: [...backups.expired].flatMap(([key, entry]) => (states.has(key) ? [] : entry)) };
 }
 
-/** `wanted`: "latest", or the id of a snapshot or a part of it. Throws SNAPSHOT_NOT_FOUND. */
-export async function entriesOf(repository: Repository, wanted: string): Promise<ReadonlyMap<string, StreamEntry>> {
-  return (await readEntries(repository, { snapshot: wanted })).entries;
+/** Whether a backup on either side of the time has expired that would have given a more exact state. */
+function hasCloserBackupExpired(backups: BackupsAround, key: string, { entry, next, until }: StreamState): boolean {
+  const expiredBase = backups.expired.get(key);
+  if (expiredBase && expiredBase.takenAt > entry.takenAt) return true;
+  const isExact = until === undefined;
+  const isNextFromLog = next?.record.followed !== undefined;
+  return backups.withExpiredNext.has(key) && !isExact && !isNextFromLog;
+}
+
+/** `snapshotArgument`: "latest", or the id of a snapshot or a part of it. Throws SNAPSHOT_NOT_FOUND. */
+export async function entriesOf(
+  repository: Repository,
+  snapshotArgument: string,
+): Promise<ReadonlyMap<string, StreamEntry>> {
+  return (await readEntries(repository, { snapshot: snapshotArgument })).entries;
 }
 
 interface ListedEntries {
@@ -187,22 +194,29 @@ interface ListedEntries {
 
 async function readEntries(
   repository: Repository,
-  { snapshot: wanted, latestAt: until, withSafety }: Moment,
+  { snapshot: snapshotArgument, latestAt: until, withSafety }: Moment,
 ): Promise<ListedEntries> {
-  if (wanted === "latest") {
-    const { entries, saved, holders, expired } = await readLastBackups(repository, {
+  if (snapshotArgument === "latest") {
+    const {
+      entries,
+      saved: safetyBackups,
+      holders,
+      expired,
+    } = await readLastBackups(repository, {
       until,
       isExact: true,
       withSafety,
     });
-    const areLast = until === undefined && saved.size === 0 && holders.size === 0;
-    // If a safety backup (`saved`) was skipped for an older backup, the expired entries were only repeats.
-    const lastExpired = [...expired].flatMap(([key, entry]) => (saved.has(key) && entries.has(key) ? [] : entry));
+    const areLast = until === undefined && safetyBackups.size === 0 && holders.size === 0;
+    // If a safety backup was skipped for an older backup, the expired entries were only repeats.
+    const lastExpired = [...expired].flatMap(([key, entry]) =>
+      safetyBackups.has(key) && entries.has(key) ? [] : entry,
+    );
     if (entries.size + expired.size > 0) return { entries, areLast, expired: lastExpired };
     // There is no regular backup. Fall through: `findSnapshot` throws the right error, or finds a snapshot without any.
   }
-  const snapshot = await repository.readSnapshot(await findSnapshot(repository, wanted));
-  const selected = snapshot.streams.filter(({ isSafety }) => wanted !== "latest" || !isSafety);
+  const snapshot = await repository.readSnapshot(await findSnapshot(repository, snapshotArgument));
+  const selected = snapshot.streams.filter(({ isSafety }) => snapshotArgument !== "latest" || !isSafety);
   return {
     entries: new Map(selected.map((entry) => [keyOf(entry), entry])),
     areLast: until === undefined,

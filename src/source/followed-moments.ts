@@ -7,7 +7,7 @@ import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { inParallel } from "../system/in-parallel.ts";
 import { timeText } from "../text/text.ts";
-import { basesAt } from "./bases-at.ts";
+import { type Bases, basesAt } from "./bases-at.ts";
 import type { StreamState } from "./stream-state.ts";
 
 type States = ReadonlyMap<string, StreamState>;
@@ -35,13 +35,33 @@ export async function followedAt(
   at: Date,
   backupsAt: (at: Date) => Promise<States>,
 ): Promise<States> {
-  const { proposed, states, storeAheadMs } = await basesAt(repository, at, backupsAt);
-  const isTakenByThen = ({ entry }: StreamState): boolean => entry.takenAt <= at.toISOString();
-  // The log is needed after two kinds of backup: the base by the server's clock (`states`), and that by the store's clock
-  // (`proposed`), in case the time is the exact name of a followed state.
+  const bases = await basesAt(repository, at, backupsAt);
+  const moment = await readLogAround(repository, at, bases);
+  if (!moment) return bases.states;
+  const refined = new Map(bases.states);
+  await inParallel([...bases.states], concurrency, async ([key, byServerClock]) => {
+    refined.set(key, await refineStream(repository, moment, byServerClock, bases.proposed.get(key)));
+  });
+  return withExpiredChanges(refined, moment.log.expired, { at: new Date(moment.atByStoreMs), isExact });
+}
+
+const isExact = ({ until }: StreamState): boolean => until === undefined;
+
+/** False if the stream has only a backup from after the point in time. */
+const hasBase = ({ seenUntil }: StreamState): boolean => seenUntil === undefined;
+
+const isTakenBy = ({ entry }: StreamState, at: Date): boolean => entry.takenAt <= at.toISOString();
+
+/** Reads the part of the log that follows the bases. Undefined if there is no log, or it begins too late. */
+async function readLogAround(
+  repository: Repository,
+  at: Date,
+  { states: byServerClock, proposed: byStoreClock, storeAheadMs }: Bases,
+): Promise<FollowedMoment | undefined> {
+  // The base by the store's clock is needed too, in case the time is the exact name of a followed state.
   const bases = [
-    ...[...states.values()].filter(({ seenUntil }) => seenUntil === undefined),
-    ...[...proposed.values()].filter(isTakenByThen),
+    ...[...byServerClock.values()].filter(hasBase),
+    ...[...byStoreClock.values()].filter((state) => isTakenBy(state, at)),
   ];
   // The names of the log's objects have the store's time.
   const atByStoreMs = at.getTime() + storeAheadMs;
@@ -51,7 +71,7 @@ export async function followedAt(
       next ? Math.max(atByStoreMs, Date.parse(next.takenAt)) + 6 * marginMs : Number.POSITIVE_INFINITY,
     );
   const logStartMs = await repository.log.begins();
-  if (logStartMs === undefined || bases.every((base) => logStartMs > lastLogTimeFor(base))) return states;
+  if (logStartMs === undefined || bases.every((base) => logStartMs > lastLogTimeFor(base))) return undefined;
   const listings = await Promise.all([lastListed(repository, at), lastListed(repository)]);
   const spans = bases.map((base) => ({
     entry: base.entry,
@@ -59,29 +79,28 @@ export async function followedAt(
     listedAt: Math.max(...listings.map((listedAt) => listedAt(base.entry))),
   }));
   const log = await repository.log.read(isInSpans(spans));
-  const refined = new Map(states);
-  await inParallel([...states], concurrency, async ([key, state]) => {
-    // The time of a backup or of a followed state means that one, whatever the server's clock said.
-    if (state.until === undefined) return;
-    const moment = { log, logStartMs, at, atByStoreMs };
-    const byStore = proposed.get(key);
-    const named =
-      byStore && isTakenByThen(byStore) && namedState(at, await continuationsOf(repository, log, byStore.entry));
-    if (named) {
-      refined.set(key, named);
-      return;
-    }
-    const hasBase = state.seenUntil === undefined;
-    if (!hasBase) return;
-    const chains = await continuationsOf(repository, log, state.entry);
-    const followed = inChain(at, state.entry, chains) ?? afterChain(moment, state, chains);
-    const warnings = [...(state.warnings ?? []), ...(followed.warnings ?? [])];
-    refined.set(key, warnings.length > 0 ? { ...followed, warnings } : followed);
-  });
-  return withExpiredChanges(refined, log.expired, {
-    at: new Date(atByStoreMs),
-    isExact: ({ until }) => until === undefined,
-  });
+  return { log, logStartMs, at, atByStoreMs };
+}
+
+async function refineStream(
+  repository: Repository,
+  moment: FollowedMoment,
+  byServerClock: StreamState,
+  byStoreClock: StreamState | undefined,
+): Promise<StreamState> {
+  const { log, at } = moment;
+  // The exact time of a backup or of a followed state selects that one, whatever the server's clock said.
+  if (isExact(byServerClock)) return byServerClock;
+  if (byStoreClock && isTakenBy(byStoreClock, at)) {
+    const named = namedState(at, await continuationsOf(repository, log, byStoreClock.entry));
+    if (named) return named;
+  }
+  if (!hasBase(byServerClock)) return byServerClock;
+
+  const chains = await continuationsOf(repository, log, byServerClock.entry);
+  const fromLog = inChain(at, byServerClock.entry, chains) ?? afterChain(moment, byServerClock, chains);
+  const warnings = [...(byServerClock.warnings ?? []), ...(fromLog.warnings ?? [])];
+  return warnings.length > 0 ? { ...fromLog, warnings } : fromLog;
 }
 
 interface FollowedMoment {
@@ -103,21 +122,21 @@ function namedState(at: Date, chains: readonly Continued[]): StreamState | undef
   return undefined;
 }
 
-/** The state at the moment, if a chain has gone on after it. `older`: the last backup before the moment. Pure. */
-function inChain(at: Date, older: StreamEntry, chains: readonly Continued[]): StreamState | undefined {
+/** The state at the moment, if a chain has gone on after it. Pure. */
+function inChain(at: Date, lastBackup: StreamEntry, chains: readonly Continued[]): StreamState | undefined {
   for (const { base, states } of chains) {
     const index = states.findIndex(({ seen }) => seen.to > at.getTime());
-    const last = states[index - 1];
-    const following = states[index];
-    if (following === undefined) continue;
+    const lastBefore = states[index - 1];
+    const firstAfter = states[index];
+    if (firstAfter === undefined) continue;
     // A chain that begins after the moment helps only if it directly continues the last backup.
-    if (last === undefined && base !== older) continue;
-    const entry = last ? followedEntry(base, last) : base;
+    if (lastBefore === undefined && base !== lastBackup) continue;
+    const entry = lastBefore ? followedEntry(base, lastBefore) : base;
     // The last state that may still add a message from before the moment.
-    const next = states.slice(index).findLast(({ seen }) => seen.from - commitMs <= at.getTime());
+    const lastToRead = states.slice(index).findLast(({ seen }) => seen.from - commitMs <= at.getTime());
     // Without a state before the moment, only the base's times can show that it has no later message.
-    if (next === undefined) return last ? { entry } : { entry, next: entry, until: at };
-    return { entry, next: followedEntry(base, next), until: at, warnings: spanWarnings(at, following) };
+    if (lastToRead === undefined) return lastBefore ? { entry } : { entry, next: entry, until: at };
+    return { entry, next: followedEntry(base, lastToRead), until: at, warnings: spanWarnings(at, firstAfter) };
   }
   return undefined;
 }
@@ -135,19 +154,24 @@ function spanWarnings(at: Date, { seen, end }: SeenChange): readonly string[] | 
 }
 
 /** The state at a moment that no chain reaches: the last followed state before it, and the next backup. Pure. */
-function afterChain(moment: FollowedMoment, state: StreamState, chains: readonly Continued[]): StreamState {
+function afterChain(
+  moment: FollowedMoment,
+  { entry: lastBackup, next: nextBackup }: StreamState,
+  chains: readonly Continued[],
+): StreamState {
   const { log, logStartMs, at, atByStoreMs } = moment;
   const chainEnds = chains.flatMap((chain) => chain.states.slice(-1).map((last) => ({ ...chain, last })));
-  const older = chainEnds.filter(({ last }) => last.seen.to <= at.getTime());
-  const newest = older.sort((a, b) => a.last.seen.to - b.last.seen.to).at(-1);
-  const entry = newest ? followedEntry(newest.base, newest.last) : state.entry;
+  const endedChains = chainEnds.filter(({ last }) => last.seen.to <= at.getTime());
+  const lastChain = endedChains.sort((a, b) => a.last.seen.to - b.last.seen.to).at(-1);
+  const entry = lastChain ? followedEntry(lastChain.base, lastChain.last) : lastBackup;
   // The chain ended with a rollback. The next backup is unusable: it reuses these sequences, and may not record that.
-  if (newest?.changes.at(-1)?.end?.wentBack) return { entry, until: at, warnings: damageWarnings(log) };
+  if (lastChain?.changes.at(-1)?.end?.wentBack) return { entry, until: at, warnings: damageWarnings(log) };
+  if (!nextBackup) return { entry, next: undefined, until: at, warnings: damageWarnings(log) };
   // If the next backup is no newer than the chain's end, it adds nothing, and that state serves as its own successor.
-  const isLater = state.next && (state.next.takenAt > entry.takenAt || state.next.lastSequence > entry.lastSequence);
-  const next = isLater ? state.next : state.next && entry;
+  const isBackupNewer = nextBackup.takenAt > entry.takenAt || nextBackup.lastSequence > entry.lastSequence;
+  const next = isBackupNewer ? nextBackup : entry;
   const hasExpired = hasExpiredChanges(entry, log.expired, new Date(atByStoreMs));
-  const isGap = next && next.lastSequence !== entry.lastSequence && logStartMs <= atByStoreMs && !hasExpired;
+  const isGap = next.lastSequence !== entry.lastSequence && logStartMs <= atByStoreMs && !hasExpired;
   const gap = isGap ? [gapWarning(entry.takenAt, next.takenAt)] : [];
   return { entry, next, until: at, warnings: [...damageWarnings(log), ...gap] };
 }

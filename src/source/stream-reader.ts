@@ -31,7 +31,7 @@ export interface ReadStreamOptions extends ReadOptions {
 let scanner: SegmentReader | undefined;
 const sharedScanner = (): SegmentReader => (scanner ??= new SegmentReader());
 
-/** What one backup contributes: its segments, and the sequences in them that count (`live`). */
+/** What one backup contributes. In this file, `live` is a set of undeleted sequences, never a stream on a server. */
 interface Part {
   readonly segments: readonly Segment[];
   readonly live: SequenceRanges;
@@ -66,14 +66,14 @@ export class StreamReader {
   unread = new SequenceRanges();
   readonly #repository: Repository;
   readonly #parts: readonly Part[];
-  /** Messages after this time are left out; in nanoseconds. */
-  readonly #until: bigint | undefined;
+  /** Messages after this time are left out. */
+  readonly #untilNs: bigint | undefined;
 
   private constructor(repository: Repository, record: StreamRecord, parts: readonly Part[], until?: Date) {
     this.record = record;
     this.#repository = repository;
     this.#parts = parts;
-    this.#until = until && BigInt(until.getTime()) * 1_000_000n;
+    this.#untilNs = until && BigInt(until.getTime()) * 1_000_000n;
   }
 
   /** Throws what reading the repository throws. */
@@ -90,16 +90,17 @@ export class StreamReader {
     const covered = state.coveredAcksOnly && record.followed?.covered;
     if (!covered) return await StreamReader.#open(repository, state, record);
     const { config } = record;
-    let { live } = record;
-    if (removesAcknowledged(config)) {
-      const all = new StreamReader(repository, record, [{ ...record, ...covered, place: state.entry.record }]);
-      // New messages may have taken the place of finished ones, and a server would not accept both.
-      const added = covered.live.intersection(record.followed?.came ?? live);
-      live = await all.#withinLimits({ config, live: covered.live, added, gone: covered.live.difference(live) });
-    }
-    const reader = await StreamReader.#open(repository, state, { ...record, consumers: covered.consumers, live });
-    reader.requeued = live.difference(record.live);
-    if (removesAcknowledged(config)) reader.unread = covered.unread;
+    const rewound = { ...record, consumers: covered.consumers };
+    if (!removesAcknowledged(config)) return await StreamReader.#open(repository, state, rewound);
+
+    // New messages may have taken the place of finished ones, and a server would not accept both.
+    const finished = covered.live.difference(record.live);
+    const added = covered.live.intersection(record.followed?.came ?? record.live);
+    const withFinished = new StreamReader(repository, record, [{ ...record, ...covered, place: state.entry.record }]);
+    const fitting = await withFinished.#withinLimits({ config, live: covered.live, added, gone: finished });
+    const reader = await StreamReader.#open(repository, state, { ...rewound, live: fitting });
+    reader.requeued = fitting.difference(record.live);
+    reader.unread = covered.unread;
     return reader;
   }
 
@@ -132,42 +133,48 @@ export class StreamReader {
   static async #openBetween(
     repository: Repository,
     state: StreamState & { readonly next: StreamState["entry"] },
-    record: StreamRecord,
+    earlier: StreamRecord,
     later: StreamRecord,
   ): Promise<StreamReader> {
     const { next, until } = state;
-    const segments = later.segments.filter(({ last }) => last > record.through);
-    // A follower also has the messages that came and went between two states.
-    const stored = (later.followed ? later.live.union(later.followed.came) : later.live).above(record.through);
-    const older = { ...record, place: state.entry.record };
-    const newer = { segments, live: stored, place: next.record };
-    const combined = new StreamReader(repository, record, [older, newer], until);
-    const hasBatches = [record, later].some(({ config }) => config.allow_atomic === true);
-    const { live: all, cut } = hasBatches ? await combined.#inWholeBatches() : { live: await combined.sequences() };
+    const { through: boundarySequence } = earlier;
+    const newSegments = later.segments.filter(({ last }) => last > boundarySequence);
+    // Continuous backup also has the messages that were published and removed between two states (`came`).
+    const inLaterBackup = later.followed ? later.live.union(later.followed.came) : later.live;
+    const newSequences = inLaterBackup.above(boundarySequence);
+    const earlierPart = { ...earlier, place: state.entry.record };
+    const laterPart = { segments: newSegments, live: newSequences, place: next.record };
 
-    // Replay the limits. Only messages that the later backup lacks can have been evicted.
-    const added = all.above(record.through);
-    const config = added.count > 0 ? withHigherLimits(record.config, later.config) : record.config;
-    const everStored = record.live.union(stored);
-    const gone = everStored.difference(later.live);
-    const live = await combined.#withinLimits({ config, added, live: all, gone });
-    const parts = [
-      { ...older, live: live.upTo(record.through) },
-      { ...newer, segments: segments.filter(({ first }) => first <= added.last), live: live.above(record.through) },
-    ];
+    // Cut both parts off at the requested time ("then").
+    const combined = new StreamReader(repository, earlier, [earlierPart, laterPart], until);
+    const hasBatches = [earlier, later].some(({ config }) => config.allow_atomic === true);
+    const { live: publishedByThen, cut } = hasBatches
+      ? await combined.#inWholeBatches()
+      : { live: await combined.sequences() };
+
+    // Replay the limits. Only messages that the later backup lacks (`gone`) can have been evicted.
+    const newByThen = publishedByThen.above(boundarySequence);
+    const config = newByThen.count > 0 ? withHigherLimits(earlier.config, later.config) : earlier.config;
+    const inEitherPart = earlier.live.union(newSequences);
+    const gone = inEitherPart.difference(later.live);
+    const presentThen = await combined.#withinLimits({ config, added: newByThen, live: publishedByThen, gone });
+    const neededSegments = newSegments.filter(({ first }) => first <= newByThen.last);
+    const reader = new StreamReader(repository, { ...earlier, config }, [
+      { ...earlierPart, live: presentThen.upTo(boundarySequence) },
+      { ...laterPart, segments: neededSegments, live: presentThen.above(boundarySequence) },
+    ]);
 
     // A second replay up to the later state tells evictions, whose time is known, from deletions, whose time is not.
-    const unbounded = new StreamReader(repository, record, [older, newer]);
+    const unbounded = new StreamReader(repository, earlier, [earlierPart, laterPart]);
     const notEvicted = later.followed
-      ? await unbounded.#withinLimits({ config, added: stored, live: everStored, gone })
-      : everStored;
-    const reader = new StreamReader(repository, { ...record, config }, parts);
-    reader.between = betweenRecords(record, later, {
-      live,
-      last: all.last,
+      ? await unbounded.#withinLimits({ config, added: newSequences, live: inEitherPart, gone })
+      : inEitherPart;
+    reader.between = betweenRecords(earlier, later, {
+      live: presentThen,
+      last: publishedByThen.last,
       cut,
-      stored,
-      replaced: everStored.difference(notEvicted),
+      stored: newSequences,
+      replaced: inEitherPart.difference(notEvicted),
     });
     return reader;
   }
@@ -251,7 +258,7 @@ export class StreamReader {
   }
 
   async *#read(
-    reader: SegmentReader,
+    decoder: SegmentReader,
     take: (batch: EntryBatch) => void,
     options: ReadStreamOptions,
   ): AsyncGenerator<void> {
@@ -260,45 +267,46 @@ export class StreamReader {
     const filter = new MessageFilter(select);
     let bytes = 0;
     for (const part of this.#parts) {
-      const live = only ? part.live.intersection(only) : part.live;
-      const takeSelected = (batch: EntryBatch, liveInSegment: SequenceRanges): void => {
-        const count = filter.keep(this.#select(batch, liveInSegment));
+      const selected = only ? part.live.intersection(only) : part.live;
+      const takeSelected = (batch: EntryBatch, selectedInSegment: SequenceRanges): void => {
+        const count = filter.keep(this.#dropAbsentRows(batch, selectedInSegment));
         if (count > 0) take({ ...batch, count });
       };
       const isWanted = ({ first, last }: Segment): boolean =>
-        last >= firstSequence && first <= lastSequence && live.countUpTo(last) > live.countUpTo(first - 1);
-      let wanted = part.segments.filter(isWanted);
+        last >= firstSequence && first <= lastSequence && selected.countUpTo(last) > selected.countUpTo(first - 1);
+      let segments = part.segments.filter(isWanted);
       // A retry loop. After an error, reading resumes at the segments' new location, or after the damaged segment.
-      for (let next = 0; next < wanted.length; ) {
+      for (let segmentIndex = 0; segmentIndex < segments.length; ) {
         try {
-          const rest = wanted.slice(next);
+          const rest = segments.slice(segmentIndex);
           const pieces = isProbe
             ? probeSegments(this.#repository, rest)
             : this.#repository.readPieces(rest, { isShared: true });
-          for await (const [segment, entries] of pieces) {
+          for await (const [segment, segmentData] of pieces) {
             signal?.throwIfAborted();
-            if (checksHashes && this.#repository.hash.ofSegment(entries) !== segment.name)
+            if (checksHashes && this.#repository.hash.ofSegment(segmentData) !== segment.name)
               throw damagedSegment(this.record.stream, segment);
-            const liveInSegment = segment.isPart ? live.above(segment.first - 1).upTo(segment.last) : live;
-            const decoded = reader.read(entries, (batch) => takeSelected(batch, liveInSegment));
-            if (!isProbe) freeMemory(entries);
-            if (decoded !== segment.messages) throw damagedSegment(this.record.stream, segment);
-            next++;
+            const selectedInSegment = segment.isPart ? selected.above(segment.first - 1).upTo(segment.last) : selected;
+            const decodedCount = decoder.read(segmentData, (batch) => takeSelected(batch, selectedInSegment));
+            if (!isProbe) freeMemory(segmentData);
+            if (decodedCount !== segment.messages) throw damagedSegment(this.record.stream, segment);
+            segmentIndex++;
             bytes += segment.length;
             onRead?.(bytes);
             yield;
           }
         } catch (error) {
           const moved =
-            isRelightError(error, "OBJECT_MISSING") && (await this.#findMovedSegments(part, wanted.slice(next)));
+            isRelightError(error, "OBJECT_MISSING") &&
+            (await this.#findMovedSegments(part, segments.slice(segmentIndex)));
           if (moved) {
-            wanted = moved.filter(isWanted);
-            next = 0;
+            segments = moved.filter(isWanted);
+            segmentIndex = 0;
             continue;
           }
           if (!onLost || !isDamage(error)) throw error;
-          const segment = wanted[next++] as Segment;
-          const { first, last, count } = live.above(segment.first - 1).upTo(segment.last);
+          const segment = segments[segmentIndex++] as Segment;
+          const { first, last, count } = selected.above(segment.first - 1).upTo(segment.last);
           onLost({ stream: this.record.stream, first, last, messages: count, error });
         }
       }
@@ -320,36 +328,36 @@ export class StreamReader {
    * the repository throws.
    */
   async sequences(): Promise<SequenceRanges> {
-    const until = this.#until;
+    const untilNs = this.#untilNs;
     let sequences = this.#parts.reduce((all, { live }) => all.union(live), new SequenceRanges());
-    if (until === undefined) return sequences;
+    if (untilNs === undefined) return sequences;
     for (const segment of this.segments.toReversed()) {
-      if (segment.firstTime > Number(until / 1_000_000_000n)) {
+      if (segment.firstTime > Number(untilNs / 1_000_000_000n)) {
         sequences = sequences.difference(SequenceRanges.from([[segment.first, segment.last]]));
         continue;
       }
-      const later = new SequenceRanges();
+      const tooNew = new SequenceRanges();
       const entries = await this.#repository.readPiece(segment);
       sharedScanner().read(entries, ({ rows, count }) => {
         for (let row = 0; row < count; row++) {
-          if ((rows.timestamp[row] as bigint) > until) later.append(rows.sequence[row] as number);
+          if ((rows.timestamp[row] as bigint) > untilNs) tooNew.append(rows.sequence[row] as number);
         }
       });
-      if (later.count === 0) break;
-      sequences = sequences.difference(later);
+      if (tooNew.count === 0) break;
+      sequences = sequences.difference(tooNew);
     }
     return sequences;
   }
 
   /** Removes the rows of messages that the stream did not have. */
-  #select(batch: EntryBatch, live: SequenceRanges): EntryBatch {
+  #dropAbsentRows(batch: EntryBatch, live: SequenceRanges): EntryBatch {
     const { rows } = batch;
-    const alive = onlySequences(batch, live);
-    const until = this.#until;
-    if (until === undefined) return alive;
+    const present = onlySequences(batch, live);
+    const untilNs = this.#untilNs;
+    if (untilNs === undefined) return present;
     let count = 0;
-    for (let row = 0; row < alive.count; row++)
-      if ((rows.timestamp[row] as bigint) <= until) moveRow(rows, row, count++);
+    for (let row = 0; row < present.count; row++)
+      if ((rows.timestamp[row] as bigint) <= untilNs) moveRow(rows, row, count++);
     return { ...batch, count };
   }
 }

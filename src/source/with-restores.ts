@@ -15,6 +15,9 @@ import type { StreamState } from "./stream-state.ts";
 type States = readonly (readonly [string, StreamState])[];
 type StatesAt = (at: Date) => Promise<ReadonlyMap<string, StreamState>>;
 
+/** Looks up the state of one stream at a time in ms. */
+type StreamLookup = (ms: number) => Promise<StreamState | undefined>;
+
 interface Search {
   readonly at: Date;
   readonly reports: readonly ReportName[];
@@ -31,7 +34,7 @@ export async function withRestores(repository: Repository, states: States, searc
   const baselines = await Array.fromAsync(states, ([, state]) => findBaseline(repository, state));
   const restoresAfter = restoresSince(await readRestores(repository, { after: baselines, reports }));
   const cache = new Map<number, ReturnType<StatesAt>>();
-  const statesAt = (ms: number): ReturnType<StatesAt> => {
+  const lookUpAllStreams = (ms: number): ReturnType<StatesAt> => {
     const lookup = cache.get(ms) ?? search.statesAt(new Date(ms));
     cache.set(ms, lookup);
     return lookup;
@@ -42,8 +45,8 @@ export async function withRestores(repository: Repository, states: States, searc
       (restore) => !restore.isElsewhere && !onlyPublishes(restore) && restore.at > baseline.takenAt,
     );
     if (rebuilds.length === 0) return [key, state];
-    const stateAt = async (ms: number): Promise<StreamState | undefined> => (await statesAt(ms)).get(key);
-    return [key, await applyRestores(repository, state, rebuilds, { at, stateAt })];
+    const lookUpStream = async (ms: number): Promise<StreamState | undefined> => (await lookUpAllStreams(ms)).get(key);
+    return [key, await applyRestores(repository, state, rebuilds, { at, lookUpStream })];
   });
 }
 
@@ -51,87 +54,115 @@ async function applyRestores(
   repository: Repository,
   state: StreamState,
   restores: readonly RestoreRecord[],
-  { at, stateAt }: { readonly at: Date; readonly stateAt: (ms: number) => Promise<StreamState | undefined> },
+  { at, lookUpStream }: { readonly at: Date; readonly lookUpStream: StreamLookup },
 ): Promise<StreamState> {
-  const { entry, until, seenUntil } = state;
-  const record = await repository.readRecord(entry.record).catch(ignoreUnreadableBase);
-  if (!record) return state;
+  const backup = await repository.readRecord(state.entry.record).catch(ignoreUnreadableBase);
+  if (!backup) return state;
+  const { lastRestore, nextRestore } = findAdjacentRestores(state, backup, restores, at);
+  const restoreFields = { restored: lastRestore?.after, nextRestore };
+  if (!lastRestore) return { ...state, ...restoreFields };
+
+  // A backup from after the restore already reflects it.
+  if (hasOnlyLaterBackup(state)) {
+    const restoredFrom = await findRestoreSource(repository, lastRestore, lookUpStream);
+    return { ...state, ...restoreFields, restoredFrom };
+  }
+  // A backup from before the restore still applies, unless the restore has rolled the stream back.
+  if (!hasGoneBack(lastRestore, state, backup)) {
+    return withWarnings({ ...state, ...restoreFields }, leftOutWarnings(lastRestore, state, backup));
+  }
+  const restoreSource = await findRestoreSource(repository, lastRestore, lookUpStream);
+  const warning = rollbackWarning(lastRestore, restoreSource);
+  return withWarnings({ ...(restoreSource ?? state), ...restoreFields, hasGoneBack: true }, [warning]);
+}
+
+/** No usable backup precedes the point in time, so the state is read from a later one. */
+const hasOnlyLaterBackup = ({ seenUntil }: StreamState): boolean => Boolean(seenUntil);
+
+function withWarnings(state: StreamState, added: readonly string[]): StreamState {
+  return { ...state, warnings: [...(state.warnings ?? []), ...added] };
+}
+
+/** The last restore up to the point in time, and the first one after it. Pure. */
+function findAdjacentRestores(
+  state: StreamState,
+  backup: StreamRecord,
+  restores: readonly RestoreRecord[],
+  at: Date,
+): { readonly lastRestore: RestoreRecord | undefined; readonly nextRestore: StreamState["nextRestore"] } {
   // Restores are recorded by the store's clock, and the point in time is on the server's.
-  const skewMs = Math.abs(aheadMsOf(record)) > noticedMs ? aheadMsOf(record) : 0;
+  const skewMs = Math.abs(aheadMsOf(backup)) > noticedMs ? aheadMsOf(backup) : 0;
   const toServerMs = (time: string): number => Date.parse(time) - skewMs;
   const isBefore = (restore: RestoreRecord): boolean => toServerMs(restore.at) <= at.getTime();
-  const lastRestore = until ? restores.findLast(isBefore) : undefined;
-  const next = restores.find((restore) => !isBefore(restore));
-  const hasOnlyLaterBackup = Boolean(seenUntil);
+  const isExactState = state.until === undefined;
+  const lastRestore = isExactState ? undefined : restores.findLast(isBefore);
+  const firstAfter = restores.find((restore) => !isBefore(restore));
   // The next restore may add messages with old timestamps. Those after `sinceMs` were published to the stream itself.
   const sinceMs = Math.max(
-    hasOnlyLaterBackup ? 0 : toServerMs(entry.takenAt),
+    hasOnlyLaterBackup(state) ? 0 : toServerMs(state.entry.takenAt),
     lastRestore ? toServerMs(lastRestore.at) : 0,
   );
-  const adjacentRestores = { restored: lastRestore?.after, nextRestore: next && { at: next.at, sinceMs } };
-  if (!lastRestore) return { ...state, ...adjacentRestores };
-  if (!hasOnlyLaterBackup && !hasGoneBack(lastRestore, state, record)) {
-    const warnings = [...(state.warnings ?? []), ...leftOutWarnings(lastRestore, state, record)];
-    return { ...state, ...adjacentRestores, warnings };
-  }
+  return { lastRestore, nextRestore: firstAfter && { at: firstAfter.at, sinceMs } };
+}
 
-  const { after } = lastRestore;
-  const restoredState = isFromOtherStream(lastRestore)
-    ? undefined
-    : await findRestoredState(repository, lastRestore, stateAt);
-  // A backup from after the restore already reflects it. One from before must give way to the state that was restored.
-  if (hasOnlyLaterBackup) return { ...state, ...adjacentRestores, restoredFrom: restoredState };
-  const what = restoredState
+function rollbackWarning({ at, after: restoredStream }: RestoreRecord, restoreSource: StreamState | undefined): string {
+  const what = restoreSource
     ? "the same backup as that restore. Messages that the restore skipped are included, and later messages are missing"
     : "the state before that restore instead of the state at the specified time";
-  const warning = `the stream was not backed up after a restore replaced it with ${countText(after.messages, "message")} at ${timeText(lastRestore.at)}. Using ${what}`;
-  const chosen = restoredState ?? state;
-  return { ...chosen, ...adjacentRestores, hasGoneBack: true, warnings: [...(chosen.warnings ?? []), warning] };
+  return `the stream was not backed up after a restore replaced it with ${countText(restoredStream.messages, "message")} at ${timeText(at)}. Using ${what}`;
 }
 
 /** The backup after which restores matter. If the state is the first backup after a restore, that is the one before. */
-async function findBaseline(repository: Repository, { entry, seenUntil }: StreamState): Promise<StreamEntry> {
-  if (!seenUntil) return entry;
+async function findBaseline(repository: Repository, state: StreamState): Promise<StreamEntry> {
+  const { entry } = state;
+  if (!hasOnlyLaterBackup(state)) return entry;
   const record = await repository.readRecord(entry.record).catch(ignoreUnreadableBase);
   const previous = record?.before[0];
   return previous?.restoredAt ? { ...entry, takenAt: previous.takenAt } : entry;
 }
 
 /** The state that a restore was made from. A restore to a time names only the backup before that time. */
-async function findRestoredState(
+async function findRestoreSource(
   repository: Repository,
-  { backups, after }: RestoreRecord,
-  stateAt: (ms: number) => Promise<StreamState | undefined>,
+  restore: RestoreRecord,
+  lookUpStream: StreamLookup,
 ): Promise<StreamState | undefined> {
-  const lastMs = Date.parse(after.lastTime);
-  const named = backups.length === 1 ? await stateAt(Date.parse(backups[0] ?? "")) : undefined;
-  const record = named && (await repository.readRecord(named.entry.record).catch(ignoreUnreadableBase));
-  const isWhole = record && (Date.parse(record.state.last_ts) >= lastMs || record.through === after.lastSequence);
+  if (isFromOtherStream(restore)) return undefined;
+  const { backups: sourceBackupTimes, after: restoredStream } = restore;
+  const lastMessageMs = Date.parse(restoredStream.lastTime);
+  const named = sourceBackupTimes.length === 1 ? await lookUpStream(Date.parse(sourceBackupTimes[0] ?? "")) : undefined;
+  const backup = named && (await repository.readRecord(named.entry.record).catch(ignoreUnreadableBase));
+  const isWhole =
+    backup && (Date.parse(backup.state.last_ts) >= lastMessageMs || backup.through === restoredStream.lastSequence);
   // If the restored stream went beyond the named backup, use the time just after its last message.
-  return isWhole ? named : await stateAt(lastMs + 1);
+  return isWhole ? named : await lookUpStream(lastMessageMs + 1);
 }
 
 const isFromOtherStream = ({ copyOf, fromSite, fromAccount }: RestoreRecord): boolean =>
   Boolean(copyOf || fromSite || fromAccount);
 
 /** Whether a restore has brought an earlier state than the backup's, or that of another stream. A merge drops nothing. Pure. */
-function hasGoneBack(restore: RestoreRecord, { entry }: StreamState, record: StreamRecord): boolean {
-  const { action, backups, after } = restore;
-  if (action === "merge" || backups.includes(entry.takenAt) || backups.includes(record.takenAt)) return false;
-  const endsEarlier = after.messages > 0 && Date.parse(after.lastTime) < Date.parse(record.state.last_ts);
+function hasGoneBack(restore: RestoreRecord, { entry }: StreamState, backup: StreamRecord): boolean {
+  const { action, backups: sourceBackupTimes, after: restoredStream } = restore;
+  if (action === "merge" || sourceBackupTimes.includes(entry.takenAt) || sourceBackupTimes.includes(backup.takenAt))
+    return false;
+  const endsEarlier =
+    restoredStream.messages > 0 && Date.parse(restoredStream.lastTime) < Date.parse(backup.state.last_ts);
   const isOlder =
-    endsEarlier || after.lastSequence < entry.lastSequence || backups.some((takenAt) => takenAt < record.takenAt);
+    endsEarlier ||
+    restoredStream.lastSequence < entry.lastSequence ||
+    sourceBackupTimes.some((takenAt) => takenAt < backup.takenAt);
   return isOlder || isFromOtherStream(restore);
 }
 
 /** Warns if a filtered restore left fewer messages than the backup has. With expiry, the counts prove nothing. Pure. */
 function leftOutWarnings(
-  { at, after }: RestoreRecord,
+  { at, after: restoredStream }: RestoreRecord,
   { entry, next }: StreamState,
   { config }: StreamRecord,
 ): string[] {
-  if (next || after.messages >= entry.messages || config.max_age || config.allow_msg_ttl) return [];
-  const kept = countText(after.messages, "message");
+  if (next || restoredStream.messages >= entry.messages || config.max_age || config.allow_msg_ttl) return [];
+  const kept = countText(restoredStream.messages, "message");
   return [
     `the restore at ${timeText(at)} left the stream with ${kept}. This backup also includes any messages skipped by that restore`,
   ];

@@ -4,7 +4,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { applyMerge, followsLiveMessages, type Merge } from "../../source/merge/merge-histories.ts";
+import { applyMerge, followsLiveMessages, type Merge, type Merged } from "../../source/merge/merge-histories.ts";
 import { retry } from "../../system/until.ts";
 import { fullWarnings } from "../plan/full-stream.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
@@ -24,8 +24,8 @@ import { readMerge } from "./read-merge.ts";
 import { blockRefusals, unreadRefusals, withSuccessorHint } from "./swap-checks.ts";
 
 /**
- * Plans the merge of one stream with its backups. The plan starts as a swap, which rebuilds the stream with both the
- * lost and the live messages. `chooseMergeMethod` may then turn it into an append.
+ * Plans the merge of one stream with its backups. The default plan restores lost messages by a swap, which rebuilds
+ * the stream with both the lost and the live messages. `chooseMergeMethod` may then turn it into an append.
  *
  * Throws RESTORE_REFUSED, and the errors of the sources and the API.
  */
@@ -41,153 +41,174 @@ export async function planMerge(
   const patience = { withinMs: timings.cutOffRestore.withinMs + timings.election.withinMs, everyMs: 1_500 };
   const planOnce = async (): Promise<PlannedMerge> => {
     const facts = await readMerge(session, order, target, options);
-    const swap = planSwap(facts, order, target, options);
+    const defaultPlan = buildDefaultPlan(facts, order, target, options);
     const choice = { choices: options, target, relatives: order.relatives, isBegun: facts.isAppendBegun };
     // Only the plan of an append reads the lost messages themselves, so it is made on demand.
-    const appendCase = appendCaseOf(swap, choice);
-    return chooseMergeMethod(swap, appendCase && (await planAppend(options, appendCase)), choice);
+    const appendCase = appendCaseOf(defaultPlan, choice);
+    return chooseMergeMethod(defaultPlan, appendCase && (await planAppend(options, appendCase)), choice);
   };
   return await retry(options, patience, planOnce, isTransient);
 }
 
-/** Pure. */
-function planSwap(
+/** What the stream will contain, before the restore of that content is planned. */
+interface Draft extends MergeDecision {
+  readonly facts: MergeFacts;
+  readonly order: MergeOrder;
+  readonly target: RestoreTarget;
+  /** What is taken from the backups: messages (`returning`) and consumers (`comingBack`). */
+  readonly additions: Merge;
+  /** The live stream with those additions. */
+  readonly resultingStream: Merged;
+}
+
+/** Plans a swap if the stream has to be rebuilt, and otherwise whatever is left to do. Pure. */
+function buildDefaultPlan(
   facts: MergeFacts,
-  { unfinished, relatives }: MergeOrder,
+  order: MergeOrder,
   target: RestoreTarget,
   options: RestoreOptions,
 ): PlannedMerge {
-  const { situation, backups, live, currentConfig, config, steps } = facts;
-  const { outcome, work } = decideMerge(situation);
-  const merge = withOutcome(facts, outcome);
-  const merged = applyMerge(merge, facts.newer);
-  const prepared = prepareRestore(
-    merged.source,
-    { ...merged.description, config: currentConfig },
-    // Where the archive would count against the quota too, a missing stream gets its max_bytes after its messages.
-    live ? target : asTight(target, config),
-    // The merge has applied the filter to the backups already, and it must not apply to live messages.
-    { ...options, cut: undefined },
-    { copies: [], inUse: withWorkers(live?.reported ?? [], facts.now) },
-  );
-  const moved = facts.moved && { moves: facts.moved.moves, isAlone: facts.moved.isAlone };
-  const reset = facts.moved?.way === "reset" && work === "none" ? facts.moved.moves[0] : undefined;
-  const content = { merge, merged, target, copies: relatives.copies };
-  const summary = { ...summarize(facts, content, outcome), ...(moved && { moved }) };
-  const plan =
-    work === "swap"
-      ? { ...withSwapFindings(prepared, facts, content), merge: summary }
-      : planWithoutSwap(prepared.plan, summary, { work, reset, unfinished });
-  return {
-    hasReceipts: facts.hasReceipts,
-    prepared: { ...prepared, plan },
-    config: plan.config,
-    consumers: plan.expected.consumers,
-    keepOrder: merge.keepOrder,
-    moved: facts.moved?.way === "none" ? undefined : moved,
-    reset,
-    backups,
-    work,
-    live,
-    merge,
-    merged,
-    unfinished,
-    copies: relatives.copies,
-    copiesInRun: relatives.backedUp.map(({ config }) => config.name),
-    renumbering: steps.renumbering,
-    isSettled: steps.isSettled,
-    backupCreated: steps.firstCreated,
-  };
+  const { outcome, work } = decideMerge(facts.situation);
+  const additions = selectAdditions(facts, outcome);
+  const resultingStream = applyMerge(additions, facts.newer);
+  const draft = { facts, order, target, outcome, work, additions, resultingStream };
+  const prepared = prepareResultingStream(draft, options);
+  const plan = work === "swap" ? planWithSwap(draft, prepared) : planWithoutSwap(draft, prepared);
+  return toPlannedMerge(draft, { ...prepared, plan });
 }
 
-/** Adjusts what is restored to the decision. */
-function withOutcome({ difference, isPublished }: MergeFacts, outcome: MergeDecision["outcome"]): Merge {
+/** `difference` is everything that the backups have and the live stream lacks. */
+function selectAdditions({ difference, isPublished }: MergeFacts, outcome: MergeDecision["outcome"]): Merge {
   if (outcome === "lost") return difference;
   if (outcome === "lost-with-gap") return withGap(difference, isPublished);
-  // The merge is complete, or the jobs were consumed: restore no messages (`returning`) or consumers (`comingBack`).
+  // An interrupted merge has restored everything, or workers may have consumed the missing messages. Add nothing.
   return { ...difference, returning: new SequenceRanges(), comingBack: new Set(), unacknowledged: new Map() };
 }
 
-/** The merged stream, and where it goes. */
-interface PlannedContent extends Pick<PlannedMerge, "merge" | "merged" | "copies"> {
-  readonly target: RestoreTarget;
+/** Plans an ordinary restore, with the resulting stream in the role of the backup. */
+function prepareResultingStream({ facts, target, resultingStream }: Draft, options: RestoreOptions): PreparedRestore {
+  const { live, currentConfig: configBeforeFlags, config: configAfterFlags } = facts;
+  return prepareRestore(
+    resultingStream.source,
+    { ...resultingStream.description, config: configBeforeFlags },
+    // Where the archive would count against the quota too, a missing stream gets its max_bytes after its messages.
+    live ? target : asTight(target, configAfterFlags),
+    // The filter (`cut`) was applied to the backups already, and it must not apply to live messages.
+    { ...options, cut: undefined },
+    { copies: [], inUse: withWorkers(live?.reported ?? [], facts.now) },
+  );
 }
 
-function summarize(
-  facts: MergeFacts,
-  { merge, merged, target }: PlannedContent,
-  outcome: MergeDecision["outcome"],
-): MergePlan {
+function toPlannedMerge(draft: Draft, prepared: PreparedRestore): PlannedMerge {
+  const { facts, order, additions } = draft;
+  const consumerNeedsNoMove = facts.moved?.way === "none";
+  return {
+    hasReceipts: facts.hasReceipts,
+    prepared,
+    config: prepared.plan.config,
+    consumers: prepared.plan.expected.consumers,
+    keepOrder: additions.keepOrder,
+    moved: consumerNeedsNoMove ? undefined : findConsumerMoves(facts),
+    reset: findConsumerReset(draft),
+    backups: facts.backups,
+    work: draft.work,
+    live: facts.live,
+    merge: additions,
+    merged: draft.resultingStream,
+    unfinished: order.unfinished,
+    copies: order.relatives.copies,
+    copiesInRun: order.relatives.backedUp.map(({ config }) => config.name),
+    renumbering: facts.steps.renumbering,
+    isSettled: facts.steps.isSettled,
+    backupCreated: facts.steps.firstCreated,
+  };
+}
+
+/** The consumers that get a new position. */
+const findConsumerMoves = ({ moved }: MergeFacts) => moved && { moves: moved.moves, isAlone: moved.isAlone };
+
+/** The one consumer that the server can reposition in place, if the stream needs nothing else. */
+function findConsumerReset({ facts: { moved }, work }: Draft): PlannedMerge["reset"] {
+  return moved?.way === "reset" && work === "none" ? moved.moves[0] : undefined;
+}
+
+/** The figures that the operator sees. They become the `merge` field of the plan. */
+function summarize({ facts, target, outcome, additions, resultingStream }: Draft): MergePlan {
   const { live, steps, difference } = facts;
-  const fromCopies = countFromCopies(steps.taken, merge.returning);
+  const fromCopies = countFromCopies(steps.taken, additions.returning);
   const consumed = outcome === "consumed" ? difference.returning.count : 0;
-  const inNoBackup = facts.canCountUnsaved ? purgedUnseen(merge, live, steps.endBeforeLoss) : null;
-  const summary = summaryOf({ merge, merged, live, fromCopies, consumed, inNoBackup }, target);
-  return facts.isPartlyRestored ? { ...summary, deletedSingly: spanOf(new SequenceRanges()) } : summary;
+  const inNoBackup = facts.canCountUnsaved ? purgedUnseen(additions, live, steps.endBeforeLoss) : null;
+  const consumerMoves = findConsumerMoves(facts);
+  return {
+    ...summaryOf({ merge: additions, merged: resultingStream, live, fromCopies, consumed, inNoBackup }, target),
+    // An earlier restore has left out the missing messages, so no client has deleted them.
+    ...(facts.isPartlyRestored && { deletedSingly: spanOf(new SequenceRanges()) }),
+    ...(consumerMoves && { moved: consumerMoves }),
+  };
 }
 
-/** The plan for a stream that is only opened, has one consumer reset, or is left alone. */
-function planWithoutSwap(
-  plan: RestorePlan,
-  summary: MergePlan,
-  { work, reset, unfinished }: Pick<PlannedMerge, "work" | "reset" | "unfinished">,
-): RestorePlan {
+/** The plan for a stream that is only reopened to publishers, has one consumer reset, or is left alone. */
+function planWithoutSwap(draft: Draft, { plan }: PreparedRestore): RestorePlan {
+  const summary = summarize(draft);
+  const resetsConsumer = findConsumerReset(draft) !== undefined;
   return {
     ...plan,
-    action: work === "open" || reset ? "merge" : "skip",
+    action: draft.work === "open" || resetsConsumer ? "merge" : "skip",
     warnings: [],
     refusals: [],
     merge: {
       ...summary,
       consumers: [],
-      ...(reset && { way: "reset", waiting: [], refusedSeconds: 0, roomBytes: 0 }),
+      ...(resetsConsumer && { way: "reset", waiting: [], refusedSeconds: 0, roomBytes: 0 }),
       ...(summary.consumed > 0 && { isUnclear: true }),
-      // The interrupted merge has already restored as much as the limits allowed.
-      ...(unfinished && { removedAgain: [] }),
+      // The unfinished merge in the journal has already restored as much as the limits allowed.
+      ...(draft.order.unfinished && { removedAgain: [] }),
     },
   };
 }
 
-/** Adds the changes, warnings and refusals of the swap to the plan that restores the merged stream. */
-function withSwapFindings(prepared: PreparedRestore, facts: MergeFacts, content: PlannedContent): RestorePlan {
+/** Adds the changes, warnings and refusals of the swap to the plan that restores the resulting stream. */
+function planWithSwap(draft: Draft, prepared: PreparedRestore): RestorePlan {
+  const { live, situation, currentConfig: configBeforeFlags } = draft.facts;
   const { plan } = prepared;
-  const warnings = swapWarnings(prepared, facts, content);
-  const refusals = swapRefusals(plan, facts, content);
+  const summary = summarize(draft);
+  const warnings = swapWarnings(draft, prepared);
+  const refusals = swapRefusals(draft, prepared);
   const changes = [...plan.changes];
-  if (facts.live && facts.situation.followsOrigin) changes.push(followsOriginText(facts.currentConfig));
-  return { ...plan, changes, warnings, refusals, action: refusals.length > 0 ? "refuse" : plan.action };
+  if (live && situation.followsOrigin) changes.push(followsOriginText(configBeforeFlags));
+  return { ...plan, changes, warnings, refusals, action: refusals.length > 0 ? "refuse" : plan.action, merge: summary };
 }
 
 function swapWarnings(
-  prepared: PreparedRestore,
-  facts: MergeFacts,
-  { merge, merged, target }: PlannedContent,
+  { facts, target, additions, resultingStream }: Draft,
+  { plan, facts: archive }: PreparedRestore,
 ): string[] {
-  const { live, config, currentConfig, interrupted } = facts;
+  const { live, currentConfig: configBeforeFlags, config: configAfterFlags, interrupted: earlierRun } = facts;
   const { version, streams } = target;
-  const size = { messages: prepared.facts.messages, bytes: archiveContentBytes(prepared.facts) };
+  const size = { messages: archive.messages, bytes: archiveContentBytes(archive) };
   const warnings = [
-    ...mergeWarnings({ merge, live, config, unfinished: interrupted, version }),
+    ...mergeWarnings({ merge: additions, live, config: configAfterFlags, unfinished: earlierRun, version }),
     ...facts.warnings.workers,
-    ...fullWarnings(prepared.plan.config, size, followsLiveMessages(merge, merged)),
+    ...fullWarnings(plan.config, size, followsLiveMessages(additions, resultingStream)),
     ...facts.warnings.controllers,
   ];
   if (live) {
-    warnings.push(...republishedWarnings(live.info, streams), ...keptForCopiesWarnings(config, streams));
-    if (!versionRules(version).copiesByDurable) warnings.push(...queueOriginWarnings(currentConfig, streams));
+    warnings.push(...republishedWarnings(live.info, streams), ...keptForCopiesWarnings(configAfterFlags, streams));
+    if (!versionRules(version).copiesByDurable) warnings.push(...queueOriginWarnings(configBeforeFlags, streams));
   }
-  return [...warnings, ...facts.steps.warnings, ...prepared.plan.warnings];
+  return [...warnings, ...facts.steps.warnings, ...plan.warnings];
 }
 
-function swapRefusals(plan: RestorePlan, facts: MergeFacts, { merge, copies, target }: PlannedContent): Refusal[] {
-  const { live, backups, currentConfig, interrupted } = facts;
-  const refusals = plan.refusals.map((refusal) => withSuccessorHint(refusal, currentConfig.name, backups.at(-1)));
+function swapRefusals({ facts, order, target, additions }: Draft, { plan }: PreparedRestore): Refusal[] {
+  const { live, backups, interrupted: earlierRun } = facts;
+  const { name } = facts.currentConfig;
+  const refusals = plan.refusals.map((refusal) => withSuccessorHint(refusal, name, backups.at(-1)));
   if (!live) return refusals;
   refusals.push(...blockRefusals(live.info.config, target.version));
-  // A swap that has begun must be allowed to finish.
-  if (!interrupted && merge.alignment.relation === "continued") {
-    refusals.push(...unreadRefusals(live, copies, merge.returning));
-  }
+  // A swap that an earlier run has begun must be allowed to finish.
+  if (earlierRun) return refusals;
+  const liveContinuesBackup = additions.alignment.relation === "continued";
+  if (liveContinuesBackup) refusals.push(...unreadRefusals(live, order.relatives.copies, additions.returning));
   return refusals;
 }
 
@@ -214,8 +235,8 @@ const followsOriginText = ({ mirror }: StreamConfig): string =>
  * Every later backup has to list the gap, so only a busy bucket gets a large one. A restore by publishing needs a
  * filler message for each skipped sequence, so its gap is small.
  */
-function withGap(merge: Merge, isPublished: boolean): Merge {
-  const { lastSequence } = merge.older;
+function withGap(additions: Merge, isPublished: boolean): Merge {
+  const { lastSequence } = additions.older;
   const gap = isPublished ? 10_000 : Math.min(Math.max(100_000, lastSequence), 10_000_000);
-  return { ...merge, continuesAfter: Math.max(merge.continuesAfter ?? 0, lastSequence + gap) };
+  return { ...additions, continuesAfter: Math.max(additions.continuesAfter ?? 0, lastSequence + gap) };
 }

@@ -36,7 +36,7 @@ interface MergeSides extends LiveSide, OlderSide, Pick<MergeFacts, "newer" | "cu
 }
 
 /** What earlier restores and appends have done to the stream. */
-interface EarlierRestores {
+interface PastRestores {
   readonly lastRestore: LastRestore | undefined;
   /** The live stream is the one that the last recorded restore created. */
   readonly isRestored: boolean;
@@ -59,14 +59,14 @@ export async function readMerge(
 ): Promise<MergeFacts> {
   const stream = order.config.name;
   const sides = await readSides(session, order, version, options);
-  const earlier = await readEarlierRestores(stream, sides, options);
-  const missing = await findMissing(session, sides, earlier, options);
-  const moved = await planConsumerMoves(sides, missing, options);
-  const difference = moved?.way === "swap" ? { ...missing, moves: moved.moves } : missing;
-  const situation = await readSituation(session, { order, sides, earlier, difference, moved }, options);
+  const pastRestores = await readPastRestores(stream, sides, options);
+  const lostContent = await findLostContent(session, sides, pastRestores, options);
+  const consumerMoves = await planConsumerMoves(sides, lostContent, options);
+  const difference = consumerMoves?.way === "swap" ? { ...lostContent, moves: consumerMoves.moves } : lostContent;
+  const situation = await readSituation(session, { order, sides, pastRestores, difference, consumerMoves }, options);
 
   const { backups, live, newer, currentConfig, config, steps, isPublished } = sides;
-  const { isPartlyRestored, isAppendBegun, appends } = earlier;
+  const { isPartlyRestored, isAppendBegun, appends } = pastRestores;
   const isToChosenTime = repositoryStates(backups).at(-1)?.chosenAt !== undefined;
   return {
     situation,
@@ -74,7 +74,7 @@ export async function readMerge(
     live,
     newer,
     difference,
-    moved,
+    moved: consumerMoves,
     currentConfig,
     config,
     steps,
@@ -155,11 +155,11 @@ function findCurrentConfig(
   return withoutAside({ ...(live ?? older).description.config, ...(num_replicas && { num_replicas }) });
 }
 
-async function readEarlierRestores(
+async function readPastRestores(
   stream: string,
   { live, backups }: MergeSides,
   options: PlanMergeOptions,
-): Promise<EarlierRestores> {
+): Promise<PastRestores> {
   const lastRestore = options.journal.lastRestore(stream);
   const appends = live && (await options.appends.of(options, live.info));
   return {
@@ -173,18 +173,19 @@ async function readEarlierRestores(
 }
 
 /** The messages and consumers that the older side has and the newer side has lost. */
-async function findMissing(
+async function findLostContent(
   session: Session,
   { info, live, older, newer, backups, config, steps, hasSaved, isPublished }: MergeSides,
-  { appends, isRestored }: EarlierRestores,
+  { appends, isRestored }: PastRestores,
   options: PlanMergeOptions,
 ): Promise<Merge> {
-  // The undo of a consumer has the live stream on both sides. `isPublished`: the stream is restored by publishing, which
-  // gives messages new timestamps and starts consumers at their ack floors.
-  if (older === live) return { ...emptyMerge(live), startsAtFloors: isPublished };
+  // The undo of a consumer has the live stream on both sides.
+  const isConsumerUndo = older === live;
+  // A restore by publishing gives messages new timestamps, and starts consumers at their ack floors.
+  if (isConsumerUndo) return { ...emptyMerge(older), startsAtFloors: isPublished };
   // A point in time asks for everything that the stream had then, including parts that were restored before.
   const parts = options.bucket?.to ? [] : repositoryStates(backups).flatMap(({ restoredParts = [] }) => restoredParts);
-  const merge = await steps.find(older, newer, "last", {
+  const lostContent = await steps.find(older, newer, "last", {
     // If an interrupted merge has saved the stream, `older` has the filtered backups plus the saved live messages.
     // Filtering again would drop some of the latter.
     select: hasSaved ? undefined : options.cut?.select,
@@ -198,7 +199,7 @@ async function findMissing(
     firstBackup: consumersCreatedSince(backups[0], older, live),
     lastBackup: consumersCreatedSince(backups.at(-1), older, live),
   };
-  return { ...merge, createdAfter };
+  return { ...lostContent, createdAfter };
 }
 
 /** Only a repository records when a backup was taken. Elsewhere, the time of the last message is a lower bound. */
@@ -208,32 +209,34 @@ function consumersCreatedSince(
   live: LiveHistory | undefined,
 ): ReadonlySet<string> {
   const takenAt = backup instanceof RepositorySource ? backup.state.entry.takenAt : older.description.facts.lastTime;
-  const newer = live?.reported.filter(({ created }) => Date.parse(created) > Date.parse(takenAt ?? "")) ?? [];
-  return new Set(newer.map(({ name }) => name));
+  const newConsumers = live?.reported.filter(({ created }) => Date.parse(created) > Date.parse(takenAt ?? "")) ?? [];
+  return new Set(newConsumers.map(({ name }) => name));
 }
 
 async function planConsumerMoves(
   { begunMoves, live, newer, hasSaved, backups, version }: MergeSides,
-  merge: Merge,
+  lostContent: Merge,
   options: PlanMergeOptions,
 ): Promise<PlannedMoves | undefined> {
   if (begunMoves) return { ...begunMoves, way: "swap" };
   if (!live || hasSaved) return undefined;
-  // If a copy is renumbered to follow its origin, the positions of its live consumers cannot be mapped.
-  if (newer !== live) return undefined;
-  return await readMoves({ merge, live, backups, version }, options);
+  // The positions of a renumbered copy's live consumers cannot be mapped.
+  const isRenumberedWithOrigin = newer !== live;
+  if (isRenumberedWithOrigin) return undefined;
+  return await readMoves({ merge: lostContent, live, backups, version }, options);
 }
 
-interface Observations extends Pick<MergeFacts, "difference" | "moved"> {
+interface Observations extends Pick<MergeFacts, "difference"> {
+  readonly consumerMoves: PlannedMoves | undefined;
   readonly order: MergeOrder;
   readonly sides: MergeSides;
-  readonly earlier: EarlierRestores;
+  readonly pastRestores: PastRestores;
 }
 
 /** Condenses the observations into the input of `decideMerge`. */
 async function readSituation(
   session: Session,
-  { order: { unfinished }, sides, earlier, difference, moved }: Observations,
+  { order: { unfinished }, sides, pastRestores, difference, consumerMoves }: Observations,
   options: PlanMergeOptions,
 ): Promise<MergeSituation> {
   const { info, holder, live, older, newer, backups, currentConfig, steps, hasSaved } = sides;
@@ -243,11 +246,11 @@ async function readSituation(
     holder,
     isLive: live !== undefined,
     note: unfinished && { hasSaved, hasProven },
-    isRestored: earlier.isRestored,
+    isRestored: pastRestores.isRestored,
     backupsShowLoss: steps.endBeforeLoss !== undefined,
-    isLossConfirmed: isLossConfirmed(backups, earlier, options),
+    isLossConfirmed: isLossConfirmed(backups, pastRestores, options),
     lacking: { messages: difference.returning.count, consumers: countMissingConsumers(difference, newer) },
-    movesConsumers: moved?.way === "swap",
+    movesConsumers: consumerMoves?.way === "swap",
     reachesBackups: (live?.lastSequence ?? 0) >= older.lastSequence,
     // Unlike a mirror, a stream with sources keeps its sequences as long as it continues its own backup.
     followsOrigin: newer !== live && (isMirror || difference.alignment.relation !== "continued"),
@@ -255,17 +258,17 @@ async function readSituation(
     isBucket: !isMirror && bucketKind(currentConfig) !== undefined,
   };
   if (!live || !mayBeConsumed(situation)) return { ...situation, seemsConsumed: false };
-  const evidence = { backup: backups.at(-1), restoredAt: earlier.lastRestore?.at };
+  const evidence = { backup: backups.at(-1), restoredAt: pastRestores.lastRestore?.at };
   return { ...situation, seemsConsumed: await mayRerunJobs(session, difference, live, evidence) };
 }
 
 function isLossConfirmed(
   backups: readonly BackupSource[],
-  earlier: EarlierRestores,
+  pastRestores: PastRestores,
   options: PlanMergeOptions,
 ): boolean {
   const isRecorded = repositoryStates(backups).some(({ isBeforeLoss }) => isBeforeLoss);
-  return Boolean(options.evenIfConsumed) || isRecorded || earlier.isAppendBegun || earlier.isPartlyRestored;
+  return Boolean(options.evenIfConsumed) || isRecorded || pastRestores.isAppendBegun || pastRestores.isPartlyRestored;
 }
 
 function countMissingConsumers({ comingBack, moves = [] }: Merge, newer: History): number {

@@ -32,6 +32,9 @@ import { pinToHomeCluster, withAddresses } from "./stream-address.ts";
 // A restore is planned twice. `prepareRestore` estimates the content from the backup's metadata, which is enough to show
 // a plan. `withContent` plans again once the messages have been read. An edit is a transformation of the backup on its
 // way to the server, such as a filter or a rename.
+//
+// Archives have two formats: "v1" up to nats-server 2.14, and "v2" from 2.15. `ArchiveFacts` are the counters and the
+// consumers of a stream at one of three stages: in the backup, after the edit, and as sent to the server.
 
 /**
  * A temporary `max_bytes` for the transfer, or undefined if the configured one can be used.
@@ -60,6 +63,7 @@ interface RestoreInputs {
   readonly options: RestoreOptions;
   /** Set if the stream gets other messages, subjects or consumer positions than the backup has. */
   readonly edit: EditPlan | undefined;
+  /** What is on the server: the existing stream, its clients, and its copies (mirrors and sourcing streams). */
   readonly live: LiveSurroundings;
   /** Set if the stream is restored without its subjects, and opened afterwards. See {@link closed}. */
   readonly closing?: Closing | undefined;
@@ -118,46 +122,20 @@ export function prepareRestore(
   backup: BackupDescription,
   target: RestoreTarget,
   options: RestoreOptions,
-  live: LiveSurroundings = { copies: [] },
+  onServer: LiveSurroundings = { copies: [] },
 ): PreparedRestore {
-  const inputs = { source, backup, target, options, live, edit: plannedEdit(backup, target, options) };
-  return withContent(inputs, estimate(inputs));
+  const inputs = { source, backup, target, options, live: onServer, edit: plannedEdit(backup, target, options) };
+  return withContent(inputs, estimateContent(inputs));
 }
 
 /** Plans the restore again, with what is known of its content now. */
 export function withContent(inputs: RestoreInputs, content: Content): PreparedRestore {
-  const { source, backup, target, options, edit, live } = inputs;
-  const facts = endingAt(content.facts, continuesAfter(inputs));
-  const planned = planRestore(
-    {
-      ...content,
-      facts,
-      config: edit?.config ?? backup.config,
-      isStreamed: backup.archive === undefined || edit !== undefined,
-      unarchived: edit ? [] : backup.archive?.unarchived,
-      serverVersion: backup.serverVersion,
-      inUse: live.inUse,
-      now: clockOf(options).now(),
-    },
-    target,
-    options,
-  );
-  const { tail } = backup;
-  const annotated = {
-    ...planned,
-    ...(tail && { tail: planTail(tail, target.clustered) }),
-    ...withRedeliveries(planned, backup, content),
-    changes: [...editChanges(inputs, content), ...planned.changes],
-    warnings: [
-      ...backup.warnings,
-      ...(tail ? tailWarnings(tail) : []),
-      ...(content.warnings ?? []),
-      ...planned.warnings,
-    ],
-  };
-  const plan = withAddresses(withLiveImpact(annotated, inputs, content), target.resolved?.get(annotated.stream));
-  const maxBytes = firstMaxBytes(plan, facts, target, plan.action === "replace");
-  const sentFacts = endingAt(asSent(content, plan), facts.streamLastSequence);
+  const { source, backup, target, options, edit, live, closing } = inputs;
+  const editedFacts = endingAt(content.facts, continuesAfter(inputs));
+  let plan = planRestore(toRestoreSource(inputs, { ...content, facts: editedFacts }), target, options);
+  plan = withBackupDetails(plan, inputs, content);
+  plan = withLiveImpact(plan, inputs, content);
+  plan = withAddresses(plan, target.resolved?.get(plan.stream));
   const prepared = {
     source,
     backup,
@@ -166,26 +144,51 @@ export function withContent(inputs: RestoreInputs, content: Content): PreparedRe
     edit,
     live,
     content,
-    facts: sentFacts,
+    facts: endingAt(factsAsSent(content, plan), editedFacts.streamLastSequence),
     plan,
-    firstMaxBytes: maxBytes,
+    firstMaxBytes: firstMaxBytes(plan, editedFacts, target, plan.action === "replace"),
   };
-  return inputs.closing ? closed(prepared, inputs.closing) : prepared;
+  return closing ? closed(prepared, closing) : prepared;
+}
+
+function toRestoreSource({ backup, edit, options, live: onServer }: RestoreInputs, content: Content): RestoreSource {
+  return {
+    ...content,
+    config: edit?.config ?? backup.config,
+    isStreamed: backup.archive === undefined || edit !== undefined,
+    unarchived: edit ? [] : backup.archive?.unarchived,
+    serverVersion: backup.serverVersion,
+    inUse: onServer.inUse,
+    now: clockOf(options).now(),
+  };
+}
+
+/** Adds what the operator should know about the backup and its edit. */
+function withBackupDetails(plan: RestorePlan, inputs: RestoreInputs, content: Content): RestorePlan {
+  const { backup, target } = inputs;
+  const { tail } = backup;
+  return {
+    ...plan,
+    ...(tail && { tail: planTail(tail, target.clustered) }),
+    ...estimateRedeliveries(plan, backup, content),
+    changes: [...editChanges(inputs, content), ...plan.changes],
+    warnings: [...backup.warnings, ...(tail ? tailWarnings(tail) : []), ...(content.warnings ?? []), ...plan.warnings],
+  };
 }
 
 /** Estimates the redeliveries to restored consumers. A merge computes its own. */
-function withRedeliveries(
+function estimateRedeliveries(
   { action, route, expected }: RestorePlan,
-  backup: BackupDescription,
-  { facts, kept }: Content,
+  { live: backupSequences, lastDelivered }: BackupDescription,
+  { facts, kept: keptSequences }: Content,
 ): Pick<RestorePlan, "redeliveries"> {
   const restoresConsumers = (action === "create" || action === "replace") && expected.consumers.length > 0;
   if (!restoresConsumers) return {};
   const names = new Set(expected.consumers);
   const redeliveries = planRedeliveries({
     facts: { ...facts, consumers: facts.consumers.filter(({ name }) => names.has(name)) },
-    sequences: kept ?? backup.live,
-    lastDelivered: backup.lastDelivered,
+    sequences: keptSequences ?? backupSequences,
+    lastDelivered,
     startsAtFloors: route === "by-message" || route === "through-mirror",
   });
   return { redeliveries };
@@ -220,19 +223,19 @@ export const reopened = (prepared: PreparedRestore): PreparedRestore =>
  * The sequence after which new messages must be numbered, so that existing copies do not skip them. A mirror needs no
  * such gap, because it fetches those sequences from its origin again. Pure.
  */
-export function continuesAfter({ live, backup, edit, options, target }: RestoreInputs): number {
+export function continuesAfter({ live: onServer, backup, edit, options, target }: RestoreInputs): number {
   const { name, mirror } = options.config ?? edit?.config ?? backup.config;
   // 0 except for MQTT, where the server would drop messages with the next sequences as duplicates.
   const gap = mqttGap(name, target.version);
-  const highestCopied = mirror ? 0 : highestSeen(live.copies, live.existing);
+  const highestCopied = mirror ? 0 : highestSeen(onServer.copies, onServer.existing);
   return gap > 0 ? Math.max(highestCopied, backup.facts.streamLastSequence + gap) : highestCopied;
 }
 
-/** Raises the last sequence of the stream to `last`, which leaves a gap after its messages. */
-function endingAt(facts: ArchiveFacts, last: number): ArchiveFacts {
-  if (last <= facts.streamLastSequence) return facts;
-  const gap = facts.messages > 0 ? last - facts.lastSequence : 0;
-  return { ...facts, streamLastSequence: last, largestGap: Math.max(facts.largestGap, gap) };
+/** Raises the last sequence of the stream to `endSequence`, which leaves a gap after its messages. */
+function endingAt(facts: ArchiveFacts, endSequence: number): ArchiveFacts {
+  if (endSequence <= facts.streamLastSequence) return facts;
+  const gap = facts.messages > 0 ? endSequence - facts.lastSequence : 0;
+  return { ...facts, streamLastSequence: endSequence, largestGap: Math.max(facts.largestGap, gap) };
 }
 
 /**
@@ -263,38 +266,42 @@ function plannedEdit(
 }
 
 /** Predicts the content after the edit, without reading messages. */
-function estimate(inputs: RestoreInputs): Content {
-  const { config, facts, live: allSequences, lastBefore } = inputs.backup;
+function estimateContent(inputs: RestoreInputs): Content {
+  const { config, facts: backupFacts, live: backupSequences, lastBefore } = inputs.backup;
   const { select = {}, subjectRules = [] } = inputs.edit?.spec ?? {};
   const { firstSequence = 1, lastSequence = Number.POSITIVE_INFINITY, ...contentFilters } = select;
   // A cut must not split an atomic batch, and only the messages show where batches end.
   const needsMessages =
     Object.values(contentFilters).some((value) => value !== undefined) ||
     (config.allow_atomic === true && select.lastSequence !== undefined);
-  if (!allSequences || needsMessages) return { facts, expired: 0, basis: inputs.edit ? "rough" : "described" };
-  const last = Math.min(facts.streamLastSequence, lastSequence);
-  const live = inputs.edit ? allSequences.above(firstSequence - 1).upTo(last) : allSequences;
+  if (!backupSequences || needsMessages)
+    return { facts: backupFacts, expired: 0, basis: inputs.edit ? "rough" : "described" };
+  const endSequence = Math.min(backupFacts.streamLastSequence, lastSequence);
+  const keptSequences = inputs.edit ? backupSequences.above(firstSequence - 1).upTo(endSequence) : backupSequences;
   const estimatedState = {
-    last_seq: last,
-    first_ts: facts.firstTime,
-    last_ts: facts.lastTime,
-    bytes: Math.round((facts.decodedBytes * live.count) / Math.max(1, allSequences.count)),
+    last_seq: endSequence,
+    first_ts: backupFacts.firstTime,
+    last_ts: backupFacts.lastTime,
+    bytes: Math.round((backupFacts.decodedBytes * keptSequences.count) / Math.max(1, backupSequences.count)),
   };
-  const subjects = new SubjectMap(subjectRules);
-  const consumers = facts.consumers.flatMap((consumer): ConsumerFacts | [] => {
-    const renamed = renameConsumerFilters({ name: consumer.name, config: consumer.config }, (text) =>
-      subjects.renameFilter(text),
-    );
-    return renamed ? { ...consumer, config: renamed.config } : [];
-  });
+  const consumers = withRenamedFilters(backupFacts.consumers, new SubjectMap(subjectRules));
   const expiryTime = expiredBefore(inputs);
   return {
-    facts: withoutConsumersAhead(factsOfSequences(live, estimatedState, consumers)),
-    expired: expiryTime === undefined ? 0 : live.countUpTo(lastBefore?.(expiryTime) ?? 0),
+    facts: withoutConsumersAhead(factsOfSequences(keptSequences, estimatedState, consumers)),
+    expired: expiryTime === undefined ? 0 : keptSequences.countUpTo(lastBefore?.(expiryTime) ?? 0),
     warnings: config.allow_msg_ttl === true ? ["messages with an expired per-message TTL will be dropped"] : [],
     basis: "described",
-    kept: live,
+    kept: keptSequences,
   };
+}
+
+/** Drops a consumer whose subject filters cannot be renamed. */
+function withRenamedFilters(consumers: readonly ConsumerFacts[], subjects: SubjectMap): ConsumerFacts[] {
+  return consumers.flatMap((consumer) => {
+    const { name, config } = consumer;
+    const renamed = renameConsumerFilters({ name, config }, (filter) => subjects.renameFilter(filter));
+    return renamed ? { ...consumer, config: renamed.config } : [];
+  });
 }
 
 /** One of a plan's `changes`. Pure. */
@@ -314,7 +321,7 @@ function editChanges({ backup, edit }: RestoreInputs, { facts, changes }: Conten
 }
 
 /** The facts with the consumers as the server will get them: edited, and never ahead of the stream. */
-function asSent({ facts, setBack = [] }: Content, { consumerEdit }: RestorePlan): ArchiveFacts {
+function factsAsSent({ facts, setBack = [] }: Content, { consumerEdit }: RestorePlan): ArchiveFacts {
   const clamped = withoutConsumersAhead(facts);
   const originalPositions = new Map(setBack.map((consumer) => [consumer.name, consumer.from]));
   for (const { name, state } of consumersAhead(facts))

@@ -114,47 +114,40 @@ function withInexactConsumers(outcome: RestoreOutcome, { backup }: PreparedResto
 
 /**
  * Restores by sending an archive. The stream can pass through three temporary configurations, which are undone in
- * reverse order: `config` postpones settings such as interest retention, `scaledConfig` may have a single replica, and
- * `sentConfig` may pin the stream to its cluster. Each is the same object as the one before if it changes nothing.
+ * reverse order. Each is the same object as the one before if it changes nothing.
+ * 1. `interimConfig` postpones settings such as interest retention.
+ * 2. `scaledConfig` may have a single replica.
+ * 3. `sentConfig` may pin the stream to its cluster.
  */
 async function transfer(session: Session, initial: PreparedRestore, options: TransferOptions): Promise<ReadBack> {
   const { api } = session;
-  const config = configToSend(session, initial);
-  const scaledConfig = options.scalesUp ? withOneReplica(initial, config) : config;
+  const interimConfig = configToSend(session, initial);
+  const scaledConfig = options.scalesUp ? withOneReplica(initial, interimConfig) : interimConfig;
   const sentConfig = inHomeCluster(initial, scaledConfig);
   const { prepared, earlyResult } = await sendOrRecover(session, initial, sentConfig, options);
   const restoredAt = clockOf(options).now();
 
-  const isScaledDown = scaledConfig !== config;
+  const isScaledDown = scaledConfig !== interimConfig;
   const isPinned = sentConfig !== scaledConfig;
-  const hasPostponedSettings = config !== initial.plan.config;
-  if (isScaledDown) await scaleUp(session, prepared, config, uncancelled(options));
-  else if (isPinned) await retryUntilFound(api, () => api.updateStream(config), uncancelled(options));
+  if (isScaledDown) await scaleUp(session, prepared, interimConfig, uncancelled(options));
+  else if (isPinned) await retryUntilFound(api, () => api.updateStream(interimConfig), uncancelled(options));
   // An archive's configuration file may have fields that this server cannot load after a restart. A stream that is
   // restored closed to publishers gets a new file anyway, when it is opened.
   const needsConfigRewrite = prepared.plan.settleConfig && !prepared.closing;
-  if (needsConfigRewrite) await retryUntilFound(api, () => settleConfig(session, config), options);
+  if (needsConfigRewrite) await retryUntilFound(api, () => settleConfig(session, interimConfig), options);
   // Consumers without a position cannot be sent in a v2 archive, and those in memory lose theirs in a restore.
-  await recreateConsumers(api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
+  await recreateConsumers(api, interimConfig, { ...prepared.facts, consumers: lateConsumers(prepared) });
   if (!options.isSent) await resetToFloors(api, prepared, (consumer) => consumer.config.mem_storage === true);
 
-  const notes: string[] = [];
-  const recreate = (names: readonly string[]): Promise<void> => {
-    notes.push(...names.map((name) => `consumer "${name}" was missing after the restore and was recreated`));
-    return recreateDropped(api, config, prepared, names);
-  };
-  // A verification from before the updates above has a temporary configuration, and does not cover new replicas.
-  const reusableResult = sentConfig === config ? earlyResult : undefined;
-  const isReplicatedQueue = config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
-  let result =
-    prepared.plan.action === "merge" && isReplicatedQueue
-      ? await proveWorkQueue(options, session, prepared)
-      : await proveWithConsumers(session, prepared, { recreate, reusableResult }, options);
+  // A read-back from before the updates above has a temporary configuration, and does not cover new replicas.
+  const reusableResult = sentConfig === interimConfig ? earlyResult : undefined;
+  let { result, repairNotes } = await verifyAndRepair(session, prepared, { interimConfig, reusableResult }, options);
+  const hasPostponedSettings = interimConfig !== initial.plan.config;
   if (hasPostponedSettings) {
     await retryUntilFound(api, () => setInterestRetention(session, prepared, options), options);
     result = await proveRestored(session, prepared, options);
   }
-  return withExpiryNotes(withNotes(result, notes), prepared, restoredAt);
+  return withExpiryNotes(withNotes(result, repairNotes), prepared, restoredAt);
 }
 
 /**
@@ -191,18 +184,32 @@ async function sendOrRecover(
  * or the cluster recreates them without a position. Source: nats-server `server/jetstream_cluster.go`
  * (`checkForOrphans`).
  */
-async function proveWithConsumers(
+async function verifyAndRepair(
   session: Session,
   prepared: PreparedRestore,
-  { recreate, reusableResult }: { readonly recreate: RecreateConsumers; readonly reusableResult: ReadBack | undefined },
-  { isSent, ...context }: ExecuteOptions,
-): Promise<ReadBack> {
-  if (isSent || prepared.plan.action === "merge")
-    return reusableResult ?? (await proveRestored(session, prepared, context));
-  const result = reusableResult ?? (await proveRestored(session, prepared, context, recreate));
-  const { unstarted = [] } = result.outcome;
-  const hasReset = await resetToFloors(session.api, prepared, ({ name }) => unstarted.includes(name));
-  return hasReset ? await proveRestored(session, prepared, context) : result;
+  {
+    interimConfig,
+    reusableResult,
+  }: { readonly interimConfig: StreamConfig; readonly reusableResult: ReadBack | undefined },
+  options: ExecuteOptions,
+): Promise<{ readonly result: ReadBack; readonly repairNotes: readonly string[] }> {
+  const isMerge = prepared.plan.action === "merge";
+  const isReplicatedQueue = interimConfig.retention === "workqueue" && (interimConfig.num_replicas ?? 1) > 1;
+  if (isMerge && isReplicatedQueue)
+    return { result: await proveWorkQueue(options, session, prepared), repairNotes: [] };
+  if (isMerge || options.isSent) {
+    return { result: reusableResult ?? (await proveRestored(session, prepared, options)), repairNotes: [] };
+  }
+
+  const repairNotes: string[] = [];
+  const recreate: RecreateConsumers = (names) => {
+    repairNotes.push(...names.map((name) => `consumer "${name}" was missing after the restore and was recreated`));
+    return recreateDropped(session.api, interimConfig, prepared, names);
+  };
+  const result = reusableResult ?? (await proveRestored(session, prepared, options, recreate));
+  const { unstarted: withoutPosition = [] } = result.outcome;
+  const hasReset = await resetToFloors(session.api, prepared, ({ name }) => withoutPosition.includes(name));
+  return { result: hasReset ? await proveRestored(session, prepared, options) : result, repairNotes };
 }
 
 /** Restores by publishing the messages, or through a mirror. */
@@ -218,7 +225,7 @@ function withNotes({ info, outcome }: ReadBack, notes: readonly string[]): ReadB
 }
 
 /** Adds notes about consumers that the server will delete if no client uses them. */
-function withExpiryNotes(result: ReadBack, { facts, live }: PreparedRestore, since: number): ReadBack {
+function withExpiryNotes(result: ReadBack, { facts, live }: PreparedRestore, restoredAt: number): ReadBack {
   const { outcome } = result;
   const idle = facts.consumers.filter(({ name }) => !live.inUse?.includes(name));
   const existing = idle.filter(({ name }) =>
@@ -226,7 +233,7 @@ function withExpiryNotes(result: ReadBack, { facts, live }: PreparedRestore, sin
       (consumer) => consumer.name === name && consumer.outcome !== "missing" && consumer.outcome !== "no-state",
     ),
   );
-  const deletions = deletionNotes(existing, since);
+  const deletions = deletionNotes(existing, restoredAt);
   const notes = [...outcome.notes, ...deletions.map(remarkText)];
   return { ...result, outcome: withRemarkCodes({ ...outcome, notes }, deletions) };
 }

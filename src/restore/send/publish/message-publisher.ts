@@ -55,15 +55,15 @@ export class MessagePublisher {
   readonly #inFlight = new Map<number, number>();
   /** When each message id was last sent, oldest first. */
   readonly #recentIds = new Map<string, number>();
-  #next: number;
+  #nextSequence: number;
   #bytesInFlight = 0;
   readonly #idleTimer: IdleTimer;
   #hasTimedOut = false;
   /** A message that is sent alone, because the server may take it for a duplicate. */
-  #duplicateRetry: { readonly send: () => void; left: number } | undefined;
+  #duplicateRetry: { readonly send: () => void; triesLeft: number } | undefined;
   #error: unknown;
   #wake: (() => void) | undefined;
-  /** The condition that `#until` waits for. */
+  /** The condition that `#waitFor` waits for. */
   #condition: (() => boolean) | undefined;
 
   constructor(context: Context, nc: NatsConnection, options: Publishing) {
@@ -71,7 +71,7 @@ export class MessagePublisher {
     this.#clock = clockOf(context);
     this.#nc = nc;
     this.#options = options;
-    this.#next = options.first;
+    this.#nextSequence = options.first;
     this.#inbox = createInbox(options.inboxPrefix);
     this.#subscription = nc.subscribe(`${this.#inbox}.*`, {
       callback: (error, message) => {
@@ -105,35 +105,35 @@ export class MessagePublisher {
 
   /** The sequence that the next message gets. */
   get next(): number {
-    return this.#next;
+    return this.#nextSequence;
   }
 
   /** Sends a message as soon as there is room. It is stored when {@link drained} resolves. */
   async publish(subject: string, headers: Uint8Array, payload: Uint8Array): Promise<void> {
     const id = fieldOf(headers, "Nats-Msg-Id");
     const mayBeDuplicate = id !== undefined && (await this.#awaitIdExpiry(id));
-    if (this.#next === this.#options.first) await this.#awaitStreamListening(subject);
+    if (this.#nextSequence === this.#options.first) await this.#awaitStreamListening(subject);
     if (this.#inFlight.size >= maxInFlight || this.#bytesInFlight >= maxBytesInFlight) {
       // Wait until half is free, so that not every acknowledgement wakes this up.
-      await this.#until(() => this.#inFlight.size < maxInFlight / 2 && this.#bytesInFlight < maxBytesInFlight / 2);
+      await this.#waitFor(() => this.#inFlight.size < maxInFlight / 2 && this.#bytesInFlight < maxBytesInFlight / 2);
     }
     if (this.#error !== undefined) throw this.#error;
     const size = headers.length + payload.length;
     if (this.#inFlight.size === 0) this.#idleTimer.heard();
-    this.#inFlight.set(this.#next, size);
+    this.#inFlight.set(this.#nextSequence, size);
     this.#bytesInFlight += size;
-    const options = { reply: `${this.#inbox}.${this.#next++}`, ...rawHeaders(headers) };
+    const options = { reply: `${this.#inbox}.${this.#nextSequence++}`, ...rawHeaders(headers) };
     const send = (): void => this.#nc.publish(subject, payload, options);
     send();
     if (!mayBeDuplicate) return;
-    this.#duplicateRetry = { send, left: maxTries };
+    this.#duplicateRetry = { send, triesLeft: maxTries };
     await this.drained();
     this.#duplicateRetry = undefined;
   }
 
   /** Waits until everything is stored. */
   drained(): Promise<void> {
-    return this.#until(() => this.#inFlight.size === 0);
+    return this.#waitFor(() => this.#inFlight.size === 0);
   }
 
   close(): void {
@@ -147,19 +147,19 @@ export class MessagePublisher {
    * recently, this waits for all acknowledgements and the typical expiry, and returns true: a retry may be needed.
    */
   async #awaitIdExpiry(id: string): Promise<boolean> {
-    const before = this.#recentIds.get(id) ?? Number.NEGATIVE_INFINITY;
-    const repeats = this.#clock.monotonic() - before < maxIdExpiryMs;
-    if (repeats) {
+    const lastSentMs = this.#recentIds.get(id) ?? Number.NEGATIVE_INFINITY;
+    const wasSentRecently = this.#clock.monotonic() - lastSentMs < maxIdExpiryMs;
+    if (wasSentRecently) {
       await this.drained();
-      await this.#clock.sleep(before + typicalIdExpiryMs - this.#clock.monotonic());
+      await this.#clock.sleep(lastSentMs + typicalIdExpiryMs - this.#clock.monotonic());
     }
     this.#recentIds.delete(id);
     this.#recentIds.set(id, this.#clock.monotonic());
-    for (const [old, time] of this.#recentIds) {
+    for (const [oldId, time] of this.#recentIds) {
       if (this.#clock.monotonic() - time < maxIdExpiryMs) break;
-      this.#recentIds.delete(old);
+      this.#recentIds.delete(oldId);
     }
-    return repeats;
+    return wasSentRecently;
   }
 
   /** Waits until the stream answers. It sends a message that the stream has to refuse. */
@@ -175,43 +175,45 @@ export class MessagePublisher {
 
   /** Handles an acknowledgement. `data` is undefined for a "no responders" status. */
   #receive(subject: string, data: Uint8Array | undefined): void {
-    const { stream } = this.#options;
     const sequence = Number(subject.slice(this.#inbox.length + 1));
     this.#idleTimer.heard();
-    if (
-      this.#duplicateRetry &&
-      data &&
-      /"duplicate": ?true/.test(Buffer.from(data).toString()) &&
-      --this.#duplicateRetry.left > 0
-    ) {
-      this.#clock.after(typicalIdExpiryMs, this.#duplicateRetry.send);
-      return;
-    }
+    const ackJson = data && Buffer.from(data).toString("utf8");
+    if (ackJson !== undefined && this.#retryIfDuplicate(ackJson)) return;
     this.#bytesInFlight -= this.#inFlight.get(sequence) ?? 0;
     this.#inFlight.delete(sequence);
-    if (data === undefined) {
-      this.#refuse(`no stream accepted message ${sequence}`);
-    } else {
-      try {
-        const ack = parseAck(Buffer.from(data).toString("utf8")) as Ack;
-        if (ack.error) this.#refuse(`message ${sequence} was rejected: ${ack.error.description}`);
-        else if (ack.duplicate) this.#refuse(`message ${sequence} was rejected as a duplicate of ${ack.seq}`);
-        else if (ack.stream !== stream || ack.seq !== sequence) {
-          const where = `sequence ${ack.seq} of "${ack.stream}"`;
-          this.#refuse(`message ${sequence} was stored as ${where}, so another client is publishing to the stream`);
-        }
-      } catch (error) {
-        this.#fail(
-          new RelightError("RESTORE_FAILED", `invalid JSON in a publish acknowledgement from "${stream}"`, {
-            cause: error,
-          }),
-        );
-      }
-    }
+    if (ackJson === undefined) this.#failWith(`no stream accepted message ${sequence}`);
+    else this.#checkAck(sequence, ackJson);
     if (this.#error !== undefined || this.#condition?.()) this.#notify();
   }
 
-  #refuse(reason: string): void {
+  /** Returns whether the message will be sent again, in which case it stays in flight. */
+  #retryIfDuplicate(ackJson: string): boolean {
+    const retry = this.#duplicateRetry;
+    if (!retry || !/"duplicate": ?true/.test(ackJson)) return false;
+    retry.triesLeft--;
+    if (retry.triesLeft <= 0) return false;
+    this.#clock.after(typicalIdExpiryMs, retry.send);
+    return true;
+  }
+
+  /** Fails the restore unless the message was stored in the right stream, at `sequence`. */
+  #checkAck(sequence: number, ackJson: string): void {
+    const { stream } = this.#options;
+    try {
+      const ack = parseAck(ackJson) as Ack;
+      if (ack.error) this.#failWith(`message ${sequence} was rejected: ${ack.error.description}`);
+      else if (ack.duplicate) this.#failWith(`message ${sequence} was rejected as a duplicate of ${ack.seq}`);
+      else if (ack.stream !== stream || ack.seq !== sequence) {
+        const where = `sequence ${ack.seq} of "${ack.stream}"`;
+        this.#failWith(`message ${sequence} was stored as ${where}, so another client is publishing to the stream`);
+      }
+    } catch (error) {
+      const message = `invalid JSON in a publish acknowledgement from "${stream}"`;
+      this.#fail(new RelightError("RESTORE_FAILED", message, { cause: error }));
+    }
+  }
+
+  #failWith(reason: string): void {
     const { stream } = this.#options;
     this.#fail(new RelightError("RESTORE_FAILED", `failed to restore "${stream}": ${reason}`, { context: { stream } }));
   }
@@ -226,7 +228,7 @@ export class MessagePublisher {
     this.#wake = undefined;
   }
 
-  async #until(condition: () => boolean): Promise<void> {
+  async #waitFor(condition: () => boolean): Promise<void> {
     const { stream } = this.#options;
     const { signal } = this.#context;
     for (;;) {

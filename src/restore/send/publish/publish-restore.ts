@@ -45,29 +45,30 @@ export async function publishRestore(
   const interim = interimConfig(inHomeCluster(prepared, config), api.serverVersion, id);
   try {
     const wantsMirror = plan.route === "through-mirror" && facts.messages > 0;
-    const { fallbackReason, removed = new RemovedHeaders() } = wantsMirror
-      ? await tryMirrorCopy(context, session, prepared, id)
-      : {};
-    const isMirrored = wantsMirror && fallbackReason === undefined;
-    if (!isMirrored) await api.createStream(interim.config);
-    await publishRemaining(context, session, prepared, { interim, removed, isMirrored });
+    const mirror = wantsMirror ? await tryMirrorCopy(context, session, prepared, id) : { isCopied: false, notes: [] };
+    const notes = [...mirror.notes];
+    const destination = { context, session, prepared, interim };
+    if (mirror.isCopied) await fillTrailingGap(destination);
+    else notes.push(...(await createAndPublish(destination)));
     context.onEvent?.({ kind: "finishing", stream: config.name });
     const consumers = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name));
-    const notes = await finalizeStream(session, config, () => recreateConsumers(api, config, { ...facts, consumers }));
-    if (isMirrored) await api.deleteStream(interimNames.origin(config.name, id));
-    const fallbackNote = `messages were republished with new timestamps because ${fallbackReason}`;
-    return [...(fallbackReason === undefined ? [] : [fallbackNote]), ...removed.notes(), ...notes];
+    notes.push(
+      ...(await finalizeStream(session, config, () => recreateConsumers(api, config, { ...facts, consumers }))),
+    );
+    if (mirror.isCopied) await api.deleteStream(interimNames.origin(config.name, id));
+    return notes;
   } catch (error) {
     await removeInterim(session, config.name, id);
     throw toRestoreError(config.name, error);
   }
 }
 
-interface PublishOptions {
+interface Destination {
+  readonly context: EventContext<StreamRestoreEvent>;
+  readonly session: Session;
+  readonly prepared: PreparedRestore;
   /** The temporary configuration of the stream, and the subjects to publish to. */
   readonly interim: Interim;
-  readonly removed: RemovedHeaders;
-  readonly isMirrored: boolean;
 }
 
 /** What a server says if it has no room for the temporary stream. Its own limits are not visible beforehand. */
@@ -78,13 +79,13 @@ const capacityErrorCodes: ReadonlySet<unknown> = new Set([
   ApiErrorCode.noPeers,
 ]);
 
-/** Returns the reason if the server has no room for the copy. Nothing is left of it then. */
+/** If the server has no capacity for the copy, nothing is left of it, and the caller must publish the messages. */
 async function tryMirrorCopy(
   context: EventContext<StreamRestoreEvent>,
   session: Session,
   prepared: PreparedRestore,
   id: string,
-): Promise<{ readonly fallbackReason?: string; readonly removed: RemovedHeaders }> {
+): Promise<{ readonly isCopied: boolean; readonly notes: readonly string[] }> {
   const { plan, facts, source, edit, content } = prepared;
   const droppedHeaders = new RemovedHeaders();
   const refusal = await copyByMirror(context, session, {
@@ -106,11 +107,9 @@ async function tryMirrorCopy(
     if (content.unpublishable) throw error;
     return error;
   });
-  if (!refusal) return { removed: droppedHeaders };
-  return {
-    fallbackReason: `there was no capacity for a temporary file stream (${refusal.message})`,
-    removed: new RemovedHeaders(),
-  };
+  if (!refusal) return { isCopied: true, notes: droppedHeaders.notes() };
+  const reason = `there was no capacity for a temporary file stream (${refusal.message})`;
+  return { isCopied: false, notes: [`messages were republished with new timestamps because ${reason}`] };
 }
 
 /** Copies of the messages, a part at a time. */
@@ -126,60 +125,85 @@ async function* messagesToPublish(
   yield pending;
 }
 
-/** Publishes the missing messages: all of them, or after a mirror only the gap after the last message. */
-async function publishRemaining(
-  context: EventContext<StreamRestoreEvent>,
-  session: Session,
-  prepared: PreparedRestore,
-  { interim, removed, isMirrored }: PublishOptions,
-): Promise<void> {
+/** A mirror stops at the last message. If later ones had been deleted, this advances the stream past their sequences. */
+async function fillTrailingGap(destination: Destination): Promise<void> {
+  const { session, prepared, interim } = destination;
+  const { lastSequence: lastMessageSequence, streamLastSequence } = prepared.facts;
+  if (lastMessageSequence === streamLastSequence) return;
+  await session.api.updateStream(gapConfig(interim));
+  // The stream has no subject transform, so fillers are published to their stored subject.
+  await publishWithFillers(destination, {
+    firstSequence: lastMessageSequence + 1,
+    fillerSubject: interim.gapStored,
+    batches: [],
+  });
+}
+
+/** Creates the stream and publishes all its messages. Returns notes about the headers that had to be removed. */
+async function createAndPublish(destination: Destination): Promise<readonly string[]> {
+  const { context, session, prepared, interim } = destination;
+  const { plan, facts } = prepared;
+  await session.api.createStream(interim.config);
+  // On every version, a purge up to a future sequence makes that the next sequence.
+  const firstSequence = facts.messages > 0 ? facts.firstSequence : facts.streamLastSequence + 1;
+  if (firstSequence > 1) await session.api.request(`STREAM.PURGE.${plan.config.name}`, { seq: firstSequence });
+  if (facts.messages === 0) return [];
+  const batches = messagesToPublish(context, prepared);
+  return await publishWithFillers(destination, { firstSequence, fillerSubject: interim.gapTo, batches });
+}
+
+interface PublishRequest {
+  readonly firstSequence: number;
+  readonly fillerSubject: string;
+  readonly batches: AsyncIterable<Message[]> | Iterable<Message[]>;
+}
+
+/**
+ * Publishes each message at its original sequence. Every unused sequence up to the end of the stream gets an empty
+ * filler, which is purged afterwards. Returns notes about the headers that had to be removed.
+ */
+async function publishWithFillers(
+  { context, session, prepared, interim }: Destination,
+  { firstSequence, fillerSubject, batches }: PublishRequest,
+): Promise<readonly string[]> {
   const { api } = session;
   const { plan, facts } = prepared;
   const { name } = plan.config;
-  const last = facts.streamLastSequence;
-  if (isMirrored && facts.lastSequence === last) return;
-  if (isMirrored) await api.updateStream(gapConfig(interim));
-  else {
-    // On every version, a purge up to a future sequence makes that the next sequence.
-    const first = facts.messages > 0 ? facts.firstSequence : last + 1;
-    if (first > 1) await api.request(`STREAM.PURGE.${name}`, { seq: first });
-    if (facts.messages === 0) return;
-  }
   const publisher = new MessagePublisher(context, api.connection, {
     stream: name,
-    first: isMirrored ? facts.lastSequence + 1 : facts.firstSequence,
+    first: firstSequence,
     inboxPrefix: session.apiOptions.inboxPrefix,
   });
-  const rules = {
+  const headerRules = {
     version: api.serverVersion,
     stream: name,
     allowRollups: plan.config.allow_rollup_hdrs === true,
     allowTtl: plan.config.allow_msg_ttl === true,
   };
-  // After a mirror copy, the stream has no subject transform, so fillers are published to their stored subject.
-  const gapTo = isMirrored ? interim.gapStored : interim.gapTo;
+  const removedHeaders = new RemovedHeaders();
   try {
-    let gaps = 0;
+    let fillerCount = 0;
     const fillUpTo = async (sequence: number): Promise<void> => {
-      for (; publisher.next < sequence; gaps++) await publisher.publish(gapTo, emptyBytes, emptyBytes);
+      for (; publisher.next < sequence; fillerCount++) await publisher.publish(fillerSubject, emptyBytes, emptyBytes);
     };
-    let published = 0;
-    for await (const messages of isMirrored ? [] : messagesToPublish(context, prepared)) {
+    let messageCount = 0;
+    for await (const messages of batches) {
       for (const message of messages) {
         await fillUpTo(message.sequence);
-        const { block, removed: names } = withoutActedUpon(message.headers, message.sequence, rules);
-        removed.add(names);
-        await publisher.publish(interim.publishTo(message.subject), block, message.payload);
+        const { block: headers, removed } = withoutActedUpon(message.headers, message.sequence, headerRules);
+        removedHeaders.add(removed);
+        await publisher.publish(interim.publishTo(message.subject), headers, message.payload);
       }
-      published += messages.length;
-      context.onEvent?.(progressEvent(prepared, published));
+      messageCount += messages.length;
+      context.onEvent?.(progressEvent(prepared, messageCount));
     }
-    await fillUpTo(last + 1);
+    await fillUpTo(facts.streamLastSequence + 1);
     await publisher.drained();
-    if (gaps > 0) {
+    if (fillerCount > 0) {
       await api.request(`STREAM.PURGE.${name}`, { filter: interim.gapStored }, { timeoutMs: 60_000 });
       await awaitPublishedReplicas(uncancelled(context), api, name);
     }
+    return removedHeaders.notes();
   } finally {
     publisher.close();
   }
@@ -192,14 +216,14 @@ async function publishRemaining(
 async function finalizeStream<Result>(
   { api }: Session,
   config: StreamConfig,
-  consumers: () => Promise<Result>,
+  createConsumers: () => Promise<Result>,
 ): Promise<Result> {
-  const interest = config.retention === "interest";
-  const { sealed, ...open } = config;
-  const first = interest ? { ...open, retention: "limits" as const } : open;
-  await api.updateStream(first);
-  const result = await consumers();
-  if (interest || sealed) await api.updateStream(config);
+  const isInterest = config.retention === "interest";
+  const { sealed, ...unsealed } = config;
+  const configBeforeConsumers = isInterest ? { ...unsealed, retention: "limits" as const } : unsealed;
+  await api.updateStream(configBeforeConsumers);
+  const result = await createConsumers();
+  if (isInterest || sealed) await api.updateStream(config);
   return result;
 }
 
