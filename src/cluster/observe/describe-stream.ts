@@ -31,68 +31,80 @@ export interface StreamReplica {
   readonly detail: StreamDetail;
 }
 
-/** Puts a stream together from its account's answer and its servers' own. */
+/** Combines two sources: the account's STREAM.INFO response, and each server's report on its own replica. */
 export function describeStream(evidence: StreamEvidence): ObservedStream {
   const { account, name, answer, info } = evidence;
-  const details = isUnknown(evidence.replicas) ? [] : evidence.replicas;
-  const group = describeGroup(memberReports(info, details));
-  const isReported = info !== undefined || details.length > 0;
-  const leaderReplica = details.find(({ server }) => server === group.leader);
-  const groups = [
-    info?.cluster as GroupAnswer | undefined,
-    ...details.map(({ detail }) => detail.cluster ?? undefined),
-  ];
+  const replicas = isUnknown(evidence.replicas) ? [] : evidence.replicas;
+  const { leader, claimants, peers } = describeGroup(memberReports(info, replicas));
+  const leaderDetail = replicas.find(({ server }) => server === leader)?.detail;
+  const reports: StreamReports = { info, replicas, leader, leaderDetail };
+  const config = info?.config ?? replicas.find(({ detail }) => detail.config)?.detail.config;
+  const isReported = info !== undefined || replicas.length > 0;
   const unreported: Unknown =
     answer.kind === "not-asked" ? { unseen: "no-account-credential" } : { unseen: "no-answer" };
-  const config = info?.config ?? details.find(({ detail }) => detail.config)?.detail.config;
-  // Only the leader's counters are reliable. STREAM.INFO is newer, so it wins if the leader sent it.
-  const state = info?.cluster?.leader === group.leader ? info?.state : (leaderReplica?.detail.state ?? info?.state);
-  const raftGroup = groups.find((report) => report?.raft_group)?.raft_group ?? leaderReplica?.detail.stream_raft_group;
-  const unknownState: Unknown = isReported ? { unseen: "not-told", detail: noLeader } : unreported;
   return {
     account,
     name,
     answer,
     config: config ? toStreamSettings(config) : unreported,
-    created: createdOf(info, group.leader, leaderReplica, details) ?? unreported,
-    raftGroup: isReported ? (raftGroup ?? null) : unreported,
-    leader: isReported ? group.leader : unreported,
-    claimants: group.claimants,
-    peers: isReported ? group.peers : unreported,
-    state: group.leader !== null && state ? countersOf(state) : unknownState,
+    created: creationTime(reports) ?? unreported,
+    raftGroup: isReported ? raftGroupName(reports) : unreported,
+    leader: isReported ? leader : unreported,
+    claimants,
+    peers: isReported ? peers : unreported,
+    state: isReported ? leaderCounters(reports) : unreported,
     replicas: isUnknown(evidence.replicas)
       ? evidence.replicas
       : evidence.replicas.map((replica) => replicaOf(replica, config?.max_age)),
-    desired: desiredOf(groups),
+    desired: pendingPeerChange(reports),
     consumers: evidence.consumers,
   };
+}
+
+interface StreamReports {
+  readonly info: StreamInfo | undefined;
+  readonly replicas: readonly StreamReplica[];
+  readonly leader: string | null;
+  /** The leader's report on its own replica. */
+  readonly leaderDetail: StreamDetail | undefined;
+}
+
+/** Only the leader's counters are reliable. STREAM.INFO is newer, so it wins if the leader sent it. */
+function leaderCounters({ info, leader, leaderDetail }: StreamReports): Known<StreamCounters> {
+  const isInfoFromLeader = info?.cluster?.leader === leader;
+  const state = isInfoFromLeader ? info?.state : (leaderDetail?.state ?? info?.state);
+  if (leader === null || !state) return { unseen: "not-told", detail: "the stream has no leader" };
+  return countersOf(state);
+}
+
+/** The `cluster` section of every report, which describes the stream's Raft group. */
+const clusterSections = ({ info, replicas }: StreamReports): readonly GroupAnswer[] =>
+  [info?.cluster as GroupAnswer | undefined, ...replicas.map(({ detail }) => detail.cluster)].filter(
+    (section) => section != null,
+  );
+
+function raftGroupName(reports: StreamReports): string | null {
+  const section = clusterSections(reports).find(({ raft_group }) => raft_group);
+  return section?.raft_group ?? reports.leaderDetail?.stream_raft_group ?? null;
 }
 
 /**
  * The creation time, preferably the leader's, because a rejoining server may first report an older stream of this name.
  * The fallbacks are STREAM.INFO from any member, then the time on which all replicas agree.
  */
-function createdOf(
-  info: StreamInfo | undefined,
-  leader: string | null,
-  leaderReplica: StreamReplica | undefined,
-  details: readonly StreamReplica[],
-): string | undefined {
+function creationTime({ info, replicas, leader, leaderDetail }: StreamReports): string | undefined {
   if (info !== undefined && info.cluster?.leader === leader) return info.created;
-  const created = leaderReplica?.detail.created ?? info?.created;
+  const created = leaderDetail?.created ?? info?.created;
   if (created !== undefined) return created;
-  const reportedTimes = new Set(details.map(({ detail }) => detail.created));
+  const reportedTimes = new Set(replicas.map(({ detail }) => detail.created));
   return reportedTimes.size === 1 ? [...reportedTimes][0] : undefined;
 }
 
-const noLeader = "the stream has no leader";
-
 /**
- * The reports on the group: from the servers with a replica, and from the server that answered INFO. That is the
- * leader, or, without one, a member that does not give its name but lists itself among the others.
+ * Each member's view of the Raft group. A server that reports no group has the only replica, and so is the leader.
  */
-function memberReports(info: StreamInfo | undefined, details: readonly StreamReplica[]): readonly MemberReport[] {
-  const serverReports = details.map(
+function memberReports(info: StreamInfo | undefined, replicas: readonly StreamReplica[]): readonly MemberReport[] {
+  const serverReports = replicas.map(
     ({ server, detail }): MemberReport => ({ server, group: detail.cluster ?? { leader: server } }),
   );
   const cluster = info?.cluster as GroupAnswer | undefined;
@@ -104,8 +116,10 @@ function memberReports(info: StreamInfo | undefined, details: readonly StreamRep
       ...serverReports.filter(({ server }) => server !== cluster.leader),
     ];
   }
+  if (serverReports.length > 0) return serverReports;
+  // Without a leader, INFO comes from a member that does not identify itself. Attribute it to the first one listed.
   const [member] = cluster.replicas ?? [];
-  return serverReports.length > 0 || !member ? serverReports : [{ server: member.name, group: cluster }];
+  return member ? [{ server: member.name, group: cluster }] : [];
 }
 
 export function toStreamSettings(config: StreamConfig): StreamSettings {
@@ -145,20 +159,20 @@ const timeOf = (time: string | undefined): string | null =>
 
 function replicaOf({ server, detail }: StreamReplica, maxAgeNs = 0): ObservedReplica {
   const { state, cluster, created } = detail;
-  const ageMs = currentDate().getTime() - Date.parse(timeOf(state.first_ts) ?? "");
+  const firstMessageAgeMs = currentDate().getTime() - Date.parse(timeOf(state.first_ts) ?? "");
   return {
     server,
     state: countersOf(state),
     lost: state.lost?.msgs?.length ?? 0,
     leader: cluster?.leader ? identity({ name: cluster.leader }).name : null,
     ...(created === undefined ? {} : { created }),
-    ...(maxAgeNs > 0 && state.messages > 0 && ageMs * 1e6 > maxAgeNs && { hasExpired: true }),
+    ...(maxAgeNs > 0 && state.messages > 0 && firstMessageAgeMs * 1e6 > maxAgeNs && { hasExpired: true }),
   };
 }
 
 /** The target of a peer change that is in progress. Servers report it from 2.15 on. */
-function desiredOf(groups: readonly (GroupAnswer | undefined)[]): DesiredGroup | null {
-  const desired = groups.find((group) => group?.desired)?.desired;
+function pendingPeerChange(reports: StreamReports): DesiredGroup | null {
+  const desired = clusterSections(reports).find((section) => section.desired)?.desired;
   if (!desired) return null;
   const { type = "", description = "", err } = desired.status ?? {};
   return {

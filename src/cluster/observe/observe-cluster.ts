@@ -58,6 +58,7 @@ export interface ObserveOptions extends Context {
   readonly brief?: boolean | undefined;
 }
 
+const defaultStreamMs = 2_000;
 /** In a brief probe: how long to wait for a stream that did not answer in the probe before, in ms. */
 const briefSilentMs = 500;
 
@@ -66,54 +67,78 @@ const briefSilentMs = 500;
  * Takes a few seconds if something is dead.
  */
 export async function observeCluster(options: ObserveOptions): Promise<Probe> {
-  const { account, others = [], unopened, system, pingMs, streamMs = 2_000, earlier, brief, signal } = options;
+  const { account, others = [], unopened, system, streamMs = defaultStreamMs, earlier } = options;
   const clock = clockOf(options);
-  const expected = brief && earlier ? namesOfAnswering(earlier) : undefined;
-  const start = clock.now();
-  const noSystem: Unknown = { unseen: "no-system-credential" };
-  const probing: Promise<Known<SystemView>> = system
-    ? probeAsSystem(system, { pingMs, expected, askDomain: () => domainOf(account ?? others[0]), signal, clock })
-    : Promise.resolve(noSystem);
+  const startMs = clock.now();
   const apis = account ? [account, ...others] : others;
-  const [systemView, ...lists] = await Promise.all([probing, ...apis.map((api) => listAccount(api, system))]);
-  const asked = await Promise.all(
-    lists.map((listed, index) => observeAccount(apis[index] as JetStreamApi, listed, systemView, options)),
+  const [systemView, ...streamLists] = await Promise.all([
+    observeServers(options),
+    ...apis.map((api) => listAccount(api, system)),
+  ]);
+  const queriedAccounts = await Promise.all(
+    streamLists.map((streamList, index) =>
+      observeAccount(apis[index] as JetStreamApi, streamList, systemView, options),
+    ),
   );
-  const described = await describeAccounts({ system: systemView, asked, unopened, timeoutMs: streamMs });
-
-  // Account imports show which mirrors and sources copy from other accounts.
-  const domain = knownOr(systemView, undefined)?.servers.find(({ ping }) => ping.server.domain)?.ping.server.domain;
-  const { jwts = [] } = options;
-  const link = system && { system, timeoutMs: streamMs, signal, clock };
-  const importers = link && isKnown(systemView) ? await withServerImports(link, systemView, described, jwts) : jwts;
-  const accounts = withForeignOrigins(described, importers, domain ?? null);
+  const allAccounts = await describeAccounts({
+    system: systemView,
+    asked: queriedAccounts,
+    unopened,
+    timeoutMs: streamMs,
+  });
+  const accounts = await addCrossAccountOrigins(allAccounts, systemView, options);
 
   const meta = isUnknown(systemView) ? systemView : describeMeta(systemView.servers);
-  const servers = gatherServers({ view: systemView, meta, accounts, earlier });
-  const sight = describeSight(options, systemView, asked, { servers, meta });
-  const takenAt = new Date(start).toISOString();
-  const probe = { takenAt, tookMs: clock.now() - start, sight, servers, meta, accounts };
+  const servers = gatherServers({ systemView, meta, accounts, earlier });
+  const sight = describeSight(options, systemView, queriedAccounts, { servers, meta });
+  const takenAt = new Date(startMs).toISOString();
+  const probe = { takenAt, tookMs: clock.now() - startMs, sight, servers, meta, accounts };
   if (!options.ledger || sight.standalone) return probe;
-  const askedByName = new Map(
-    asked.map((askedAccount) => [identifyAccount(systemView, askedAccount.view), askedAccount]),
-  );
-  return await checkStreams(probe, options.ledger, askedByName);
+  const queriedByName = new Map(queriedAccounts.map((queried) => [identifyAccount(systemView, queried.view), queried]));
+  return await checkStreams(probe, options.ledger, queriedByName);
+}
+
+async function observeServers(options: ObserveOptions): Promise<Known<SystemView>> {
+  const { account, others = [], system, pingMs, earlier, brief, signal } = options;
+  if (!system) return { unseen: "no-system-credential" };
+  return await probeAsSystem(system, {
+    pingMs,
+    expected: brief && earlier ? namesOfAnswering(earlier) : undefined,
+    askDomain: () => domainOf(account ?? others[0]),
+    signal,
+    clock: clockOf(options),
+  });
+}
+
+/** Uses account imports to find the mirrors and sources that copy from other accounts. */
+async function addCrossAccountOrigins(
+  accounts: readonly ObservedAccount[],
+  systemView: Known<SystemView>,
+  options: ObserveOptions,
+): Promise<readonly ObservedAccount[]> {
+  const { system, jwts = [], streamMs = defaultStreamMs, signal } = options;
+  const domain =
+    knownOr(systemView, undefined)?.servers.find(({ ping }) => ping.server.domain)?.ping.server.domain ?? null;
+  if (!system || isUnknown(systemView)) return withForeignOrigins(accounts, jwts, domain);
+  const link = { system, timeoutMs: streamMs, signal, clock: clockOf(options) };
+  const imports = await withServerImports(link, systemView, accounts, jwts);
+  return withForeignOrigins(accounts, imports, domain);
 }
 
 /** Records how much of the cluster the credentials could see. */
 function describeSight(
   { account, unopened }: ObserveOptions,
-  view: Known<SystemView>,
-  asked: readonly AskedAccount[],
+  systemView: Known<SystemView>,
+  queriedAccounts: readonly AskedAccount[],
   { servers, meta }: Pick<Probe, "servers" | "meta">,
 ): Sight {
-  // `asked` starts with the main account, if there is one.
-  const names = asked.map((askedAccount) => identifyAccount(view, askedAccount.view));
+  // `queriedAccounts` starts with the main account, if there is one.
+  const names = queriedAccounts.map((queried) => identifyAccount(systemView, queried.view));
   const noAccount: Unknown = { unseen: "no-account-credential" };
   return {
-    system: isUnknown(view) ? view : "answers",
-    allServersAnswered: isUnknown(view) ? view : everyoneAnswered(view, servers, meta),
-    ...(isStandalone(view, asked) ? { standalone: true } : {}),
+    system: isUnknown(systemView) ? systemView : "answers",
+    allServersAnswered: isUnknown(systemView) ? systemView : everyoneAnswered(systemView, servers, meta),
+    ...(isStandalone(systemView, queriedAccounts) ? { standalone: true } : {}),
     account: account ? (names[0] ?? noAccount) : noAccount,
     others: account ? names.slice(1) : names,
     ...(unopened ? { unopened: unopened.filter((failure) => !names.includes(failure.account)) } : {}),
@@ -126,26 +151,36 @@ function describeSight(
  */
 async function observeAccount(
   api: JetStreamApi,
-  listed: Omit<AccountView, "streams">,
-  view: Known<SystemView>,
-  { streamMs = 2_000, earlier, brief, signal }: ObserveOptions,
+  streamList: Omit<AccountView, "streams">,
+  systemView: Known<SystemView>,
+  { streamMs = defaultStreamMs, earlier, brief, signal }: ObserveOptions,
 ): Promise<AskedAccount> {
-  const name = knownOr(listed.account, undefined);
+  const name = knownOr(streamList.account, undefined);
   // Without a meta leader nobody lists the streams. Those on dead servers are known only from the probe before.
   const earlierStreams = earlier?.accounts.find((account) => account.name === name)?.streams ?? [];
   const earlierNames = earlierStreams.map((stream) => stream.name);
-  const silent = new Set(
+  const unresponsiveStreams = new Set(
     earlierStreams.flatMap((stream) => (brief && /timeout|offline/.test(stream.answer.kind) ? [stream.name] : [])),
   );
-  const also = name === undefined ? [] : [...hostedStreamNames(view, name), ...earlierNames];
+  const extraNames = name === undefined ? [] : [...hostedStreamNames(systemView, name), ...earlierNames];
   const silentMs = Math.min(streamMs, briefSilentMs);
-  return { api, view: await askStreams(api, listed, { streamMs, silentMs, silent, also, signal }) };
+  return {
+    api,
+    view: await askStreams(api, streamList, {
+      streamMs,
+      silentMs,
+      silent: unresponsiveStreams,
+      also: extraNames,
+      signal,
+    }),
+  };
 }
 
 /** Whether JetStream runs on a single server. Without system access, this is inferred from the account connections. */
-function isStandalone(view: Known<SystemView>, asked: readonly AskedAccount[]): boolean {
-  if (isKnown(view)) return view.servers.length === 1 && view.servers.every(({ ping }) => isAlone(ping));
-  return asked.length > 0 && asked.every(isServedByStandalone);
+function isStandalone(systemView: Known<SystemView>, queriedAccounts: readonly AskedAccount[]): boolean {
+  if (isKnown(systemView))
+    return systemView.servers.length === 1 && systemView.servers.every(({ ping }) => isAlone(ping));
+  return queriedAccounts.length > 0 && queriedAccounts.every(isServedByStandalone);
 }
 
 /** Whether the connected server is unclustered, serves the account's JetStream API, and reports no other leader. */
@@ -171,15 +206,28 @@ function namesOfAnswering({ servers }: Probe): ReadonlySet<string> {
 }
 
 interface ServerSources {
-  readonly view: Known<SystemView>;
+  readonly systemView: Known<SystemView>;
   readonly meta: Known<ObservedMeta>;
   readonly accounts: readonly ObservedAccount[];
   readonly earlier: Probe | undefined;
 }
 
 /** All servers that answered, and those that others mention, because a dead server cannot report itself. */
-function gatherServers({ view, meta, accounts, earlier }: ServerSources): readonly ObservedServer[] {
-  const answering = isKnown(view) ? describeServers(view) : [];
+function gatherServers({ systemView, meta, accounts, earlier }: ServerSources): readonly ObservedServer[] {
+  const answering = isKnown(systemView) ? describeServers(systemView) : [];
+  const silentNames = mentionedServerNames({ meta, accounts, earlier });
+  for (const { name } of answering) silentNames.delete(name);
+  // Without system access, it is unknown whether a server would have answered.
+  const answers = isUnknown(systemView) ? systemView : false;
+  const reason: Unknown = isUnknown(systemView) ? systemView : { unseen: "no-answer" };
+  const silent = [...silentNames].map((name) => {
+    const earlierServer = earlier?.servers.find((server) => server.name === name);
+    return describeSilentServer(name, answers, reason, earlierServer);
+  });
+  return [...answering, ...silent].sort((a, b) => a.name.localeCompare(b.name));
+}
+
+function mentionedServerNames({ meta, accounts, earlier }: Omit<ServerSources, "systemView">): Set<string> {
   const names = new Set<string>(earlier?.servers.map(({ name }) => name));
   const addPeers = (peers: Known<readonly ObservedPeer[]>): void => {
     for (const { name } of knownOr(peers, [])) if (name !== null) names.add(name);
@@ -194,13 +242,7 @@ function gatherServers({ view, meta, accounts, earlier }: ServerSources): readon
       for (const consumer of knownOr(consumers, [])) addPeers(consumer.peers);
     }
   }
-  for (const { name } of answering) names.delete(name);
-  const why: Unknown = isUnknown(view) ? view : { unseen: "no-answer" };
-  const silent = [...names].map((name) => {
-    const before = earlier?.servers.find((server) => server.name === name);
-    return describeSilentServer(name, isUnknown(view) ? view : false, why, before);
-  });
-  return [...answering, ...silent].sort((a, b) => a.name.localeCompare(b.name));
+  return names;
 }
 
 /** Whether every server responded and listed its replicas. Otherwise a stream that was not found may still exist. */

@@ -1,6 +1,9 @@
 /**
  * Decides whether a backup covers a stream, which is the condition for giving up its last replica. The backup is
  * compared with the baseline: the stream's counters in the ledger, from when it was last seen intact.
+ *
+ * `view.memory` has the ledger's entries. Before Relight gives up a last replica, it records there which backup it must
+ * restore: the pending restore.
  */
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
@@ -62,9 +65,11 @@ export function coverageOf(view: View, account: string, name: string, which: "la
   const stream = incarnationOf(view.memory.get(key), which);
   const health = view.streamsByKey.get(key);
   const { backup, isOwn } = bestBackup(view, account, name, stream);
-  const isComplete = isOwn && backup !== null && reachesKnownEnd(backup, stream) && !isBaselineOutdated(stream, health);
-  const covered = isComplete && isEndKnown(stream, health);
-  const unsure = isComplete && !covered;
+  const hasAllKnownMessages =
+    isOwn && backup !== null && reachesKnownEnd(backup, stream) && !isBaselineOutdated(stream, health);
+  const mayHaveUnknownMessages = !isEndKnown(stream, health);
+  const covered = hasAllKnownMessages && !mayHaveUnknownMessages;
+  const unsure = hasAllKnownMessages && mayHaveUnknownMessages;
   const unwatched = unwatchedPeriod(view, key, stream);
   const consumersBehind = findConsumersBehind(stream.consumers, backup);
   const hasEveryConsumer = consumersBehind.every(({ inBackup }) => inBackup !== null);
@@ -92,15 +97,16 @@ interface Incarnation extends KnownStream {
 }
 
 function incarnationOf(entry: LedgerStream | undefined, which: "last" | "lost"): Incarnation {
-  const pending = entry?.owed ?? null;
-  if (which === "last" && entry?.anew) {
-    // `anew` is the recreated stream. The entry's loss, consumers and earlier restores belong to the original.
-    const { created, counters, countersAt } = entry.anew;
-    return { created, times: knownTimes(entry.anew), baseline: counters, countersAt, pending, consumers: [] };
+  const { owed: pending = null, anew: recreated } = entry ?? {};
+  if (which === "last" && recreated) {
+    // The entry's loss, consumers and earlier restores belong to the original.
+    const { created, counters: baseline, countersAt } = recreated;
+    return { created, times: knownTimes(recreated), baseline, countersAt, pending, consumers: [] };
   }
   const { created = null, counters = null, countersAt = null, consumers = [], restoredFrom = [], loss } = entry ?? {};
-  const times = entry?.created == null ? [] : [...knownTimes(entry), ...restoredFrom];
-  return { created, times, baseline: counters, countersAt, pending, consumers, loss };
+  // A backup belongs to the stream if it has one of these creation times.
+  const creationTimes = entry?.created == null ? [] : [...knownTimes(entry), ...restoredFrom];
+  return { created, times: creationTimes, baseline: counters, countersAt, pending, consumers, loss };
 }
 
 /** A pending restore only has to bring back the backup that was noted for it. */
@@ -111,8 +117,8 @@ const reachesKnownEnd = (backup: UsableBackup, { pending, baseline }: Incarnatio
  * The ledger freezes the baseline during an unresolved rollback. If the stream then stops responding, the messages that
  * it received after the rollback are unknown.
  */
-const isBaselineOutdated = ({ loss, pending }: Incarnation, health: StreamHealth | undefined): boolean =>
-  loss?.isCertain === true && pending === null && health?.state == null;
+const isBaselineOutdated = ({ loss: rollback, pending }: Incarnation, health: StreamHealth | undefined): boolean =>
+  rollback?.isCertain === true && pending === null && health?.state == null;
 
 /** Whether Relight knows where the stream ended. If it was moved since it was last seen, it may have got more. */
 function isEndKnown({ pending, baseline }: Incarnation, health: StreamHealth | undefined): boolean {
@@ -175,10 +181,13 @@ function findConsumersBehind(
   });
 }
 
+/** No message is known to be missing from the backup, or the operator accepts the loss. */
+const isAcceptable = ({ covered, unsure, released }: Coverage): boolean => covered || unsure || released;
+
 /** Why a stream may not lose its last replica yet; null: it may. */
 export function lossBlocker(view: View, account: string, name: string): Blocker | null {
   const coverage = coverageOf(view, account, name);
-  if (coverage.covered || coverage.unsure || coverage.released) return null;
+  if (isAcceptable(coverage)) return null;
   return { code: "r1-uncovered", ...lastReplicaTexts(view, streamKey(account, name), coverage.text) };
 }
 
@@ -236,13 +245,13 @@ function isLostInPlace(view: View, { key, health }: LostStream): boolean {
 }
 
 function incompleteBackupBlockers(view: View, coverage: Coverage, loss: LostStream): readonly Blocker[] {
-  const { key, health, cutOff } = loss;
-  if (coverage.covered || coverage.unsure || coverage.released) return [];
+  const { key, health, cutOff: interruptedRestore } = loss;
+  if (isAcceptable(coverage)) return [];
   // With no record of the stream's content, the backup is all there is. An interrupted restore creates a ledger entry
   // without a baseline, which is no such record.
   const entry = view.memory.get(key);
   const wasNeverSeen = entry === undefined && health === null;
-  const isKnownOnlyFromRestore = entry?.counters === null && cutOff !== undefined;
+  const isKnownOnlyFromRestore = entry?.counters === null && interruptedRestore !== undefined;
   if (wasNeverSeen || isKnownOnlyFromRestore) return [];
   if (coverage.isOwn && isLostInPlace(view, loss)) return [];
   return [{ code: "r1-uncovered", text: coverage.text, hint: shortBackupHint(key) }];

@@ -45,10 +45,10 @@ export function lessThanBackups(view: View): readonly LessThanBackup[] {
       if (account === null) continue;
       const key = streamKey(account, name);
       const health = view.streamsByKey.get(key) ?? null;
-      const [shortfall] = backupsByIncarnation(view, key, backups).flatMap((group) => {
-        if (health !== null) return compareWithLiveStream(health, group) ?? [];
-        return checkMissingStream(view, account, group, latestRunMs) ?? [];
-      });
+      const shortfall =
+        health === null
+          ? checkMissingStream(view, { account, key }, backups, latestRunMs)
+          : checkExistingStream(view, health, backups);
       if (shortfall) shortfalls.push({ account, name, key, health, ...shortfall });
     }
   }
@@ -61,9 +61,9 @@ function accountOf(view: View, backup: UsableBackup): string | null {
   const owners = [...(view.owners.get(backup.stream) ?? [])];
   if (owners.length <= 1) return owners[0] ?? connectedAccount(view);
   const streams = owners.flatMap((owner) => view.streamsByKey.get(streamKey(owner, backup.stream)) ?? []);
-  const exact = streams.filter(({ seen }) => seen && creationTimes(seen).includes(backup.created ?? ""));
-  const likely = streams.filter(({ seen, state }) => seen && isBackupOf(backup, creationTimes(seen), state));
-  const [only, second] = exact.length > 0 ? exact : likely;
+  const exactMatches = streams.filter(({ seen }) => seen && creationTimes(seen).includes(backup.created ?? ""));
+  const likelyMatches = streams.filter(({ seen, state }) => seen && isBackupOf(backup, creationTimes(seen), state));
+  const [only, second] = exactMatches.length > 0 ? exactMatches : likelyMatches;
   return only && !second ? only.account : null;
 }
 
@@ -76,42 +76,46 @@ export function beganAgain(stream: ObservedStream, { trace, settings, created }:
 
 const connectedAccount = ({ request }: View): string | null => knownOr(request.clusterState.later.sight.account, null);
 
+type Shortfall = Pick<LessThanBackup, "backup" | "same" | "text">;
+
 /**
- * Groups the backups to compare: first those of the current stream, then each backup of an earlier stream with its
- * name, newest first. Backups from before the stream's state was accepted are left out.
+ * When the stream's state was last accepted as correct, so that older backups show no loss. The operator can do that,
+ * and the ledger does it automatically when a client deletes the stream. "" means never, and sorts before any time.
  */
-function backupsByIncarnation(
+function acceptanceTimes(
   view: View,
   key: string,
-  backups: readonly UsableBackup[],
-): readonly (readonly UsableBackup[])[] {
+): { readonly acceptedAt: string; readonly acceptedByOperatorAt: string } {
   const { accepted = {}, deletedOnRequest = {} } = view.request.ledger;
   const acceptedAt = accepted[key] ?? "";
-  // The ledger also accepts a stream's state automatically, when a client deletes it. That does not rule out superseded
-  // backups, nor those of an existing stream that the operator asks to restore. "" means never, and sorts before any
-  // time.
-  const acceptedByOperatorAt = acceptedAt === deletedOnRequest[key] ? "" : acceptedAt;
-  const exists = view.streamsByKey.has(key);
-  const cutoff = exists && isNamedByOperator(view.request.words, key) ? acceptedByOperatorAt : acceptedAt;
-  const current = backups.filter(({ takenAt, role }) => takenAt > cutoff && role !== "superseded");
-  if (!exists) return [current];
-  const superseded = backups
-    .filter(({ takenAt, role }) => takenAt > acceptedByOperatorAt && role === "superseded")
-    .sort((a, b) => (a.takenAt < b.takenAt ? 1 : -1));
-  return [current, ...superseded.map((backup) => [backup])];
+  const wasAutomatic = acceptedAt === deletedOnRequest[key];
+  return { acceptedAt, acceptedByOperatorAt: wasAutomatic ? "" : acceptedAt };
 }
 
-type Shortfall = Pick<LessThanBackup, "backup" | "same" | "text">;
+/** Compares a stream with its current backups, and then with each superseded one, newest first. */
+function checkExistingStream(view: View, stream: StreamHealth, backups: readonly UsableBackup[]): Shortfall | null {
+  const { acceptedAt, acceptedByOperatorAt } = acceptanceTimes(view, stream.key);
+  // A request to restore the stream overrides an automatic acceptance.
+  const cutoffTime = isNamedByOperator(view.request.words, stream.key) ? acceptedByOperatorAt : acceptedAt;
+  const current = backups.filter(({ takenAt, role }) => role !== "superseded" && takenAt > cutoffTime);
+  const superseded = backups
+    .filter(({ takenAt, role }) => role === "superseded" && takenAt > acceptedByOperatorAt)
+    .sort((a, b) => (a.takenAt < b.takenAt ? 1 : -1));
+  let shortfall = compareWithLiveStream(stream, current);
+  for (const backup of superseded) shortfall ??= compareWithLiveStream(stream, [backup]);
+  return shortfall;
+}
 
 function checkMissingStream(
   view: View,
-  account: string,
-  [backup]: readonly UsableBackup[],
+  { account, key }: Pick<LessThanBackup, "account" | "key">,
+  backups: readonly UsableBackup[],
   latestRunMs: number,
 ): Shortfall | null {
+  const { acceptedAt } = acceptanceTimes(view, key);
+  const backup = backups.find(({ takenAt, role }) => role !== "superseded" && takenAt > acceptedAt);
   if (backup === undefined) return null;
-  const key = streamKey(account, backup.stream);
-  // `regressions` already reports a stream that is in the ledger.
+  // If the ledger has the stream, the comparison with the ledger already reports it.
   if (view.memory.has(key)) return null;
   const { accounts } = view.request.clusterState.later;
   const isAccountListed = accounts.some(({ name, inventory }) => name === account && isKnown(inventory));
@@ -124,12 +128,12 @@ function compareWithLiveStream(stream: StreamHealth, candidates: readonly Usable
   const { key, leader, seen: observed, state } = stream;
   if (leader === null || observed === null || state === null) return null;
   const backups = candidates.filter((candidate) => !isReplacementIntact(candidate, state));
-  const overwritten = backups.find((candidate) => beganAgain(observed, candidate));
-  const backup = overwritten ?? backups[0];
+  const backupWithReusedSequences = backups.find((candidate) => beganAgain(observed, candidate));
+  const backup = backupWithReusedSequences ?? backups[0];
   if (backup === undefined || backup.messages === 0) return null;
   const isSuperseded = backup.role === "superseded";
   const same = !isSuperseded && isBackupOf(backup, creationTimes(observed), state);
-  if (overwritten && state.lastSeq >= backup.lastSeq) {
+  if (backupWithReusedSequences && state.lastSeq >= backup.lastSeq) {
     return { backup, same, text: `${key} reused sequence numbers for new messages (${backupEndText(backup)})` };
   }
   // A replica that is still catching up may briefly lead, so nothing is lost while any replica has the messages.

@@ -4,7 +4,7 @@ import { spanText } from "../../time/duration.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
-import { anyServer, candidates, heldBytes } from "./candidates.ts";
+import { anyServer, type Candidates, candidates, heldBytes } from "./candidates.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { makeStep, verifications } from "./make-step.ts";
 import type { View } from "./view.ts";
@@ -20,45 +20,18 @@ interface ReplicaDemand {
 
 /** The streams that need the same kind of new server. */
 interface Shortage {
-  /** The bytes that each stream holds, by its key. */
-  readonly streams: Map<string, number>;
-  /** Streams that cannot go on without the new server. */
-  readonly waiting: Set<string>;
+  readonly bytesByStream: Map<string, number>;
+  /** Streams that cannot run without the new server. */
+  readonly blockedStreams: Set<string>;
   /** Streams without any replica left: servers do not answer a change of their placement. */
-  readonly lost: Set<string>;
-  /** Servers that these streams would fill up. */
-  readonly cramped: Set<string>;
+  readonly lostStreams: Set<string>;
+  /** Servers on which the meta leader may place a replica that does not fit. */
+  readonly lowDiskServers: Set<string>;
   /** Why each running server was rejected. */
   readonly refusals: readonly string[];
   /** What the new server must be like. */
   readonly description: string;
-  /** How many servers are missing. */
-  servers: number;
-}
-
-function crampedBlocker(servers: readonly string[], streams: string): Blocker {
-  const names = servers.join(", ");
-  return {
-    code: "no-room",
-    text: `not enough disk space on ${names} for a replica of ${streams}. The meta leader would place it there anyway`,
-    hint: `Add a server with enough disk space, or increase the free storage on ${names} and restart it.`,
-  };
-}
-
-/** What the operator can do instead of adding servers. `degradable`: streams that can run with fewer replicas. */
-function alternativesText(
-  { streams, waiting, lost }: Pick<Shortage, "streams" | "waiting" | "lost">,
-  degradable: readonly string[],
-): string {
-  if (degradable.length > 0) {
-    const scope = waiting.size > 0 ? ` for ${shortCommaList(degradable)}` : "";
-    return `, change the stream placement, or accept fewer replicas${scope}.`;
-  }
-  if (lost.size !== streams.size) return ", or change the stream placement.";
-  return (
-    `. To restore elsewhere instead, pass ${Flag.cluster} to choose another cluster or ` +
-    `${Flag.dropPlacement} to ignore placement tags.`
-  );
+  missingServerCount: number;
 }
 
 /** Collects the servers that a person has to add, each kind once, and the streams that need them. */
@@ -84,45 +57,57 @@ export class MissingServers {
     stream: StreamHealth,
     { count, retained = [], canRunDegraded = false }: ReplicaDemand,
   ): readonly string[] {
-    const { key } = stream;
-    // Release the stream's previous reservation, so that it does not compete with itself for space.
-    this.#reserve(key, heldBytes(stream), []);
-    const { names, cramped, need, needId, refusals } = candidates(this.#view, stream, retained, this.#reservedBytes);
-    if (names.length >= count) {
-      this.#reserve(
-        key,
-        heldBytes(stream),
-        names.toSorted((a, b) => this.#freeBytes(b) - this.#freeBytes(a)).slice(0, count),
-      );
+    // Otherwise the stream would compete for space with its own previous reservation.
+    this.#releaseSpace(stream);
+    const hosts = candidates(this.#view, stream, retained, this.#reservedBytes);
+    const { names: eligibleServers, cramped: lowDiskServers } = hosts;
+    if (eligibleServers.length >= count) {
+      const mostFreeFirst = eligibleServers.toSorted((a, b) => this.#freeBytes(b) - this.#freeBytes(a));
+      this.#reserveSpace(stream, mostFreeFirst.slice(0, count));
       return [];
     }
-    if (canRunDegraded && this.#view.request.words.withoutSpare && cramped.length === 0) return [];
-    const shortage = this.#shortages.get(needId) ?? {
-      streams: new Map(),
-      waiting: new Set(),
-      lost: new Set(),
-      cramped: new Set(),
-      refusals,
-      description: need,
-      servers: 0,
-    };
-    shortage.servers = Math.max(shortage.servers, count - names.length);
-    shortage.streams.set(key, heldBytes(stream));
-    if (!canRunDegraded) shortage.waiting.add(key);
-    if (stream.kind === "lost" || stream.kind === "unplaced") shortage.lost.add(key);
-    for (const server of canRunDegraded ? cramped : []) shortage.cramped.add(server);
-    this.#shortages.set(needId, shortage);
-    return [`add-node:${needId}`];
+    const acceptsFewerReplicas = this.#view.request.words.withoutSpare;
+    if (canRunDegraded && acceptsFewerReplicas && lowDiskServers.length === 0) return [];
+
+    const shortage = this.#shortageFor(hosts);
+    shortage.missingServerCount = Math.max(shortage.missingServerCount, count - eligibleServers.length);
+    shortage.bytesByStream.set(stream.key, heldBytes(stream));
+    if (stream.kind === "lost" || stream.kind === "unplaced") shortage.lostStreams.add(stream.key);
+    if (canRunDegraded) {
+      for (const server of lowDiskServers) shortage.lowDiskServers.add(server);
+    } else {
+      shortage.blockedStreams.add(stream.key);
+    }
+    return [`add-node:${hosts.needId}`];
   }
 
-  /** Reserves room on these servers for the stream's replicas, and frees what was reserved for it before. */
-  #reserve(key: string, bytes: number, hosts: readonly string[]): void {
-    const add = (server: string, more: number): void => {
-      this.#reservedBytes.set(server, (this.#reservedBytes.get(server) ?? 0) + more);
+  /** Finds or creates the shortage of one kind of server, which `needId` identifies. */
+  #shortageFor({ needId, need: description, refusals }: Candidates): Shortage {
+    const shortage = this.#shortages.get(needId) ?? {
+      bytesByStream: new Map(),
+      blockedStreams: new Set(),
+      lostStreams: new Set(),
+      lowDiskServers: new Set(),
+      refusals,
+      description,
+      missingServerCount: 0,
     };
-    for (const server of this.#plannedHosts.get(key) ?? []) add(server, -bytes);
-    for (const server of hosts) add(server, bytes);
-    this.#plannedHosts.set(key, hosts);
+    this.#shortages.set(needId, shortage);
+    return shortage;
+  }
+
+  #reserveSpace(stream: StreamHealth, hosts: readonly string[]): void {
+    this.#addReservedBytes(hosts, heldBytes(stream));
+    this.#plannedHosts.set(stream.key, hosts);
+  }
+
+  #releaseSpace(stream: StreamHealth): void {
+    this.#addReservedBytes(this.#plannedHosts.get(stream.key) ?? [], -heldBytes(stream));
+    this.#plannedHosts.delete(stream.key);
+  }
+
+  #addReservedBytes(hosts: readonly string[], bytes: number): void {
+    for (const host of hosts) this.#reservedBytes.set(host, (this.#reservedBytes.get(host) ?? 0) + bytes);
   }
 
   #freeBytes(server: string): number {
@@ -136,29 +121,57 @@ export class MissingServers {
   }
 
   steps(): readonly PlanStep[] {
-    return [...this.#shortages.entries()].map(
-      ([needId, { streams, waiting, lost, cramped, refusals, description, servers }]) => {
-        const bytes = [...streams.values()].reduce((sum, streamBytes) => sum + streamBytes, 0);
-        const spaceText = bytes > 0 ? ` Required disk space: ${formatBytes(bytes)}.` : "";
-        const streamList = shortCommaList([...streams.keys()]);
-        const degradable = cramped.size > 0 ? [] : [...streams.keys()].filter((key) => !waiting.has(key));
-        const add = `Add ${countText(servers, "server")}${description === anyServer ? "" : ` ${description}`}`;
-        const remedy = add + alternativesText({ streams, waiting, lost }, degradable);
-        return makeStep({
-          kind: "add-node",
-          id: needId,
-          by: "operator",
-          why: `too few servers can host the replicas of ${streamList}. ${remedy}${spaceText}`,
-          risk: "adding a server may raise the meta group's quorum, so remove the lost server immediately afterwards",
-          blockers: cramped.size === 0 ? [] : [crampedBlocker([...cramped], streamList)],
-          verify: verifications.memberCurrent,
-          undo: "drain the new server, then remove it",
-          evidence: refusals,
-          arguments: { fewerWillDo: degradable.length > 0 },
-        });
-      },
-    );
+    return Array.from(this.#shortages, ([needId, shortage]) => addServersStep(needId, shortage));
   }
+}
+
+function addServersStep(needId: string, shortage: Shortage): PlanStep {
+  const { bytesByStream, blockedStreams, lowDiskServers, refusals, description, missingServerCount } = shortage;
+  const totalBytes = [...bytesByStream.values()].reduce((sum, bytes) => sum + bytes, 0);
+  const spaceText = totalBytes > 0 ? ` Required disk space: ${formatBytes(totalBytes)}.` : "";
+  const streamKeys = [...bytesByStream.keys()];
+  const streamList = shortCommaList(streamKeys);
+  const mayFillDisk = lowDiskServers.size > 0;
+  const degradable = mayFillDisk ? [] : streamKeys.filter((key) => !blockedStreams.has(key));
+  const requirement = description === anyServer ? "" : ` ${description}`;
+  const remedy = `Add ${countText(missingServerCount, "server")}${requirement}${alternativesText(shortage, degradable)}`;
+  return makeStep({
+    kind: "add-node",
+    id: needId,
+    by: "operator",
+    why: `too few servers can host the replicas of ${streamList}. ${remedy}${spaceText}`,
+    risk: "adding a server may raise the meta group's quorum, so remove the lost server immediately afterwards",
+    blockers: mayFillDisk ? [lowDiskBlocker([...lowDiskServers], streamList)] : [],
+    verify: verifications.memberCurrent,
+    undo: "drain the new server, then remove it",
+    evidence: refusals,
+    arguments: { fewerWillDo: degradable.length > 0 },
+  });
+}
+
+function lowDiskBlocker(servers: readonly string[], streams: string): Blocker {
+  const names = servers.join(", ");
+  return {
+    code: "no-room",
+    text: `not enough disk space on ${names} for a replica of ${streams}. The meta leader would place it there anyway`,
+    hint: `Add a server with enough disk space, or increase the free storage on ${names} and restart it.`,
+  };
+}
+
+/** What the operator can do instead of adding servers. `degradable`: streams that can run with fewer replicas. */
+function alternativesText(
+  { bytesByStream, blockedStreams, lostStreams }: Shortage,
+  degradable: readonly string[],
+): string {
+  if (degradable.length > 0) {
+    const scope = blockedStreams.size > 0 ? ` for ${shortCommaList(degradable)}` : "";
+    return `, change the stream placement, or accept fewer replicas${scope}.`;
+  }
+  if (lostStreams.size !== bytesByStream.size) return ", or change the stream placement.";
+  return (
+    `. To restore elsewhere instead, pass ${Flag.cluster} to choose another cluster or ` +
+    `${Flag.dropPlacement} to ignore placement tags.`
+  );
 }
 
 /** How well Relight knows what was on a server that does not answer any more. */

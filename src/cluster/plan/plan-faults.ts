@@ -20,51 +20,50 @@ import { serversOfKind, type View } from "./view.ts";
  * are missing, diverged, moving, leaderless or lagging.
  */
 export function planFaults(view: View): readonly PlanStep[] {
-  const steps: PlanStep[] = [];
-  for (const { name, peer, seen } of serversOfKind(view, "starting")) {
-    const isHealthy = seen !== null && isKnown(seen.health) && seen.health.ok;
-    steps.push(
-      waitStep({
-        id: `starting:${name}`,
-        target: { server: name, peer },
-        why: isHealthy
-          ? `${name} just came online and reports healthy, pending a second probe`
-          : `${name} is online but not ready yet (loading a large store can take 30 minutes)`,
-        verify: verifications.memberCurrent,
-        waiting: true,
-      }),
-    );
-  }
-  for (const { name, peer, removedAt, member } of serversOfKind(view, "disabled")) {
-    // Servers that never had JetStream belong to many clusters.
-    if (!member && removedAt === null) continue;
-    const hint =
-      removedAt === null
-        ? "Free up or repair the server's storage, then restart the server. Do not remove it from the cluster."
-        : removedHint;
-    steps.push(
-      askOperatorStep(`disabled:${name}`, `${name} is online, but JetStream is disabled`, hint, {
-        target: { server: name, peer },
-      }),
-    );
-  }
-  for (const server of serversOfKind(view, "alive")) {
-    if (!server.member && server.removedAt !== null) steps.push(returnedServerStep(view, server, server.removedAt));
-  }
-  const streamsOnRemovedServers = runningRemoved(view);
-  const withoutStreams = serversWithoutTheirStreams(view);
-  steps.push(...planRunningRemoved(view, streamsOnRemovedServers), ...planCorruptMetaState(view, withoutStreams));
+  const onExternallyRemoved = streamsByExternallyRemovedServer(view);
+  const onCorruptServers = serversWithoutTheirStreams(view);
   // These streams get no steps until the operator has repaired their servers.
-  const deferredStreams = new Set([...streamsOnRemovedServers.values(), ...withoutStreams.values()].flat());
-  for (const stream of view.streams) if (!deferredStreams.has(stream)) steps.push(...planStreamFault(view, stream));
-  return steps;
+  const deferredStreams = new Set([...onExternallyRemoved.values(), ...onCorruptServers.values()].flat());
+  return [
+    ...serversOfKind(view, "starting").map(startingServerStep),
+    ...serversOfKind(view, "disabled").flatMap((server) => disabledServerStep(server) ?? []),
+    ...serversOfKind(view, "alive").flatMap((server) => returnedServerStep(view, server) ?? []),
+    ...Array.from(onExternallyRemoved, ([server, streams]) => externallyRemovedStep(view, server, streams)),
+    ...planCorruptMetaState(view, onCorruptServers),
+    ...view.streams.filter((stream) => !deferredStreams.has(stream)).flatMap((stream) => planStreamFault(view, stream)),
+  ];
+}
+
+function startingServerStep({ name, peer, seen }: ServerHealth): PlanStep {
+  const isHealthy = seen !== null && isKnown(seen.health) && seen.health.ok;
+  return waitStep({
+    id: `starting:${name}`,
+    target: { server: name, peer },
+    why: isHealthy
+      ? `${name} just came online and reports healthy, pending a second probe`
+      : `${name} is online but not ready yet (loading a large store can take 30 minutes)`,
+    verify: verifications.memberCurrent,
+    waiting: true,
+  });
+}
+
+function disabledServerStep({ name, peer, removedAt, member }: ServerHealth): PlanStep | null {
+  const wasRemovedByRelight = removedAt !== null;
+  // Many clusters include servers that never had JetStream.
+  if (!member && !wasRemovedByRelight) return null;
+  const hint = wasRemovedByRelight
+    ? removedHint
+    : "Free up or repair the server's storage, then restart the server. Do not remove it from the cluster.";
+  const target = { server: name, peer };
+  return askOperatorStep(`disabled:${name}`, `${name} is online, but JetStream is disabled`, hint, { target });
 }
 
 /**
- * A removed server that came back under its old name. It may say that it is healthy, and even serve streams, without
- * being a member.
+ * For a server that Relight removed, and that came back under its old name. It may report healthy, and even serve
+ * streams, without being a member of the meta group.
  */
-function returnedServerStep(view: View, { name, peer }: ServerHealth, removedAt: string): PlanStep {
+function returnedServerStep(view: View, { name, peer, member, removedAt }: ServerHealth): PlanStep | null {
+  if (member || removedAt === null) return null;
   const until = new Date(Date.parse(removedAt) + view.rules.keepsRemovedOutMs).toISOString();
   const why = `${name} was removed at ${removedAt} and is running again under the same name, but is not a member`;
   if (until <= view.request.now) {
@@ -82,8 +81,87 @@ function returnedServerStep(view: View, { name, peer }: ServerHealth, removedAt:
   });
 }
 
-/** Asks the operator about a stream that does not respond and is on no running server, unless other steps cover it. */
-function planUnplaced(view: View, { key, account, name, movedFrom }: StreamHealth): readonly PlanStep[] {
+/**
+ * Running servers that were removed outside Relight, with the streams that they have replicas of. Up to 2.14 such a
+ * server turns JetStream off. On 2.15 it goes on serving, and keeps the streams that it leads until it is stopped.
+ */
+function streamsByExternallyRemovedServer(view: View): ReadonlyMap<string, readonly StreamHealth[]> {
+  const running = serversOfKind(view, "alive", "disabled");
+  const streamsByServer = new Map<string, readonly StreamHealth[]>();
+  // If no server counts as a member, no leader has listed the members.
+  if (!running.some(({ member }) => member)) return streamsByServer;
+  for (const { name, member, removedAt } of running) {
+    if (member || removedAt !== null) continue;
+    const streams = view.streams.filter(({ group, replicas }) => {
+      return group?.includes(name) || replicas.some(({ server }) => server === name);
+    });
+    if (streams.length > 0) streamsByServer.set(name, streams);
+  }
+  return streamsByServer;
+}
+
+function externallyRemovedStep(view: View, server: string, streams: readonly StreamHealth[]): PlanStep {
+  const streamList = shortNameList(streams.map(({ key }) => key));
+  const why = `${server} was removed from the meta group but is still running with replicas of ${streamList}`;
+  const target = { server, peer: view.servers.get(server)?.peer ?? null };
+  return askOperatorStep(`removed:${server}`, why, removedHint, { target });
+}
+
+const elapsedMs = (since: string | null | undefined, now: string): number => Date.parse(now) - Date.parse(since ?? now);
+
+/** When a change that started at `since` will count as stuck. */
+const stuckAt = ({ request }: View, since: string | null | undefined): string =>
+  new Date(Date.parse(since ?? request.now) + request.thresholds.stuckMs).toISOString();
+
+function hasNoStorageLeft(view: View, server: string): boolean {
+  const jetstream = view.servers.get(server)?.seen?.jetstream;
+  return jetstream !== undefined && isKnown(jetstream) && jetstream.maxStorage > 0 && jetstream.freeStorage === 0;
+}
+
+function waitForLeaderStep({ key, account, name }: StreamHealth, locationText: string): PlanStep {
+  const target = { account, stream: name };
+  const why = `${key} ${locationText}, which is online but not serving the stream yet`;
+  return waitStep({ id: `leader:${key}`, target, why, verify: verifications.leaderStable, waiting: true });
+}
+
+function planStreamFault(view: View, stream: StreamHealth): readonly PlanStep[] {
+  const { key } = stream;
+  const target = { account: stream.account, stream: stream.name };
+  if (stream.kind === "unplaced") return planUnplaced(view, stream);
+  if (stream.divergence.length > 0) {
+    return [
+      askOperatorStep(
+        `diverged:${key}`,
+        `the replicas of ${key} have diverged: ${stream.divergence.join("; ")}`,
+        "Compare all replicas and show the repair steps: " +
+          `${shellCommand`relight cluster verify --deep --stream ${key}`}`,
+        { target, evidence: stream.divergence },
+      ),
+    ];
+  }
+  // An eviction of dead peers looks like a move, but cannot finish until their servers are removed.
+  if (isEvicting(view, stream)) return [];
+  // The placeholder of a lost stream will be deleted, so its move need not finish.
+  if (stream.moving && isGivenUp(view, stream)) return [];
+  if (stream.moving) return planMove(view, stream);
+  if (stream.kind !== "leaderless") return planLaggingReplicas(view, stream);
+  if (stream.wanted === 1) return [waitForLeaderStep(stream, `has one replica, on ${stream.alive.join()}`)];
+  return planLeaderless(view, stream);
+}
+
+/** Plans for a stream that does not respond and that no running server reports. */
+function planUnplaced(view: View, stream: StreamHealth): readonly PlanStep[] {
+  const { thresholds, now } = view.request;
+  const { movedFrom: lastHosts, remembered: ledgerEntry } = stream;
+  const leaderlessSince = ledgerEntry?.leaderlessSince;
+  const mayBeElecting = leaderlessSince != null && elapsedMs(leaderlessSince, now) < thresholds.electionMs;
+  if (lastHosts.length > 0 && mayBeElecting)
+    return [waitForLeaderStep(stream, `was last seen on ${nameList(lastHosts)}`)];
+  return askAboutUnplaced(view, stream);
+}
+
+/** Asks the operator to locate the stream, unless other steps cover it. */
+function askAboutUnplaced(view: View, { key, account, name, movedFrom: lastHosts }: StreamHealth): readonly PlanStep[] {
   const unavailable = serversOfKind(view, "silent", "contradicted", "starting", "disabled").filter(
     ({ kind, member, removedAt }) => {
       const neverHadJetStream = kind === "disabled" && !member;
@@ -96,7 +174,7 @@ function planUnplaced(view: View, { key, account, name, movedFrom }: StreamHealt
   const hint = unplacedHint(
     account,
     unavailable.map((server) => server.name),
-    movedFrom,
+    lastHosts,
   );
   const text = `${key} did not respond and was not found on any ${unavailable.length > 0 ? "reachable " : ""}server`;
   return [askOperatorStep(`unplaced:${key}`, text, hint, { target: { account, stream: name } })];
@@ -121,66 +199,19 @@ function unplacedHint(account: string, unavailable: readonly string[], lastHosts
   );
 }
 
-const elapsedMs = (since: string | null | undefined, now: string): number => Date.parse(now) - Date.parse(since ?? now);
-
-/** When a change that started at `since` will count as stuck. */
-const stuckAt = ({ request }: View, since: string | null | undefined): string =>
-  new Date(Date.parse(since ?? request.now) + request.thresholds.stuckMs).toISOString();
-
-function hasNoStorageLeft(view: View, server: string): boolean {
-  const jetstream = view.servers.get(server)?.seen?.jetstream;
-  return jetstream !== undefined && isKnown(jetstream) && jetstream.maxStorage > 0 && jetstream.freeStorage === 0;
-}
-
-function planStreamFault(view: View, stream: StreamHealth): readonly PlanStep[] {
-  const { thresholds, now } = view.request;
-  const { key, remembered } = stream;
-  const target = { account: stream.account, stream: stream.name };
-
-  const waitForLeader = (where: string): PlanStep => {
-    const why = `${key} ${where}, which is online but not serving the stream yet`;
-    return waitStep({ id: `leader:${key}`, target, why, verify: verifications.leaderStable, waiting: true });
-  };
-  if (stream.kind === "unplaced") {
-    const leaderlessSince = remembered?.leaderlessSince;
-    const isRecent =
-      stream.movedFrom.length > 0 && leaderlessSince != null && elapsedMs(leaderlessSince, now) < thresholds.electionMs;
-    return isRecent ? [waitForLeader(`was last seen on ${nameList(stream.movedFrom)}`)] : planUnplaced(view, stream);
-  }
-  if (stream.divergence.length > 0) {
-    return [
-      askOperatorStep(
-        `diverged:${key}`,
-        `the replicas of ${key} have diverged: ${stream.divergence.join("; ")}`,
-        "Compare all replicas and show the repair steps: " +
-          `${shellCommand`relight cluster verify --deep --stream ${key}`}`,
-        { target, evidence: stream.divergence },
-      ),
-    ];
-  }
-  // An eviction of dead peers looks like a move, but cannot finish until their servers are removed.
-  if (isEvicting(view, stream)) return [];
-  // The stub of a lost stream will be deleted, so its move need not finish.
-  if (stream.moving && isGivenUp(view, stream)) return [];
-  if (stream.moving) return planMove(view, stream);
-  if (stream.kind !== "leaderless") return planLaggingReplicas(view, stream);
-  if (stream.wanted === 1) return [waitForLeader(`has one replica, on ${stream.alive.join()}`)];
-  return planLeaderless(view, stream);
-}
-
 /** Waits for a move, and cancels it once it is stuck. */
 function planMove(view: View, stream: StreamHealth): readonly PlanStep[] {
   const { thresholds, now } = view.request;
-  const { key, remembered } = stream;
+  const { key, remembered: ledgerEntry } = stream;
   const target = { account: stream.account, stream: stream.name };
-  if (elapsedMs(remembered?.movingSince, now) < thresholds.stuckMs) {
+  if (elapsedMs(ledgerEntry?.movingSince, now) < thresholds.stuckMs) {
     return [
       waitStep({
         id: `move:${key}`,
         target,
         why: `${key} is being moved, which must finish before any other peer change`,
         verify: verifications.replicasCurrent,
-        until: stuckAt(view, remembered?.movingSince),
+        until: stuckAt(view, ledgerEntry?.movingSince),
         evidence: stream.seen?.desired ? [stream.seen.desired.description] : [],
       }),
     ];
@@ -190,7 +221,7 @@ function planMove(view: View, stream: StreamHealth): readonly PlanStep[] {
       kind: "cancel-move",
       id: key,
       target,
-      why: `the move of ${key} started at ${remembered?.movingSince} and has not finished`,
+      why: `the move of ${key} started at ${ledgerEntry?.movingSince} and has not finished`,
       risk: "the new replicas will be discarded, and the original replicas will be kept",
       precondition: [oneMetaLeader],
       verify: verifications.replicasCurrent,
@@ -202,7 +233,7 @@ function planMove(view: View, stream: StreamHealth): readonly PlanStep[] {
 /** Waits for lagging replicas, and asks the operator if they cannot catch up. */
 function planLaggingReplicas(view: View, stream: StreamHealth): readonly PlanStep[] {
   const { thresholds, now } = view.request;
-  const { key, remembered } = stream;
+  const { key, remembered: ledgerEntry } = stream;
   const target = { account: stream.account, stream: stream.name };
   const behind = stream.peers.filter((peer) => stream.alive.includes(peer.name ?? "") && isBehind(peer));
   if (behind.length === 0) return [];
@@ -220,14 +251,14 @@ function planLaggingReplicas(view: View, stream: StreamHealth): readonly PlanSte
       ),
     ];
   }
-  if (elapsedMs(remembered?.behindSince, now) < thresholds.stuckMs) {
+  if (elapsedMs(ledgerEntry?.behindSince, now) < thresholds.stuckMs) {
     return [
       waitStep({
         id: `catch-up:${key}`,
         target,
         why: `${key} is still catching up on ${nameList(names)}`,
         verify: verifications.replicasCurrent,
-        until: stuckAt(view, remembered?.behindSince),
+        until: stuckAt(view, ledgerEntry?.behindSince),
         evidence: behind.flatMap(({ name, standing }) =>
           "unseen" in standing ? [] : [`${name} is ${standing.lag} Raft entries behind`],
         ),
@@ -237,7 +268,7 @@ function planLaggingReplicas(view: View, stream: StreamHealth): readonly PlanSte
   return [
     askOperatorStep(
       `behind:${key}`,
-      `${key} has been lagging on ${nameList(names)} since ${remembered?.behindSince}`,
+      `${key} has been lagging on ${nameList(names)} since ${ledgerEntry?.behindSince}`,
       "Back up the stream. If a spare server is available, remove the lagging peer from the stream. " +
         "Otherwise, stop the lagging server, delete the replica from its disk, and restart the server.",
       { target, evidence: names.flatMap((name) => freeStorageEvidence(view, name)) },
@@ -252,37 +283,4 @@ function freeStorageEvidence(view: View, name: string): readonly string[] {
   const seen = view.servers.get(name)?.seen;
   const jetstream = seen ? knownOr(seen.jetstream, null) : null;
   return jetstream === null ? [] : [`${name} has ${jetstream.freeStorage} bytes of free file storage`];
-}
-
-/**
- * Servers that somebody removed while they were running, with the streams that they have replicas of. Up to 2.14 such a
- * server turns JetStream off. On 2.15 it goes on serving, and keeps the streams that it leads until it is stopped.
- */
-function runningRemoved(view: View): ReadonlyMap<string, readonly StreamHealth[]> {
-  const running = serversOfKind(view, "alive", "disabled");
-  const streamsByServer = new Map<string, readonly StreamHealth[]>();
-  // If no server counts as a member, no leader has listed the members.
-  if (!running.some(({ member }) => member)) return streamsByServer;
-  for (const { name, member, removedAt } of running) {
-    if (member || removedAt !== null) continue;
-    const streams = view.streams.filter(({ group, replicas }) => {
-      return group?.includes(name) || replicas.some(({ server }) => server === name);
-    });
-    if (streams.length > 0) streamsByServer.set(name, streams);
-  }
-  return streamsByServer;
-}
-
-/** `streamsOnRemovedServers`: see {@link runningRemoved}. */
-function planRunningRemoved(
-  view: View,
-  streamsOnRemovedServers: ReadonlyMap<string, readonly StreamHealth[]>,
-): readonly PlanStep[] {
-  return [...streamsOnRemovedServers].map(([server, streams]) => {
-    const keys = streams.map(({ key }) => key);
-    const shown = shortNameList(keys);
-    const why = `${server} was removed from the meta group but is still running with replicas of ${shown}`;
-    const target = { server, peer: view.servers.get(server)?.peer ?? null };
-    return askOperatorStep(`removed:${server}`, why, removedHint, { target });
-  });
 }

@@ -23,36 +23,58 @@ import { canCoordinate } from "./saved-account.ts";
 import { askOperatorStep, backUpStep } from "./simple-steps.ts";
 import { originKey, originStreamKeys, type View } from "./view.ts";
 
-/** The steps for all lost streams. `before`: ids of the steps that they must wait for. */
-export function planLosses(view: View, missingServers: MissingServers, before: readonly string[]): readonly PlanStep[] {
-  const massLoss = massLossStep(view);
+/** The steps for all lost streams. `prerequisites`: ids of the steps that they must wait for. */
+export function planLosses(
+  view: View,
+  missingServers: MissingServers,
+  prerequisites: readonly string[],
+): readonly PlanStep[] {
+  const haltStep = massLossStep(view);
   const losses = findLostStreams(view);
-  const keyOf = ({ key }: LostStream): string => key;
-  const accountsByKey = new Map(losses.map(({ key, account }) => [key, account]));
-  // Dependencies between accounts count only if Relight has credentials for both.
-  const origins = (loss: LostStream): readonly string[] =>
-    originsOfLost(view, loss).filter((key) =>
-      canCoordinate(view, loss.account, accountsByKey.get(key) ?? loss.account),
-    );
-  // A restore may wait for the deletion of a stub. A stub that is merged into has no such step, so its flag is cleared.
-  const unattended = losses
-    .filter((loss) => restoresUnattended(view, missingServers, loss))
-    .map((loss) => ({ ...loss, stub: isDeletedFirst(view, loss) }));
+  const originKeysOf = originLookup(view, losses);
   const context: LossContext = {
     view,
     missingServers,
-    order: new RestoreOrder(unattended, origins),
+    order: new RestoreOrder(unattendedLosses(view, missingServers, losses), originKeysOf),
     lostKeys: new Set(losses.map(keyOf)),
-    prerequisites: massLoss === null ? before : [...before, massLoss.id],
+    prerequisites: haltStep === null ? prerequisites : [...prerequisites, haltStep.id],
   };
-  const plans = new Map(originsFirst(losses, keyOf, origins).map((loss) => [loss.key, planLoss(context, loss)]));
-  const preparations = [...plans.values()].flatMap((plan) => plan.preparations ?? []);
+  const inRestoreOrder = originsFirst(losses, keyOf, originKeysOf);
   // Delete all stubs before the first restore, and copies before their origins. Otherwise an empty copy would fill up
   // from an origin that is already restored. Reversing twice keeps unrelated streams in their original order.
-  const copiesFirst = originsFirst(losses.toReversed(), keyOf, origins).toReversed();
-  const deletions = copiesFirst.flatMap(({ key }) => plans.get(key)?.deletion ?? []);
-  const restores = [...plans.values()].flatMap((plan) => plan.restores ?? []);
-  return [...(massLoss === null ? [] : [massLoss]), ...distinctSteps(preparations), ...deletions, ...restores];
+  const inDeletionOrder = originsFirst(losses.toReversed(), keyOf, originKeysOf).toReversed();
+  const plans = new Map(inRestoreOrder.map((loss) => [loss.key, planLoss(context, loss)]));
+  return [
+    ...(haltStep === null ? [] : [haltStep]),
+    ...distinctSteps(inRestoreOrder.flatMap(({ key }) => plans.get(key)?.preparations ?? [])),
+    ...inDeletionOrder.flatMap(({ key }) => plans.get(key)?.deletion ?? []),
+    ...inRestoreOrder.flatMap(({ key }) => plans.get(key)?.restores ?? []),
+  ];
+}
+
+const keyOf = ({ key }: LostStream): string => key;
+
+/** Looks up the keys of a stream's origins. A lost one in another account counts only with credentials for both. */
+function originLookup(view: View, losses: readonly LostStream[]): (loss: LostStream) => readonly string[] {
+  const accountsByKey = new Map(losses.map(({ key, account }) => [key, account]));
+  return (loss) =>
+    originsOfLost(view, loss).filter((key) =>
+      canCoordinate(view, loss.account, accountsByKey.get(key) ?? loss.account),
+    );
+}
+
+/**
+ * The losses that other restores may wait for, because they do not need the operator. `stub` is cleared if the backup
+ * is merged into the stub, because there is then no deletion to wait for.
+ */
+function unattendedLosses(
+  view: View,
+  missingServers: MissingServers,
+  losses: readonly LostStream[],
+): readonly LostStream[] {
+  return losses
+    .filter((loss) => restoresUnattended(view, missingServers, loss))
+    .map((loss) => ({ ...loss, stub: isDeletedFirst(view, loss) }));
 }
 
 interface LossContext {
@@ -77,18 +99,19 @@ function planLoss(context: LossContext, loss: LostStream): LossPlan {
   const { backup } = coverage;
   if (backup === null) return planWithoutBackup(context, loss, coverage);
   const isMerged = isMergedInPlace(loss, backup);
+  // The stream with the placement that its restore will use; null if it no longer exists.
   const placed = placedStream(view, loss, coverage);
   const restorable = { loss, coverage, backup, isMerged, placed, blockers: blockersOf(view, loss, coverage) };
 
   const preparations = backUpCopies(context, loss);
-  if (loss.cutOff?.wait) preparations.push(loss.cutOff.wait);
-  const after = [...prerequisites, ...preparations.map(({ id }) => id)];
+  const waitForInterruptedRestore = loss.cutOff?.wait;
+  if (waitForInterruptedRestore) preparations.push(waitForInterruptedRestore);
   // If no server can host the restored stream, its stub is not deleted either.
-  if (placed !== null) after.push(...missingServers.requireHosts(placed, { count: 1 }));
-  const deletion = loss.stub && !isMerged ? deleteStubStep(restorable, after) : null;
-  if (deletion !== null) after.push(deletion.id);
-  after.push(...order.before(loss));
-  return { preparations, deletion, restores: restoreAndFollowUps(context, restorable, after) };
+  const addServerIds = placed === null ? [] : missingServers.requireHosts(placed, { count: 1 });
+  const deletionWaitsFor = [...prerequisites, ...preparations.map(({ id }) => id), ...addServerIds];
+  const deletion = loss.stub && !isMerged ? deleteStubStep(restorable, deletionWaitsFor) : null;
+  const restoreWaitsFor = [...deletionWaitsFor, ...(deletion === null ? [] : [deletion.id]), ...order.before(loss)];
+  return { preparations, deletion, restores: restoreAndFollowUps(context, restorable, restoreWaitsFor) };
 }
 
 function planWithoutBackup({ view, prerequisites }: LossContext, loss: LostStream, coverage: Coverage): LossPlan {
@@ -134,7 +157,7 @@ function restoreAndFollowUps(
   ];
 }
 
-function hintWithoutBackup({ key, health, wentBack }: LostStream, pending: PendingRestore | null): string {
+function hintWithoutBackup({ key, health, wentBack: rollback }: LostStream, pending: PendingRestore | null): string {
   if (pending !== null)
     return (
       `The unfinished restore used the backup in ${pending.backup}. Pass its current location to ${Flag.backups}. ` +
@@ -146,7 +169,7 @@ function hintWithoutBackup({ key, health, wentBack }: LostStream, pending: Pendi
       "If no backup exists, delete and recreate the mirror. " +
       "Messages that exist only in the mirror will be lost."
     );
-  if (wentBack)
+  if (rollback)
     return (
       `Specify a backup that contains the lost messages (${Flag.backups}, -r). ` +
       `If no backup exists, accept the data loss with ${shellCommand`--accept ${key}`}.`

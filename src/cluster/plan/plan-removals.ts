@@ -32,49 +32,59 @@ export interface Before {
  * time: everything is whole again before the next removal. Removals that a person has to decide about come last, so
  * that they do not hold up the others.
  */
-export function planRemovals(view: View, before: Before): readonly PlanStep[] {
+export function planRemovals(view: View, prerequisites: Before): readonly PlanStep[] {
   const assessments = serversOfKind(view, "gone")
     .filter(({ member }) => member)
-    .map((server) => assessRemoval(view, server, before))
+    .map((server) => assessRemoval(view, server, prerequisites))
     .sort((a, b) => Number(a.blockers.length > 0) - Number(b.blockers.length > 0));
   const steps: PlanStep[] = [];
-  let previous: string | null = null;
-  for (const { server, blockers, after, evidence, safe, streamCount, givesUp } of assessments) {
-    const { name, peer } = server;
-    const target = { server: name, peer };
-    const copies = copiesAmong(givesUp, view);
-    const removal = makeStep({
-      kind: "peer-remove",
-      id: name,
-      target,
-      why:
-        `${name} ` +
-        `${server.byWord ? "is marked as permanently lost" : `has been offline since ${server.silentSince}`} and ` +
-        "must be removed before the cluster can replace its replicas",
-      risk:
-        lostCopiesRisk(copies) +
-        `single-replica streams on ${name} will be recreated empty. ` +
-        `If ${name} rejoins, the data on its disk will be deleted` +
-        (view.rules.resetsSmallerConsumers ? ". Consumers with fewer replicas than their stream may be reset" : ""),
-      precondition: conditions(view, server),
-      after: [...before.always, ...after, ...(previous === null ? [] : [previous])],
-      verify: verifications.healed,
-      blockers,
-      safe: safe && copies.length === 0,
-      evidence,
-      givesUp,
-    });
-    const wait = waitStep({
-      id: `healed:${name}`,
-      target,
-      why: `${affectedStreamsText(name, streamCount)} must be healthy before the next change`,
-      after: [removal.id],
-      verify: verifications.healed,
-    });
-    steps.push(removal, wait);
-    previous = wait.id;
+  for (const assessment of assessments) {
+    const previousWaitId = steps.at(-1)?.id;
+    const after = [...prerequisites.always, ...assessment.prerequisiteIds];
+    if (previousWaitId !== undefined) after.push(previousWaitId);
+    steps.push(...removeAndWaitSteps(view, assessment, after));
   }
   return steps;
+}
+
+function removeAndWaitSteps(
+  view: View,
+  { server, blockers, evidence, safe, streamCount, givesUp }: RemovalAssessment,
+  after: readonly string[],
+): readonly PlanStep[] {
+  const { name, peer, byWord: isConfirmedLost } = server;
+  const target = { server: name, peer };
+  // Mirrors and sourcing streams that lose their last replica.
+  const lostCopies = copiesAmong(givesUp, view);
+  const removal = makeStep({
+    kind: "peer-remove",
+    id: name,
+    target,
+    why:
+      `${name} ` +
+      `${isConfirmedLost ? "is marked as permanently lost" : `has been offline since ${server.silentSince}`} and ` +
+      "must be removed before the cluster can replace its replicas",
+    risk:
+      lostCopiesRisk(lostCopies) +
+      `single-replica streams on ${name} will be recreated empty. ` +
+      `If ${name} rejoins, the data on its disk will be deleted` +
+      (view.rules.resetsSmallerConsumers ? ". Consumers with fewer replicas than their stream may be reset" : ""),
+    precondition: conditions(view, server),
+    after,
+    verify: verifications.healed,
+    blockers,
+    safe: safe && lostCopies.length === 0,
+    evidence,
+    givesUp,
+  });
+  const wait = waitStep({
+    id: `healed:${name}`,
+    target,
+    why: `${affectedStreamsText(name, streamCount)} must be healthy before the next change`,
+    after: [removal.id],
+    verify: verifications.healed,
+  });
+  return [removal, wait];
 }
 
 function affectedStreamsText(name: string, streams: number): string {
@@ -87,7 +97,7 @@ interface RemovalAssessment {
   readonly server: ServerHealth;
   readonly blockers: readonly Blocker[];
   /** Ids of the steps that must come first. */
-  readonly after: readonly string[];
+  readonly prerequisiteIds: readonly string[];
   /** Facts to show to the operator. */
   readonly evidence: readonly string[];
   /** The removal needs no confirmation. */
@@ -98,48 +108,45 @@ interface RemovalAssessment {
 }
 
 /** Collects what the removal of a server means for every stream that it may host. */
-function assessRemoval(view: View, server: ServerHealth, before: Before): RemovalAssessment {
-  const { meta } = view;
-  const blockers: Blocker[] = [];
-  const after: string[] = [];
-  const evidence: string[] = [];
-  const givesUp: GivenUpStream[] = [];
-  let safe = view.inventoryComplete;
-  const affected = view.streams.filter((stream) => stream.group === null || stream.group.includes(server.name));
-  if (meta.living.length < meta.quorum && !meta.rescue) {
-    blockers.push({
-      code: "meta-quorum",
-      text: `only ${meta.living.length} of ${meta.size} meta group members are online (quorum: ${meta.quorum})`,
-      hint: "Restart the unreachable servers first.",
-    });
-  }
-  for (const stream of affected) {
-    after.push(...(before.steps.get(stream.key) ?? []));
-    blockers.push(...(before.blockers.get(stream.key) ?? []));
-    const impact = assessStream(view, stream);
-    if (impact.givenUp !== null) givesUp.push(impact.givenUp);
-    if (impact.blocker !== null) blockers.push(impact.blocker);
-    evidence.push(impact.evidence);
-    safe &&= impact.safe && !before.short.has(stream.key);
-    for (const { name, ackFloor } of consumersOn(view, stream, server.name)) {
-      evidence.push(
-        `consumer ${stream.key} > ${name} is stored only on ${server.name} (ack floor: ${ackFloor ?? "unknown"})`,
-      );
-    }
-  }
-  const { young: isLedgerRecent, text: lastSeenText } = memoryOfServer(view, server);
-  if (!isLedgerRecent) evidence.unshift(lastSeenText);
+function assessRemoval(view: View, server: ServerHealth, prerequisites: Before): RemovalAssessment {
+  // A stream whose Raft group is unknown may be on any server.
+  const affected = view.streams.filter(({ group }) => group === null || group.includes(server.name));
+  const impacts = affected.map((stream) => ({ stream, ...assessStream(view, stream) }));
   const unlisted = assessUnlistedAccounts(view, server);
+  const { young: isLedgerRecent, text: lastSeenText } = memoryOfServer(view, server);
+  const keepsAllReplicas = affected.every(({ key }) => !prerequisites.short.has(key));
   return {
     server,
-    blockers: distinctBlockers([...blockers, ...lastCopyBlockers(view, server, affected), ...unlisted.blockers]),
-    after,
-    evidence: [...evidence, ...unlisted.evidence],
-    safe,
+    blockers: distinctBlockers([
+      ...metaQuorumBlockers(view),
+      ...impacts.flatMap(({ stream, blocker }) => (prerequisites.blockers.get(stream.key) ?? []).concat(blocker ?? [])),
+      ...lastCopyBlockers(view, server, affected),
+      ...unlisted.blockers,
+    ]),
+    prerequisiteIds: affected.flatMap(({ key }) => prerequisites.steps.get(key) ?? []),
+    evidence: [
+      ...(isLedgerRecent ? [] : [lastSeenText]),
+      ...impacts.flatMap(({ stream, evidence }) => [evidence, ...consumerEvidence(view, stream, server)]),
+      ...unlisted.evidence,
+    ],
+    safe: view.inventoryComplete && keepsAllReplicas && impacts.every(({ safe }) => safe),
     streamCount: affected.length,
-    givesUp: [...givesUp, ...unlisted.givesUp],
+    givesUp: [...impacts.flatMap(({ lastReplicaLoss }) => lastReplicaLoss ?? []), ...unlisted.givesUp],
   };
 }
+
+function metaQuorumBlockers({ meta }: View): readonly Blocker[] {
+  const { living: online, size, quorum, rescue: isQuorumLowered } = meta;
+  if (online.length >= quorum || isQuorumLowered) return [];
+  const text = `only ${online.length} of ${size} meta group members are online (quorum: ${quorum})`;
+  return [{ code: "meta-quorum", text, hint: "Restart the unreachable servers first." }];
+}
+
+const consumerEvidence = (view: View, stream: StreamHealth, server: ServerHealth): readonly string[] =>
+  consumersOn(view, stream, server.name).map(
+    ({ name, ackFloor }) =>
+      `consumer ${stream.key} > ${name} is stored only on ${server.name} (ack floor: ${ackFloor ?? "unknown"})`,
+  );
 
 /** A stream that lost data elsewhere may have its last copy on this server's disk. */
 function lastCopyBlockers(view: View, server: ServerHealth, affected: readonly StreamHealth[]): readonly Blocker[] {
@@ -171,11 +178,14 @@ function assessUnlistedAccounts(
   const { young: isLedgerRecent, text: lastSeenText } = memoryOfServer(view, server);
   for (const { account, isReported, standaloneWarning } of unlistedAccounts(view)) {
     // If no living server knows the account, a recent ledger still has everything that was on the dead ones.
-    if ((!isReported && isLedgerRecent) || request.words.released.includes(`${account}/*`)) continue;
-    const saved = standaloneWarning === null ? savedAccount(view, account) : null;
-    if (saved !== null) {
-      evidence.push(...saved.evidence);
-      givesUp.push(...saved.givesUp);
+    if (!isReported && isLedgerRecent) continue;
+    const isLossAllowed = request.words.released.includes(`${account}/*`);
+    if (isLossAllowed) continue;
+    // The account's backups can stand in for its stream list.
+    const fromBackups = standaloneWarning === null ? savedAccount(view, account) : null;
+    if (fromBackups !== null) {
+      evidence.push(...fromBackups.evidence);
+      givesUp.push(...fromBackups.givesUp);
       continue;
     }
     blockers.push({
@@ -220,8 +230,8 @@ interface StreamImpact {
   readonly blocker: Blocker | null;
   readonly evidence: string;
   readonly safe: boolean;
-  /** Its last replica goes. */
-  readonly givenUp: GivenUpStream | null;
+  /** Set if the removal discards the last replica with data. */
+  readonly lastReplicaLoss: GivenUpStream | null;
 }
 
 function assessStream(view: View, stream: StreamHealth): StreamImpact {
@@ -229,7 +239,12 @@ function assessStream(view: View, stream: StreamHealth): StreamImpact {
   if (stream.kind === "unplaced" || stream.kind === "lost") {
     const coverage = coverageOf(view, account, name);
     const blocker = lossBlocker(view, account, name);
-    return { blocker, evidence: coverage.text, safe: coverage.fresh, givenUp: givenUp(account, name, coverage) };
+    return {
+      blocker,
+      evidence: coverage.text,
+      safe: coverage.fresh,
+      lastReplicaLoss: givenUp(account, name, coverage),
+    };
   }
 
   const evidence = `${key}: ${alive.length} of ${stream.group?.length} peers online (quorum: ${quorum})`;
@@ -239,7 +254,7 @@ function assessStream(view: View, stream: StreamHealth): StreamImpact {
       blocker: { code: "diverged", text, hint: "Repair the stream first." },
       evidence,
       safe: false,
-      givenUp: null,
+      lastReplicaLoss: null,
     };
   }
   if (stream.kind === "below-quorum" && stream.moving && !isEvicting(view, stream)) {
@@ -248,40 +263,41 @@ function assessStream(view: View, stream: StreamHealth): StreamImpact {
       blocker: { code: "moving", text, hint: "Cancel the stream move, or restart an offline peer." },
       evidence,
       safe: false,
-      givenUp: null,
+      lastReplicaLoss: null,
     };
   }
   // `planBelowQuorum` supplies the blockers for this case. If all survivors are empty, the removal gives up the last
   // replica with data, so a restore must follow.
   if (stream.kind === "below-quorum") {
     const coverage = coverageOf(view, account, name);
-    const isEmpty = stream.replicas.length > 0 && stream.replicas.every(({ state }) => state.lastSeq === 0);
-    const pending = isEmpty && (coverage.backup?.messages ?? 0) > 0 ? givenUp(account, name, coverage) : null;
-    return { blocker: null, evidence, safe: false, givenUp: pending };
+    const areSurvivorsEmpty = stream.replicas.length > 0 && stream.replicas.every(({ state }) => state.lastSeq === 0);
+    const lastReplicaLoss =
+      areSurvivorsEmpty && (coverage.backup?.messages ?? 0) > 0 ? givenUp(account, name, coverage) : null;
+    return { blocker: null, evidence, safe: false, lastReplicaLoss };
   }
-  const { cramped } = candidates(view, stream, alive);
+  const { cramped: lowDiskServers } = candidates(view, stream, alive);
   const diskWarning =
-    cramped.length > 0
-      ? `; the meta leader may place the replica on ${cramped.join(", ")}, which has insufficient disk space`
+    lowDiskServers.length > 0
+      ? `; the meta leader may place the replica on ${lowDiskServers.join(", ")}, which has insufficient disk space`
       : "";
-  const safe = stream.kind === "degraded" && dead.length === 1 && cramped.length === 0;
-  return { blocker: null, evidence: `${evidence}${diskWarning}`, safe, givenUp: null };
+  const safe = stream.kind === "degraded" && dead.length === 1 && lowDiskServers.length === 0;
+  return { blocker: null, evidence: `${evidence}${diskWarning}`, safe, lastReplicaLoss: null };
 }
 
 function conditions(view: View, server: ServerHealth): readonly Condition[] {
-  const { name } = server;
-  const after = view.rules.evictsDeadPeers
+  const { name, byWord: isConfirmedLost } = server;
+  const quorumText = view.rules.evictsDeadPeers
     ? `every stream on ${name} keeps its quorum or has an online replica with its data`
     : `every stream on ${name} keeps its quorum or is scaled down to an online replica`;
   return [
     condition("one-meta-leader", "the meta leader is the same in both probes"),
     condition("meta-quorum", `the meta group has quorum without ${name}`),
     condition("server-silent", `${name} is unreachable`),
-    ...(server.byWord
+    ...(isConfirmedLost
       ? [condition("fenced", `the operator confirmed that ${name} is permanently stopped`)]
       : [condition("offline-flagged", `the meta leader marks ${name} as offline`)]),
     condition("no-change-in-flight", "no stream move or other server removal is in progress"),
-    condition("streams-at-quorum", after),
+    condition("streams-at-quorum", quorumText),
     condition(
       "r1-covered",
       `every stream with its last replica on ${name} is backed up, or its data loss was accepted`,
