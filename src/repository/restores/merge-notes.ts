@@ -3,9 +3,8 @@
 //
 // A noted merge is in the first of these states that applies:
 // - Finished: a restore of its stream was recorded after the merge began. The note is ignored.
-// - Repaired: a regular backup has since seen the stream "open" (accepting messages), as after a manual fix. Two kinds of
-//   note are excepted, because they are still needed: that of a completely merged queue, and that of a stream whose
-//   mirror or sourcing stream is in a merge and has not been seen open.
+// - Repaired: a regular backup has since seen the stream "open" (accepting messages), as after a manual fix. There are
+//   two exceptions: see `classifyNotes`.
 // - Unfinished: the stream may still be blocked or deleted.
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
@@ -79,8 +78,17 @@ export async function readMergeReports(
   repository: Catalogue,
   listed?: readonly ReportName[],
 ): Promise<readonly MergeReport[]> {
-  const reports: (MergeReport & Pick<ReportName, "time">)[] = [];
-  const allReports = listed ?? (await listReports(repository));
+  const reports = await readStoredReports(repository, listed ?? (await listReports(repository)));
+  return await addSeenOpen(repository, reports);
+}
+
+type DatedReport = MergeReport & Pick<ReportName, "time">;
+
+async function readStoredReports(
+  repository: Catalogue,
+  allReports: readonly ReportName[],
+): Promise<readonly DatedReport[]> {
+  const reports: DatedReport[] = [];
   for (const { name, time } of allReports.filter((report) => report.kind === kind)) {
     try {
       reports.push({ ...((await readReport(repository, { name })) as MergeReport), name, time });
@@ -89,7 +97,11 @@ export async function readMergeReports(
       if (!isUnreadable(error)) throw error;
     }
   }
-  const backups = new OpenInBackups(repository);
+  return reports;
+}
+
+async function addSeenOpen(repository: Catalogue, reports: readonly DatedReport[]): Promise<readonly MergeReport[]> {
+  const regularBackups = new OpenInBackups(repository);
   const notesByStream = Map.groupBy(
     reports.flatMap(({ merges }) => merges),
     keyOf,
@@ -102,7 +114,7 @@ export async function readMergeReports(
       // The stream may have been repaired and then blocked by another merge. Only a backup between the two shows that.
       const mergeStarts = (notesByStream.get(key) ?? []).map(({ since }) => since);
       const laterMergeStarts = mergeStarts.filter((start) => start > lastActiveAt);
-      if (await backups.wasOpenAfter(key, lastActiveAt, laterMergeStarts)) seenOpen.add(key);
+      if (await regularBackups.wasOpenAfter(key, lastActiveAt, laterMergeStarts)) seenOpen.add(key);
     }
     return { name, merges, seenOpen };
   });
@@ -112,8 +124,8 @@ export async function readMergeReports(
  * When the merge was last known to be running. Only a later backup can show a repair. The merge's own safety backups must
  * not count as later, even if a store that rounds its time down has dated the report before them.
  */
-const lastActivityTime = ({ saved }: MergeNote, reportTime: Date): string =>
-  newestTime([reportTime.toISOString(), ...saved.map(({ takenAt }) => takenAt)]);
+const lastActivityTime = ({ saved: safetyBackups }: MergeNote, reportTime: Date): string =>
+  newestTime([reportTime.toISOString(), ...safetyBackups.map(({ takenAt }) => takenAt)]);
 
 /** The merges that are neither finished nor repaired, by "ACCOUNT/STREAM". Pure. */
 export const unfinishedMerges = (
@@ -133,12 +145,12 @@ export const repairedMerges = (
  */
 export async function isMergeRepaired(
   repository: Pick<Repository, "readRecord">,
-  { saved, complete }: MergeNote,
+  { saved: safetyBackups, complete: mergedStreamCreatedAt }: MergeNote,
   live: StreamInfo | undefined,
 ): Promise<boolean> {
-  if (!live || complete !== undefined || holderOf(live).kind !== "open") return false;
+  if (!live || mergedStreamCreatedAt !== undefined || holderOf(live).kind !== "open") return false;
   // Each deletion follows a noted safety backup. If all of those are of the live stream, it was never deleted.
-  for (const { record } of saved) {
+  for (const { record } of safetyBackups) {
     const savedStream = await repository.readRecord(record).catch(unlessUnreadable);
     if (savedStream?.created !== live.created) return false;
   }
@@ -155,9 +167,10 @@ function classifyNotes(
   const notes = reports
     .flatMap(({ merges, seenOpen }) => merges.map((note) => ({ note, wasOpen: seenOpen?.has(keyOf(note)) })))
     .filter(({ note }) => !isFinished(note));
-  // An unfinished mirror or sourcing stream needs the note of its origin, to know how the sequences were renumbered.
+  // Two kinds of note stay unfinished although their stream was seen open.
+  // 1. An unfinished mirror or sourcing stream needs the note of its origin, to know how the sequences were renumbered.
   const neededOrigins = new Set(notes.flatMap(({ note, wasOpen }) => (wasOpen ? [] : originNames(note.config))));
-  // A queue deletes consumed messages, so only its note shows that the lost ones were already restored.
+  // 2. A queue deletes consumed messages, so only its note shows that the lost ones were already restored.
   const mergedQueues = new Set(
     notes.flatMap(({ note }) => (note.complete && removesAcknowledged(note.config) ? keyOf(note) : [])),
   );
@@ -172,16 +185,16 @@ function classifyNotes(
 const originNames = ({ mirror, sources }: StreamConfig): readonly string[] =>
   [mirror ?? [], sources ?? []].flat().map(({ name }) => name);
 
-/** Returns the last note of each stream, with the safety backups of all its notes, which may be from several runs. */
-function combineByStream(notes: readonly MergeNote[]): ReadonlyMap<string, MergeNote> {
-  return new Map(
-    Array.from(Map.groupBy(notes, keyOf), ([key, ofStream]) => {
-      const last = ofStream.at(-1) as MergeNote;
-      const byTime = new Map(ofStream.flatMap((note) => note.saved).map((entry) => [entry.takenAt, entry]));
-      const saved = [...byTime.values()].sort((a, b) => (a.takenAt < b.takenAt ? -1 : 1));
-      // If only another run knows a safety backup, the merged stream lacks its messages and is not complete.
-      const includesAllSaved = saved.every(({ takenAt }) => last.saved.some((entry) => entry.takenAt === takenAt));
-      return [key, { ...last, saved, complete: includesAllSaved ? last.complete : undefined }];
-    }),
-  );
+const combineByStream = (notes: readonly MergeNote[]): ReadonlyMap<string, MergeNote> =>
+  new Map(Array.from(Map.groupBy(notes, keyOf), ([key, streamNotes]) => [key, combineNotes(streamNotes)]));
+
+/** Returns a stream's last note, with the safety backups of all its notes, which may be from several runs. */
+function combineNotes(notes: readonly MergeNote[]): MergeNote {
+  const lastNote = notes.at(-1) as MergeNote;
+  const byTime = new Map(notes.flatMap((note) => note.saved).map((entry) => [entry.takenAt, entry]));
+  const safetyBackups = [...byTime.values()].sort((a, b) => (a.takenAt < b.takenAt ? -1 : 1));
+  // If only another run knows a safety backup, the merged stream lacks its messages and is not complete.
+  const timesInLastNote = new Set(lastNote.saved.map(({ takenAt }) => takenAt));
+  const includesAll = safetyBackups.every(({ takenAt }) => timesInLastNote.has(takenAt));
+  return { ...lastNote, saved: safetyBackups, complete: includesAll ? lastNote.complete : undefined };
 }

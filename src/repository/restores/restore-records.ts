@@ -1,5 +1,7 @@
 // Every completed restore leaves a record in the repository. The next backup uses it to tell a restore from data loss, and
 // `openLosses` to close losses. Backups are identified by their time (`takenAt`), and losses by the last backup before them.
+// A backup has two such times: its stream record has the time when the state was first stored, and its snapshot entry
+// the time when it was last found unchanged.
 // A "followed" state is one from the continuous backup log. The field names here are stored, and must not change.
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isOtherSite } from "../../jetstream/site-of.ts";
@@ -69,7 +71,7 @@ export interface RestoredStream {
   readonly stream: string;
   /** `keys`: values of a bucket or an object store were written again. `append`: so were lost messages. */
   readonly action: "create" | "replace" | "merge" | "keys" | "append";
-  /** The `takenAt` of each backup of this stream that was fully restored: that of its entry, or of its record. */
+  /** The `takenAt` of each backup of this stream that was fully restored: that of its entry, or of its stream record. */
   readonly backups: readonly string[];
   /** The backups before losses that were not fully restored. Undefined in the records of release 1.1 and earlier. */
   readonly compared?: readonly ComparedBackup[] | undefined;
@@ -107,14 +109,14 @@ export interface RestoredStream {
 export interface RestoreRecord extends RestoredStream {
   /** When it was recorded; RFC 3339. It is after every backup of the stream that the repository had then. */
   readonly at: string;
-  /** The losses that this restore has closed, each by the `takenAt` of the entry and of the record before it. */
+  /** The losses that this restore has closed, each by the `takenAt` of the entry and of the stream record before it. */
   readonly undoes: readonly string[];
   /** The target was not the servers of the last backup, so the restore closes none of their losses. */
   readonly isElsewhere: boolean;
 }
 
 type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote" | "timeline">;
-type ObservedStream = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt"> &
+type LastBackup = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt"> &
   Partial<Pick<StreamEntry, "record" | "beforeLosses">>;
 
 export const restoreKind = "restore";
@@ -142,26 +144,34 @@ export async function recordRestore(
   const lastBackups = mergeEntries(runs);
   const followedStates = await withFollowed(repository, lastBackups);
   const now = (await repository.store.now()).toISOString();
-  const streams: RestoreRecord[] = [];
+  const records: RestoreRecord[] = [];
   await inParallel([restored].flat(), concurrency, async (stream) => {
     const lastBackup = lastBackups.get(keyOf(stream));
     const newestState = followedStates.get(keyOf(stream));
     // The record must sort after the last backup, even if the store rounds its time down to whole seconds.
-    const at = newestState ? newestTime([now, justAfter(observedAt(newestState))]) : now;
+    const at = newestState ? newestTime([now, justAfter(lastCheckedAt(newestState))]) : now;
     // The next backup starts from the followed state if that shows a loss, and from the snapshot otherwise.
-    const baselines = [...new Set([lastBackup, newestState])].filter((entry) => entry !== undefined);
-    const closedLosses = await Promise.all(baselines.map((entry) => undoneBy(repository, entry, stream)));
-    const undoes = [...new Set(closedLosses.flat())];
-    streams.push({ ...stream, at, undoes, isElsewhere: isOtherSite(backedUpSite, stream.site) });
+    const undoes = await lossesClosedBy(repository, stream, [lastBackup, newestState]);
+    records.push({ ...stream, at, undoes, isElsewhere: isOtherSite(backedUpSite, stream.site) });
   });
-  await writeReport(repository, restoreKind, { streams, durationMs });
+  await writeReport(repository, restoreKind, { streams: records, durationMs });
+}
+
+async function lossesClosedBy(
+  repository: Repository,
+  restored: RestoredStream,
+  baselines: readonly (StreamEntry | undefined)[],
+): Promise<readonly string[]> {
+  const entries = [...new Set(baselines)].filter((entry) => entry !== undefined);
+  const closedLosses = await Promise.all(entries.map((entry) => undoneBy(repository, entry, restored)));
+  return [...new Set(closedLosses.flat())];
 }
 
 const justAfter = (time: string): string => new Date(Date.parse(time) + 1).toISOString();
 
 export interface RestoreSearch {
   /** Restores that are older than all of these backups may be left out. */
-  readonly after?: readonly ObservedStream[] | undefined;
+  readonly after?: readonly LastBackup[] | undefined;
   /** Also those since the open losses of these streams, which may have restored a part. */
   readonly withOpenLosses?: boolean | undefined;
   /** An existing listing of the reports, which saves a request. */
@@ -199,7 +209,7 @@ function selectReports(
 ): readonly ReportName[] {
   const reports = allReports.filter(({ kind }) => kind === restoreKind);
   const lossTimes = withOpenLosses ? backups.flatMap(({ beforeLosses = [] }) => beforeLosses) : [];
-  const [cutoff] = [...observationTimes(backups), ...lossTimes].sort();
+  const [cutoff] = [...lastCheckTimes(backups), ...lossTimes].sort();
   if (!cutoff) return reports;
   const hasDeletedStream = backups.some(({ vanishedAt }) => vanishedAt !== null);
   const alwaysReadFrom = reports.length - (hasDeletedStream ? minReportsAfterDeletion : 0);
@@ -229,31 +239,31 @@ async function dropReleased(
 }
 
 /** When backups last checked these streams. A deleted stream's times are frozen, so its account's live streams stand in. */
-function observationTimes(entries: readonly ObservedStream[]): readonly string[] {
+function lastCheckTimes(entries: readonly LastBackup[]): readonly string[] {
   const byAccount = Map.groupBy(entries, ({ account }) => account);
   return [...byAccount.values()].flatMap((ofAccount) => {
     const live = ofAccount.filter(({ vanishedAt }) => vanishedAt === null);
-    return (live.length > 0 ? live : ofAccount).map(observedAt);
+    return (live.length > 0 ? live : ofAccount).map(lastCheckedAt);
   });
 }
 
-const observedAt = ({ takenAt, vanishedAt }: ObservedStream): string => newestTime([takenAt, vanishedAt ?? ""]);
+const lastCheckedAt = ({ takenAt, vanishedAt }: LastBackup): string => newestTime([takenAt, vanishedAt ?? ""]);
 
 /** Only regular backups evaluate restores, so a followed state counts with the time of its base backup. */
-const evaluatedAt = (last: ObservedStream): string =>
-  observedAt({ ...last, takenAt: last.record?.followed?.since ?? last.takenAt });
+const lastRegularCheckAt = (last: LastBackup): string =>
+  lastCheckedAt({ ...last, takenAt: last.record?.followed?.since ?? last.takenAt });
 
 /**
  * Returns a function that gives the restores of a stream since its last backup, oldest first. Earlier ones no longer
  * count, because that backup has seen what became of them. Pure.
  */
-export function restoresSince(restores: readonly RestoreRecord[]): (last: ObservedStream) => readonly RestoreRecord[] {
+export function restoresSince(restores: readonly RestoreRecord[]): (last: LastBackup) => readonly RestoreRecord[] {
   const byStream = Map.groupBy(restores, keyOf);
-  return (last) => (byStream.get(keyOf(last)) ?? []).filter(({ at }) => at > evaluatedAt(last));
+  return (last) => (byStream.get(keyOf(last)) ?? []).filter(({ at }) => at > lastRegularCheckAt(last));
 }
 
 /** Returns a function that says when a restore brought back a stream that the last backup found gone. Pure. */
-export function returnFinder(restores: readonly RestoreRecord[]): (last: ObservedStream) => string | undefined {
+export function returnFinder(restores: readonly RestoreRecord[]): (last: LastBackup) => string | undefined {
   const since = restoresSince(restores);
   return (last) => (last.vanishedAt === null ? undefined : since(last).find(({ isElsewhere }) => !isElsewhere)?.at);
 }
@@ -263,14 +273,16 @@ export const onlyPublishes = ({ action }: { readonly action: string }): boolean 
   action === "keys" || action === "append";
 
 /**
- * Whether a stream with this creation time is the one that a restore has made. After a restart, a cluster may tell the
- * time of the backup in place of that of the restore, or the reverse. `replaced`: the time of the stream before it. Pure.
+ * Whether the restore created the live stream. Equal creation times are not required: after a restart, a cluster may
+ * report the creation time from the backup instead of the one from the restore, or the reverse. Pure.
  */
-export function isMadeBy(restore: RestoreRecord, created: string, replaced: string): boolean {
-  const createdMs = Date.parse(created);
-  if (createdMs === Date.parse(restore.after.created)) return true;
-  // Otherwise accept any stream that already existed when the restore was recorded, except the one that it replaced.
-  return !onlyPublishes(restore) && createdMs <= Date.parse(restore.at) && createdMs !== Date.parse(replaced);
+export function isMadeBy(restore: RestoreRecord, liveCreatedAt: string, replacedCreatedAt: string): boolean {
+  const liveCreatedMs = Date.parse(liveCreatedAt);
+  if (liveCreatedMs === Date.parse(restore.after.created)) return true;
+  if (onlyPublishes(restore)) return false;
+  const existedWhenRecorded = liveCreatedMs <= Date.parse(restore.at);
+  const isReplacedStream = liveCreatedMs === Date.parse(replacedCreatedAt);
+  return existedWhenRecorded && !isReplacedStream;
 }
 
 /** The restores whose messages are still in the stream: a creation or a replacement ends all before it. Pure. */
@@ -283,24 +295,22 @@ const createsStream = ({ action }: RestoreRecord): boolean => action === "create
 
 /**
  * Whether a stream was created or replaced from another state than its last backup, which then says nothing about it.
- * `restores`: see {@link restoresSince}. `takenAt`: of that backup's record. Pure.
+ * `lastBackupAt`: the time of that backup's stream record. Pure.
  */
-export function isSuperseded(restores: readonly RestoreRecord[], takenAt: string): boolean {
-  const current = inEffect(restores);
+export function isSuperseded(restoresSinceBackup: readonly RestoreRecord[], lastBackupAt: string): boolean {
+  const effective = inEffect(restoresSinceBackup);
   // A restore from a directory names no backups, so the losses that it closed show which ones it included.
   const includesLastBackup = ({ backups, undoes }: RestoreRecord): boolean =>
-    (backups.length > 0 ? backups : undoes).some((time) => time >= takenAt);
-  return current.some(createsStream) && !current.some(includesLastBackup);
+    (backups.length > 0 ? backups : undoes).some((time) => time >= lastBackupAt);
+  return effective.some(createsStream) && !effective.some(includesLastBackup);
 }
 
-/**
- * Whether a restore has brought back what a loss took, on the servers that are backed up. `restores`: see
- * {@link restoresSince}. `before`: the last backup before that loss. Pure.
- */
-export const isUndone = (
-  restores: readonly RestoreRecord[],
-  before: Pick<StreamEntry, "account" | "stream" | "takenAt">,
-): boolean =>
-  inEffect(restores.filter((restore) => keyOf(restore) === keyOf(before) && !restore.isElsewhere)).some(({ undoes }) =>
-    undoes.includes(before.takenAt),
-  );
+/** Whether a restore has closed a loss, on the servers that are backed up. Pure. */
+export function isUndone(
+  restoresSinceBackup: readonly RestoreRecord[],
+  backupBeforeLoss: Pick<StreamEntry, "account" | "stream" | "takenAt">,
+): boolean {
+  const key = keyOf(backupBeforeLoss);
+  const localRestores = restoresSinceBackup.filter((restore) => keyOf(restore) === key && !restore.isElsewhere);
+  return inEffect(localRestores).some(({ undoes }) => undoes.includes(backupBeforeLoss.takenAt));
+}

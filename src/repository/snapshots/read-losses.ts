@@ -5,7 +5,7 @@ import { backupsWithLosses, detectedLosses } from "./record-losses.ts";
 import { isInShard } from "./shard.ts";
 import type { StreamEntry } from "./snapshot.ts";
 
-/** An open loss without a stored record. `backupAt`: the time of the last backup before it. */
+/** An open loss without a stored loss record. */
 interface UnrecordedLoss {
   readonly entry: StreamEntry;
   readonly backupAt: string;
@@ -19,10 +19,11 @@ const snapshotsPerLoss = 8;
 const maxSnapshots = 64;
 
 /**
- * Reads the records of open losses, which say what happened and when it was detected.
+ * Reads the loss records of open losses, which say what happened and when it was detected. A loss is open until it is
+ * undone or released, and is identified by `backupAt`: the time of the last backup before it.
  *
- * Release 1.2 and earlier store none, and drop those of later releases. Such a record
- * is rebuilt from the snapshot that detected the loss, as long as retention keeps that.
+ * Release 1.2 and earlier store no loss records, and drop those of later releases. A missing one is rebuilt from the
+ * snapshot that detected the loss, as long as retention keeps that snapshot.
  */
 export class LossReader {
   readonly #catalogue: Catalogue;
@@ -33,7 +34,7 @@ export class LossReader {
     this.#catalogue = catalogue;
   }
 
-  /** Fills in the `losses` of each entry. A loss that a restore has opened has no record. Throws the store's errors. */
+  /** Fills in the `losses` of each entry. A loss that no backup detected has no record. Throws the store's errors. */
   async complete(entries: readonly StreamEntry[]): Promise<readonly StreamEntry[]> {
     const records = await this.#readRecords(entries);
     return entries.map((entry) => {
@@ -42,57 +43,55 @@ export class LossReader {
     });
   }
 
+  /**
+   * Returns the time window of a loss: from the last backup without it to the first backup with it. `intactAt`: when the
+   * state before the loss was first backed up. Throws the store's errors.
+   *
+   * For example, a stream is backed up at 09:00, is unchanged at 10:00, and is empty at 11:00. `intactAt` is 09:00, and
+   * the window is 10:00 to 11:00.
+   */
+  async timesAround(
+    latestEntry: StreamEntry,
+    intactAt: string,
+  ): Promise<{ readonly notBefore: string; readonly seenAt: string }> {
+    const windowStart = backupBeforeNextLoss(latestEntry, intactAt);
+    const lossesByStream = await this.#readRecords([latestEntry]);
+    const loss = lossesByStream.get(keyOf(latestEntry))?.find(({ backupAt }) => backupAt === windowStart);
+    const windowEnd = loss?.seenAt ?? latestEntry.takenAt;
+    return { notBefore: windowStart, seenAt: windowEnd };
+  }
+
   async #readRecords(entries: readonly StreamEntry[]): Promise<LossesByStream> {
     const records = new Map<string, readonly LossRecord[]>();
-    const unrecorded: UnrecordedLoss[] = [];
     for (const entry of entries) {
-      const openLossTimes = backupsWithLosses(entry);
-      const stored = entry.losses?.filter(({ backupAt }) => openLossTimes.includes(backupAt)) ?? [];
+      const stored = storedRecords(entry);
       if (stored.length > 0) records.set(keyOf(entry), stored);
-      for (const backupAt of openLossTimes)
-        if (!stored.some((record) => record.backupAt === backupAt)) unrecorded.push({ entry, backupAt });
     }
-    if (unrecorded.length > 0) await this.#rebuildInto(records, unrecorded);
+    for await (const { key, record } of this.#rebuildRecords(entries.flatMap(unrecordedLosses))) {
+      records.set(key, inDetectionOrder([record, ...(records.get(key) ?? [])]));
+    }
     return records;
   }
 
   /** Searches for the snapshot that detected each loss. Recent losses go first, in case the read limit is reached. */
-  async #rebuildInto(records: Map<string, readonly LossRecord[]>, losses: readonly UnrecordedLoss[]): Promise<void> {
+  async *#rebuildRecords(losses: readonly UnrecordedLoss[]): AsyncGenerator<{ key: string; record: LossRecord }> {
+    if (losses.length === 0) return;
     const snapshots = await this.#catalogue.snapshots();
     const searched = new Set<SnapshotName>();
-    const newestFirst = losses.toSorted((a, b) => b.backupAt.localeCompare(a.backupAt));
-    for (const { entry, backupAt } of newestFirst) {
-      const key = keyOf(entry);
-      const sinceBackup = snapshots.filter(
-        ({ time, shard }) => Number(time) >= Date.parse(backupAt) && isInShard(entry, shard),
-      );
-      for (const snapshot of sinceBackup.slice(0, snapshotsPerLoss)) {
+    for (const loss of losses.toSorted((a, b) => b.backupAt.localeCompare(a.backupAt))) {
+      const key = keyOf(loss.entry);
+      for (const snapshot of snapshotsToSearch(snapshots, loss)) {
         searched.add(snapshot);
         if (searched.size > maxSnapshots) return;
         const detected = await this.#detectedIn(snapshot);
-        const record = detected?.get(key)?.find((loss) => loss.backupAt === backupAt);
+        const record = detected?.get(key)?.find(({ backupAt }) => backupAt === loss.backupAt);
         if (!record) continue;
-        records.set(key, inDetectionOrder([record, ...(records.get(key) ?? [])]));
+        yield { key, record };
         // If a deleted stream exists again, a later snapshot has a second record of the same loss.
-        const wasRecreated = record.kind === "vanished" && entry.vanishedAt === null;
+        const wasRecreated = record.kind === "vanished" && loss.entry.vanishedAt === null;
         if (!wasRecreated) break;
       }
     }
-  }
-
-  /**
-   * When backups last saw a stream without a loss, and first saw it with that loss. `pinnedAt`: the time of the record
-   * before the loss. Throws the store's errors.
-   */
-  async timesAround(
-    last: StreamEntry,
-    pinnedAt: string,
-  ): Promise<{ readonly notBefore: string; readonly seenAt: string }> {
-    // Runs reuse the record of an unchanged stream, so the last intact backup can be later than its record. The list is
-    // sorted newest first, so this finds the earliest time from `pinnedAt` on.
-    const notBefore = last.beforeLosses?.findLast((time) => time >= pinnedAt) ?? pinnedAt;
-    const record = (await this.#readRecords([last])).get(keyOf(last))?.find(({ backupAt }) => backupAt === notBefore);
-    return { notBefore, seenAt: record?.seenAt ?? last.takenAt };
   }
 
   async #detectedIn(name: SnapshotName): Promise<LossesByStream | undefined> {
@@ -105,6 +104,31 @@ export class LossReader {
     });
   }
 }
+
+/** The `backupAt` of the first open loss from `since` on. Returns `since` if the entry lists none. */
+const backupBeforeNextLoss = ({ beforeLosses: newestFirst = [] }: StreamEntry, since: string): string =>
+  newestFirst.findLast((backupAt) => backupAt >= since) ?? since;
+
+/** The entry's own loss records, without those of closed losses. */
+function storedRecords(entry: StreamEntry): readonly LossRecord[] {
+  const openLossTimes = backupsWithLosses(entry);
+  return entry.losses?.filter(({ backupAt }) => openLossTimes.includes(backupAt)) ?? [];
+}
+
+function unrecordedLosses(entry: StreamEntry): readonly UnrecordedLoss[] {
+  const recordedTimes = new Set(entry.losses?.map(({ backupAt }) => backupAt));
+  return backupsWithLosses(entry)
+    .filter((backupAt) => !recordedTimes.has(backupAt))
+    .map((backupAt) => ({ entry, backupAt }));
+}
+
+const snapshotsToSearch = (
+  snapshots: readonly SnapshotName[],
+  { entry, backupAt }: UnrecordedLoss,
+): readonly SnapshotName[] =>
+  snapshots
+    .filter(({ time, shard }) => Number(time) >= Date.parse(backupAt) && isInShard(entry, shard))
+    .slice(0, snapshotsPerLoss);
 
 const inDetectionOrder = (records: LossRecord[]): LossRecord[] =>
   records.sort((a, b) => a.detectedAt.localeCompare(b.detectedAt));
