@@ -1,8 +1,9 @@
 // Finds the site that best matches the connected servers. `classify-site.ts` evaluates each site on its own, and this
-// file ranks the results. A match's `kind` says that the servers are the site ("site"), may be it ("claim"), or that it
-// was moved away from them ("left"). Its kinship says how the live streams relate to the site's backups: for example,
-// they have the last backed-up messages ("continues"), or have since deleted them ("lost"). `displacedAt` is set if the
-// servers were the site until others took over.
+// file ranks the results. A match has these fields:
+// - `kind`: the servers are the site ("site"), may be it ("claim"), or are hosts that it has moved away from ("left").
+// - `kinship`: how the live streams relate to the site's backups. For example, they have the last backed-up messages
+//   ("continues"), or have since deleted them ("lost").
+// - `displacedAt`: set if the servers were the site until others took over.
 
 import { isRelightError, type RelightError } from "../../errors.ts";
 import {
@@ -70,13 +71,19 @@ export class SiteMatcher {
     if (runningSite) return [{ site: runningSite, kind: "site" }];
 
     const matches = await Array.fromAsync(activeSites, (site) => this.judge(site));
-    const candidates = strongestMatches(plausibleMatches(matches, servers), servers);
-    const finalists = withHighestScore(candidates, dataScore);
-    const preferredMatch = candidates.find(
-      (match) => match.site.number === preferred && (finalists.includes(match) || sharesMessages(match)),
-    );
-    if (preferredMatch) return [preferredMatch];
-    return finalists.length < 2 ? finalists : await this.#preferSitesInUse(finalists);
+    const plausible = plausibleMatches(matches, servers);
+    const closest = closestMatches(plausible, servers);
+    const rivals = closest.some(isConclusive) ? [] : rivalsByMessages(plausible, closest, servers);
+    return await this.#breakTie([...closest, ...rivals], preferred);
+  }
+
+  /** The preferred site wins if it shares messages with the servers, or if no other site's data fits better. */
+  async #breakTie(candidates: readonly Match[], preferred: number | undefined): Promise<readonly Match[]> {
+    const bestByData = withHighestScore(candidates, dataScore);
+    const preferredMatch = candidates.find(({ site }) => site.number === preferred);
+    if (preferredMatch && (sharesMessages(preferredMatch) || bestByData.includes(preferredMatch)))
+      return [preferredMatch];
+    return bestByData.length < 2 ? bestByData : await this.#preferSitesInUse(bestByData);
   }
 
   /** Only a tie between sites in use needs the operator's decision. */
@@ -94,19 +101,24 @@ export class SiteMatcher {
   /** Cached, because each comparison sends requests to the servers and the store. */
   #kinship(siteRepository: Repository, before: string | undefined): Promise<Kinship> {
     const key = `${siteRepository.site?.number} ${before}`;
-    const until = before === undefined ? undefined : new Date(Date.parse(before) - 1);
-    const kinship =
-      this.#kinships.get(key) ??
-      siteLineage(this.#context, siteRepository, this.#live, until).catch((error: unknown): Kinship => {
-        if (!isRelightError(error) || this.#context.signal?.aborted || error.code === "WRONG_KEY") throw error;
-        this.failure = error;
-        return { kind: "nothing" };
-      });
+    const kinship = this.#kinships.get(key) ?? this.#compareWithBackups(siteRepository, before);
     this.#kinships.set(key, kinship);
     return kinship;
   }
+
+  async #compareWithBackups(siteRepository: Repository, before: string | undefined): Promise<Kinship> {
+    const inclusiveEnd = before === undefined ? undefined : new Date(Date.parse(before) - 1);
+    try {
+      return await siteLineage(this.#context, siteRepository, this.#live, inclusiveEnd);
+    } catch (error) {
+      if (!isRelightError(error) || this.#context.signal?.aborted || error.code === "WRONG_KEY") throw error;
+      this.failure = error;
+      return { kind: "nothing" };
+    }
+  }
 }
 
+/** Compares cluster and server names, not the site's own name. */
 export const hasSameNames = (site: KnownSite, live: readonly SeenServer[]): boolean =>
   compareNames(serversOf(site), live) === "same";
 
@@ -131,28 +143,34 @@ function plausibleMatches(matches: readonly Match[], live: readonly SeenServer[]
   });
 }
 
-function strongestMatches(matches: readonly Match[], live: readonly SeenServer[]): readonly Match[] {
+function closestMatches(matches: readonly Match[], live: readonly SeenServer[]): readonly Match[] {
   const bestByIdentity = withHighestScore(matches, (match) => identityScore(match, live));
   // A site that was seeded from another one shares only old messages with that one's servers.
-  const strongest = withHighestScore(bestByIdentity, ({ kinship }) => kinship?.sharedUntil ?? 0);
-  const isConclusive = strongest.some(
-    ({ kinship, displacedAt }) => hadLastMessages(kinship) || kinship?.isSameCluster || displacedAt,
-  );
-  if (isConclusive) return strongest;
+  return withHighestScore(bestByIdentity, ({ kinship }) => kinship?.sharedUntil ?? 0);
+}
 
-  // Addresses get reused, so a site whose latest messages the servers have had stays a candidate.
-  const rivals = matches.filter(
-    ({ kind, site, kinship }) => kind === "site" && hadLastMessages(kinship) && hasSameNames(site, live),
-  );
-  const unexplained = rivals.filter((rival) => !strongest.some((match) => isRestoredCopy(match, rival.site, live)));
-  return [...strongest, ...unexplained];
+const isConclusive = ({ kinship, displacedAt }: Match): boolean =>
+  hadLastMessages(kinship) || kinship?.isSameCluster === true || Boolean(displacedAt);
+
+/**
+ * Addresses get reused, so the closest match may be wrong. A site stays a candidate if the servers have its server
+ * names and have had its last messages, unless a restore into a closest site explains that.
+ */
+function rivalsByMessages(
+  matches: readonly Match[],
+  closest: readonly Match[],
+  live: readonly SeenServer[],
+): readonly Match[] {
+  return matches
+    .filter(({ kind, site, kinship }) => kind === "site" && hadLastMessages(kinship) && hasSameNames(site, live))
+    .filter(({ site: origin }) => !closest.some((match) => isRestoredCopy(match, origin, live)));
 }
 
 /** A restore explains why the servers have the origin's messages, also after a restart or on another cluster node. */
 function isRestoredCopy({ site, kinship }: Match, origin: KnownSite, live: readonly SeenServer[]): boolean {
   if (!site.restoredFrom?.includes(origin.number)) return false;
-  const isAtAddress = kinship?.kind === "no-backups" && shareAddress(serversOf(site), live);
-  return isAtAddress || sharePeer(serversOf(site), live);
+  const isNewSiteAtSameAddress = kinship?.kind === "no-backups" && shareAddress(serversOf(site), live);
+  return isNewSiteAtSameAddress || sharePeer(serversOf(site), live);
 }
 
 /** Ranks by process, then by name, then by address, and last by messages. */
@@ -162,12 +180,12 @@ function identityScore(match: Match, live: readonly SeenServer[]): number {
   const isContradicted = kinship !== undefined && isContrary(kinship);
   if (isContradicted && !displacedAt && !isSameProcess) return 0;
 
-  const isAtAddress = sharePlace(serversOf(site), live);
+  const sharesAddressOrPeer = sharePlace(serversOf(site), live);
   const criteria = [
     isSameProcess || kinship?.isSameCluster === true,
     hasSameNames(site, live),
-    isAtAddress,
-    kind === "site" && (isAtAddress || sharesMessages(match)),
+    sharesAddressOrPeer,
+    kind === "site" && (sharesAddressOrPeer || sharesMessages(match)),
     sharesMessages(match),
   ];
   // Each criterion is one bit, so it outweighs all that follow.

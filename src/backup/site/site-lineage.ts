@@ -72,8 +72,10 @@ interface StreamComparison {
 interface AccountComparison {
   readonly streams: readonly StreamComparison[];
   readonly isInPlace: boolean;
+  /** A backed-up stream is not on the servers. */
   readonly hasMissingStreams: boolean;
-  readonly hasUnknownStreams: boolean;
+  /** A live stream is in no backup, although a backup of these servers would have found it. */
+  readonly hasUnexpectedStreams: boolean;
 }
 
 /** The sample size per account. */
@@ -91,16 +93,16 @@ export async function siteLineage(
 ): Promise<Kinship> {
   const runs = await lastRuns(repository, { until });
   const entries = mergeEntries(runs);
-  const isLatest = until === undefined;
+  const usesLatestBackups = until === undefined;
   if (entries.size === 0) {
     // A restore has created the site, and its next run may reach another server of the cluster.
-    const cluster = isLatest ? await identifyByProcesses(repository, live) : {};
+    const cluster = usesLatestBackups ? await identifyByProcesses(repository, live) : {};
     return { kind: "no-backups", ...cluster };
   }
 
   const entriesByAccount = Map.groupBy(entries.values(), ({ account }) => account);
   const accounts = await live.accounts(entriesByAccount);
-  const restores = isLatest ? await readRestores(repository, { after: [...entries.values()] }) : [];
+  const restores = usesLatestBackups ? await readRestores(repository, { after: [...entries.values()] }) : [];
   const backups: SiteBackups = {
     repository,
     runs,
@@ -111,19 +113,15 @@ export async function siteLineage(
   };
   const comparisons = await Array.fromAsync(accounts, (account) => compareAccount(context, backups, account));
 
-  let cluster = identifyByRaftGroups(backups, accounts);
-  const sharesRaftGroup = cluster.isSameCluster || cluster.isLeftCluster;
-  const announcesPeers = live.servers[0]?.peers !== undefined;
-  // A recreated stream gets a new Raft group in the same cluster, so different groups are not conclusive. A cluster
-  // that announces its peers is recognized by their addresses instead.
-  if (!sharesRaftGroup && isLatest && !announcesPeers) {
-    cluster = { ...cluster, ...(await identifyByProcesses(repository, live)) };
-  }
+  const byRaftGroups = identifyByRaftGroups(backups, accounts);
+  const byProcesses =
+    usesLatestBackups && needsProcessCheck(byRaftGroups, live) ? await identifyByProcesses(repository, live) : {};
 
   const sharedTimes = comparisons.flatMap(({ streams }) => streams.map(({ sharedUntil }) => sharedUntil));
   const kinship = {
     kind: overallRelation(comparisons),
-    ...cluster,
+    ...byRaftGroups,
+    ...byProcesses,
     isInPlace: comparisons.some(({ isInPlace }) => isInPlace),
     sharedUntil: Math.max(0, ...sharedTimes),
   };
@@ -150,7 +148,7 @@ async function compareAccount(context: Context, backups: SiteBackups, live: Live
     streams,
     isInPlace: streams.some(({ isInPlace }) => isInPlace) || seesSiteThroughGateway(repository, live),
     hasMissingStreams: entries.some(({ stream, vanishedAt }) => !vanishedAt && !live.names.has(stream)),
-    hasUnknownStreams: live.streams.some((info) => isUnknownStream(backups, account, info, toServerTime)),
+    hasUnexpectedStreams: live.streams.some((info) => isUnexpectedStream(backups, account, info, toServerTime)),
   };
 }
 
@@ -185,7 +183,7 @@ function seesSiteThroughGateway({ site }: Repository, { session, streams }: Live
 }
 
 /** Whether the stream already had messages when a complete backup of its account did not see it. */
-function isUnknownStream(
+function isUnexpectedStream(
   backups: SiteBackups,
   account: string,
   { config, state }: StreamInfo,
@@ -196,26 +194,38 @@ function isUnknownStream(
   if (state.messages === 0 || config.mirror) return false;
   if (backups.runs.some((run) => hasExpiredFrom(run, stream))) return false;
 
-  return backups.runs.filter(isBackup).some((run) => {
-    const coversAccount =
-      run.whole?.some((name) => name === account || name === "*") ?? backups.entriesByAccount.has(account);
+  return backups.runs.filter(hasListedStreams).some((run) => {
     const existedBeforeRun = Date.parse(state.first_ts) < toServerTime(run.started);
-    return coversAccount && isInShard(stream, run.shard) && existedBeforeRun;
+    return coversAccount(backups, run, account) && isInShard(stream, run.shard) && existedBeforeRun;
   });
 }
 
+function coversAccount(backups: SiteBackups, { whole: completeAccounts }: Snapshot, account: string): boolean {
+  if (!completeAccounts) return backups.entriesByAccount.has(account);
+  return completeAccounts.includes(account) || completeAccounts.includes("*");
+}
+
 function identifyByRaftGroups({ repository, runs }: SiteBackups, accounts: readonly LiveAccount[]): ClusterIdentity {
-  const { raftGroups = {}, serverIds = [] } = runs.findLast(isBackup) ?? {};
-  // It stays undefined if no stream has both a recorded and a live group.
-  let sharesGroup: boolean | undefined;
-  for (const { account, streams } of accounts) {
-    for (const { config, cluster } of streams) {
-      const recordedGroup = raftGroups[keyOf({ account, stream: config.name })];
-      if (recordedGroup && cluster?.raft_group) sharesGroup ||= recordedGroup === cluster.raft_group;
-    }
-  }
+  const { raftGroups = {}, serverIds = [] } = runs.findLast(hasListedStreams) ?? {};
+  const pairs = accounts.flatMap(({ account, streams }) =>
+    streams.map(({ config, cluster }) => ({
+      recordedGroup: raftGroups[keyOf({ account, stream: config.name })],
+      liveGroup: cluster?.raft_group,
+    })),
+  );
+  const comparable = pairs.filter(({ recordedGroup, liveGroup }) => recordedGroup && liveGroup);
+  const sharesGroup =
+    comparable.length === 0 ? undefined : comparable.some((pair) => pair.recordedGroup === pair.liveGroup);
   const isBackupOfFormerServers = repository.site?.left?.some(({ id }) => serverIds.includes(id));
   return isBackupOfFormerServers ? { isLeftCluster: sharesGroup } : { isSameCluster: sharesGroup };
+}
+
+function needsProcessCheck(byRaftGroups: ClusterIdentity, { servers }: LiveSite): boolean {
+  // Only a shared group is conclusive, because a recreated stream gets a new Raft group in the same cluster.
+  const sharesRaftGroup = byRaftGroups.isSameCluster || byRaftGroups.isLeftCluster;
+  // A cluster that announces its peers is recognized by their addresses instead.
+  const announcesPeers = servers[0]?.peers !== undefined;
+  return !sharesRaftGroup && !announcesPeers;
 }
 
 /** Recognizes a cluster by the ids of the connected server's running peers. */
@@ -225,11 +235,12 @@ async function identifyByProcesses({ site }: Repository, live: LiveSite): Promis
   // Leaf nodes and clusters behind gateways answer too, and may be sites of their own.
   const idsIn = (servers: readonly SeenServer[]): readonly string[] =>
     servers.filter(({ cluster }) => cluster === connected.cluster).map(({ id }) => id);
-  const current = idsIn(currentServers(site));
-  const left = idsIn(site.left ?? []);
-  const running = current.length + left.length > 0 ? await live.runningServers(current) : [];
-  if (running.some((id) => current.includes(id))) return { isSameCluster: true };
-  return running.some((id) => left.includes(id)) ? { isLeftCluster: true } : {};
+  const currentIds = idsIn(currentServers(site));
+  const formerIds = idsIn(site.left ?? []);
+  if (currentIds.length + formerIds.length === 0) return {};
+  const runningIds = await live.runningServers(currentIds);
+  if (runningIds.some((id) => currentIds.includes(id))) return { isSameCluster: true };
+  return runningIds.some((id) => formerIds.includes(id)) ? { isLeftCluster: true } : {};
 }
 
 /** Empty streams come last. A clone differs from its original only in the streams that are written to. */
@@ -238,7 +249,7 @@ const mostRecentlyWrittenFirst = (a: { readonly info: StreamInfo }, b: { readonl
   Date.parse(b.info.state.last_ts) - Date.parse(a.info.state.last_ts);
 
 /** Whether the run has listed the streams of servers. Imports, releases and safety snapshots have not. */
-function isBackup({ server, site, blocked }: Snapshot): boolean {
+function hasListedStreams({ server, site, blocked }: Snapshot): boolean {
   // A run records `blocked`, even if empty, whenever it has listed an account.
   const hasListedAccounts = blocked !== undefined;
   const isFromEarlierRelease = site === undefined && server !== "";
@@ -253,7 +264,7 @@ function overallRelation(accounts: readonly AccountComparison[]): Kinship["kind"
   const related = count("continues") + count("lost") + count("behind");
   // It takes a majority, because the operator may have replaced single streams by hand.
   if (count("foreign") > related) return "foreign";
-  if (related === 0) return accounts.some(({ hasUnknownStreams }) => hasUnknownStreams) ? "foreign" : "nothing";
+  if (related === 0) return accounts.some(({ hasUnexpectedStreams }) => hasUnexpectedStreams) ? "foreign" : "nothing";
   // "earlier" is like "behind", but without a common message to prove the relation.
   if (count("behind") + count("earlier") > 0) return "behind";
 
@@ -263,6 +274,7 @@ function overallRelation(accounts: readonly AccountComparison[]): Kinship["kind"
 
 /** Some stores report whole seconds, and a file system's clock lags by a tick. */
 const marginMs = { usual: 20, wholeSeconds: 1_000 };
+const beforeAllMessages = 0;
 
 /**
  * Compares the server's clock with the store's, which dates backups. It errs towards earlier times: a message counts as
@@ -270,12 +282,12 @@ const marginMs = { usual: 20, wholeSeconds: 1_000 };
  */
 async function measureClockSkew(repository: Repository, { session, streams }: LiveAccount): Promise<ToServerTime> {
   const [first] = streams;
-  if (first === undefined) return () => 0;
+  if (first === undefined) return () => beforeAllMessages;
   const reportedTime = (await session.api.findStream(first.config.name).catch(ignoring()))?.ts;
   const serverMs = Date.parse(String(reportedTime)) || currentDate().getTime();
   const storeTime = (await repository.store.now().catch(ignoring())) ?? currentDate();
-  const aheadMs =
-    serverMs - storeTime.getTime() - (storeTime.getMilliseconds() === 0 ? marginMs.wholeSeconds : marginMs.usual);
+  const uncertaintyMs = storeTime.getMilliseconds() === 0 ? marginMs.wholeSeconds : marginMs.usual;
+  const minServerLeadMs = serverMs - storeTime.getTime() - uncertaintyMs;
   // A backup from the future has a wrong time, which proves nothing.
-  return (time) => (isInFuture(time, storeTime) ? 0 : Date.parse(time) + aheadMs);
+  return (time) => (isInFuture(time, storeTime) ? beforeAllMessages : Date.parse(time) + minServerLeadMs);
 }

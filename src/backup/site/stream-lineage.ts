@@ -59,46 +59,81 @@ export async function relationOf(
   info: StreamInfo,
   backedUpMs: number,
 ): Promise<StreamKinship> {
-  const isEmpty = info.state.messages === 0;
-  if (!isEmpty && record.live.count > 0) {
-    // Blank the record's creation time, so that only matching messages can confirm the stream.
-    const end = await compareEnd({ signal: undefined, ...context }, { ...record, created: "" }, info);
-    if (end.other === undefined) return { relation: "continues", sharedUntil: Date.parse(record.state.last_ts) };
+  if (await hasLastMessagesOfBackup(context, record, info)) {
+    return { relation: "continues", sharedUntil: Date.parse(record.state.last_ts) };
   }
   // A mirror gets messages with old times whenever it catches up.
-  const message = info.config.mirror ? undefined : await lastMessageBy(context, info, backedUpMs);
-  // Three values: true, false, or undefined if there is no such message or the backup cannot tell.
-  const isInBackup = message && (await hasMessage(context.repository, record, message));
-  const lacksEnd = message !== undefined && (await lacksEndOf(context, record, info, message));
-  if (isInBackup) {
-    const sharedUntil = message.timeMs;
-    if (lacksEnd) return { relation: "behind", sharedUntil };
-    return { relation: record.live.count === 0 ? "continues" : "lost", sharedUntil };
+  const sample = info.config.mirror ? undefined : await lastMessageBefore(context, info, backedUpMs);
+  const bySample = sample && (await compareBySample(context, record, info, sample));
+  return bySample ?? compareByCreationTime(record, info);
+}
+
+async function hasLastMessagesOfBackup(
+  context: KinshipContext,
+  record: StreamRecord,
+  info: StreamInfo,
+): Promise<boolean> {
+  if (info.state.messages === 0 || isEmptyBackup(record)) return false;
+  // Blank the record's creation time, so that only matching messages can confirm the stream.
+  const { other: mismatchReason } = await compareEnd(
+    { signal: undefined, ...context },
+    { ...record, created: "" },
+    info,
+  );
+  return mismatchReason === undefined;
+}
+
+const isEmptyBackup = ({ live: storedSequences }: StreamRecord): boolean => storedSequences.count === 0;
+
+/** `sample` is the newest live message that predates the backup. Returns undefined if it proves nothing. */
+async function compareBySample(
+  context: KinshipContext,
+  record: StreamRecord,
+  info: StreamInfo,
+  sample: Point,
+): Promise<StreamKinship | undefined> {
+  const presence = await lookUpInBackup(context.repository, record, sample);
+  const stopsShort = await neverReachedEndOfBackup(context, record, info, sample);
+  if (presence === "present") {
+    const sharedUntil = sample.timeMs;
+    if (stopsShort) return { relation: "behind", sharedUntil };
+    return { relation: isEmptyBackup(record) ? "continues" : "lost", sharedUntil };
   }
 
   // After a restart, an empty stream may report any time for its last message.
-  const contradictsBackup = isInBackup === false && !isEmpty;
+  const contradictsBackup = presence === "absent" && info.state.messages !== 0;
   if (contradictsBackup) return { relation: haveSameFirstMessage(record, info) ? "fork" : "foreign" };
-  if (lacksEnd) return { relation: "earlier" };
+  return stopsShort ? { relation: "earlier" } : undefined;
+}
 
-  // No message is left to compare, but no other stream was created in the same nanosecond.
+/** The last resort. An equal creation time identifies the stream, because it has nanosecond precision. */
+function compareByCreationTime(record: StreamRecord, info: StreamInfo): StreamKinship {
   const isSameStream = info.created === record.created && info.state.last_seq >= record.state.last_seq;
   return { relation: isSameStream && record.state.last_seq > 0 ? "lost" : "nothing" };
 }
 
 /** Whether the stream never had the backup's last message: it ends before that, or has a later one in its place. */
-async function lacksEndOf({ session }: KinshipContext, { state }: StreamRecord, info: StreamInfo, last: Point) {
-  if (info.state.last_seq < state.last_seq) return true;
-  if (last.seq >= state.last_seq || info.state.messages === 0) return false;
-  const next = await findMessage(session.api, info, { seq: last.seq + 1, next_by_subj: ">" });
-  return next !== undefined && next.seq <= state.last_seq && next.timeMs > Date.parse(state.last_ts);
+async function neverReachedEndOfBackup(
+  { session }: KinshipContext,
+  { state: backupState }: StreamRecord,
+  info: StreamInfo,
+  sample: Point,
+): Promise<boolean> {
+  if (info.state.last_seq < backupState.last_seq) return true;
+  if (sample.seq >= backupState.last_seq || info.state.messages === 0) return false;
+  const next = await findMessage(session.api, info, { seq: sample.seq + 1, next_by_subj: ">" });
+  return next !== undefined && next.seq <= backupState.last_seq && next.timeMs > Date.parse(backupState.last_ts);
 }
 
-const haveSameFirstMessage = ({ state }: StreamRecord, { state: live }: StreamInfo): boolean =>
-  state.messages > 0 && live.messages > 0 && state.first_ts === live.first_ts;
+const haveSameFirstMessage = ({ state: backupState }: StreamRecord, { state: liveState }: StreamInfo): boolean =>
+  backupState.messages > 0 && liveState.messages > 0 && backupState.first_ts === liveState.first_ts;
 
 /** The newest message before a time. The state describes the last message even if it is deleted, as in a queue. */
-async function lastMessageBy({ session }: KinshipContext, info: StreamInfo, ms: number): Promise<Point | undefined> {
+async function lastMessageBefore(
+  { session }: KinshipContext,
+  info: StreamInfo,
+  ms: number,
+): Promise<Point | undefined> {
   const last = { seq: info.state.last_seq, timeMs: Date.parse(info.state.last_ts) };
   if (last.seq > 0 && last.timeMs > 0 && last.timeMs < ms) return last;
   const seq = await lastStoredBy(session.api, info, ms - 1);
@@ -106,40 +141,51 @@ async function lastMessageBy({ session }: KinshipContext, info: StreamInfo, ms: 
   return message && message.timeMs < ms ? message : undefined;
 }
 
-/** Whether the backed-up stream had this message, which is older than the backup. Undefined if unknown. */
-async function hasMessage(repository: Repository, record: StreamRecord, message: Point): Promise<boolean | undefined> {
-  const { state, segments, through } = record;
+/** Whether the backed-up stream had a message with a given sequence and time. */
+type Presence = "present" | "absent" | "unknown";
+
+/** `message` is older than the backup. Stored messages are read only if the record's metadata does not decide. */
+async function lookUpInBackup(repository: Repository, record: StreamRecord, message: Point): Promise<Presence> {
+  const { state, segments, through: lastCoveredSequence } = record;
   const { seq, timeMs } = message;
-  if (seq > Math.max(through, state.last_seq)) return false;
+  if (seq > Math.max(lastCoveredSequence, state.last_seq)) return "absent";
   const ends = [
     { seq: state.messages > 0 ? state.first_seq : 0, timeMs: Date.parse(state.first_ts) },
     { seq: state.last_seq, timeMs: Date.parse(state.last_ts) },
   ].filter((end) => end.seq > 0 && end.timeMs > 0);
-  if (ends.some((end) => end.seq === seq && end.timeMs === timeMs)) return true;
+  if (ends.some((end) => end.seq === seq && end.timeMs === timeMs)) return "present";
+  if (ends.some((end) => isOutOfOrder(message, end))) return "absent";
 
-  // Within one stream, times never decrease as sequences grow. A segment records its time in whole seconds.
-  const isOutOfOrder = (reference: Point, spanMs: number): boolean =>
-    (seq <= reference.seq && timeMs > reference.timeMs + spanMs) || (seq >= reference.seq && timeMs < reference.timeMs);
-  if (ends.some((end) => isOutOfOrder(end, 0))) return false;
-  if (segments.some(({ first, firstTime }) => isOutOfOrder({ seq: first, timeMs: firstTime * 1_000 }, 999)))
-    return false;
-  return await hasStoredTime(repository, record, message);
+  // A segment records its time in whole seconds.
+  const segmentStarts = segments.map(({ first, firstTime }) => ({ seq: first, timeMs: firstTime * 1_000 }));
+  if (segmentStarts.some((start) => isOutOfOrder(message, start, 999))) return "absent";
+  return await lookUpInSegment(repository, record, message);
 }
 
-/** Whether the stored message with this sequence has the same time. Undefined if it cannot be read. */
-async function hasStoredTime(
+/**
+ * Within one stream, times never decrease as sequences grow. The reference's time may be up to `roundingMs` too early.
+ */
+function isOutOfOrder({ seq, timeMs }: Point, reference: Point, roundingMs = 0): boolean {
+  const isTooLate = seq <= reference.seq && timeMs > reference.timeMs + roundingMs;
+  const isTooEarly = seq >= reference.seq && timeMs < reference.timeMs;
+  return isTooLate || isTooEarly;
+}
+
+async function lookUpInSegment(
   repository: Repository,
-  { live, segments }: StreamRecord,
+  { live: storedSequences, segments }: StreamRecord,
   { seq, timeMs }: Point,
-): Promise<boolean | undefined> {
+): Promise<Presence> {
   const segment = segments.find(({ first, last }) => first <= seq && seq <= last);
-  if (!segment || !live.has(seq) || !repository.readsMessages) return undefined;
+  if (!segment || !storedSequences.has(seq) || !repository.readsMessages) return "unknown";
   const content = await repository.readPiece(segment).catch(ignoring());
-  if (!content) return undefined;
-  let isSame: boolean | undefined;
+  if (!content) return "unknown";
+  let presence: Presence = "unknown";
   new SegmentReader().read(content, ({ rows, count }) => {
     const row = rows.sequence.subarray(0, count).indexOf(seq);
-    if (row >= 0) isSame = Number((rows.timestamp[row] as bigint) / 1_000_000n) === timeMs;
+    if (row < 0) return;
+    const storedTimeMs = Number((rows.timestamp[row] as bigint) / 1_000_000n);
+    presence = storedTimeMs === timeMs ? "present" : "absent";
   });
-  return isSame;
+  return presence;
 }
