@@ -3,6 +3,8 @@
 // The last backup of a stream is not enough. Backups continue after a loss, so the last one may be of the empty stream
 // that replaced the lost one. Its record links to those predecessors in `before`, and they are listed too. So are the
 // safety snapshots that restores have taken since, which are only ever merged in.
+//
+// An entry is a snapshot's line for one stream. `entry.record` is the location of the record with the details.
 
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
@@ -10,10 +12,14 @@ import { followedBeforeLosses, latestStates } from "../../repository/log/latest-
 import type { Repository } from "../../repository/repository.ts";
 import { openLosses } from "../../repository/restores/open-losses.ts";
 import { type RestoreRecord, readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
-import { readLastBackups } from "../../repository/snapshots/last-backups.ts";
+import { type LastBackups, readLastBackups } from "../../repository/snapshots/last-backups.ts";
 import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { backupsBeforeLosses, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import {
+  backupsBeforeLosses,
+  type EarlierStream,
+  type StreamRecord,
+} from "../../repository/snapshots/stream-record.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { toStreamSettings } from "../observe/describe-stream.ts";
 import type { BackedUpConsumer, ConsumerReference, UsableBackup } from "../plan/plan-request.ts";
@@ -32,32 +38,61 @@ export async function findInRepository(
   repository: Repository,
 ): Promise<{ readonly backups: readonly RepositoryBackup[]; readonly refused: readonly string[] }> {
   const collector = new BackupCollector(repository);
-  const { entries: lastBackups, saved, holders, expired } = await readLastBackups(repository);
-  const lastBackupAt = (key: string): string => lastBackups.get(key)?.takenAt ?? "";
-  for (const [key, { takenAt, vanishedAt }] of expired) {
-    const wasLastBackup = vanishedAt === null && !saved.has(key) && lastBackupAt(key) < takenAt;
-    if (wasLastBackup) collector.refuse(key, `the backup from ${takenAt} has expired`);
-  }
+  const lastBackups = await readLastBackups(repository);
+  refuseExpiredBackups(collector, lastBackups);
+  await collectRegularBackups(collector, repository, lastBackups);
+  await collectSafetyBackups(collector, repository, lastBackups);
+  return { backups: collector.backups, refused: collector.refused };
+}
 
-  const states = await latestStates(repository, lastBackups, { areLast: saved.size + holders.size === 0 });
-  const entries = [...states.values()].map(({ entry }) => entry);
-  const followedStates = await followedBeforeLosses(repository, entries);
-  const restoresAfter = restoresSince(await readRestores(repository, { after: entries }));
-  await collector.readEach(entries, async (entry, record) => {
+/** Without a backup it returns "", which sorts before every time. */
+const lastBackupTime = ({ entries }: LastBackups, key: string): string => entries.get(key)?.takenAt ?? "";
+
+function refuseExpiredBackups(collector: BackupCollector, lastBackups: LastBackups): void {
+  const { expired, saved: safetyEntries } = lastBackups;
+  for (const [key, { takenAt, vanishedAt }] of expired) {
+    const wasNewest = !safetyEntries.has(key) && lastBackupTime(lastBackups, key) < takenAt;
+    if (wasNewest && vanishedAt === null) collector.refuse(key, `the backup from ${takenAt} has expired`);
+  }
+}
+
+/** Collects each stream's last backup and its predecessors, extended by what continuous backup has stored since. */
+async function collectRegularBackups(
+  collector: BackupCollector,
+  repository: Repository,
+  lastBackups: LastBackups,
+): Promise<void> {
+  const { entries: snapshotEntries, saved: safetyEntries, holders: olderSnapshotIds } = lastBackups;
+  const areFromNewestSnapshots = safetyEntries.size === 0 && olderSnapshotIds.size === 0;
+  const states = await latestStates(repository, snapshotEntries, { areLast: areFromNewestSnapshots });
+  const extendedEntries = [...states.values()].map(({ entry }) => entry);
+  const extendedPredecessors = await followedBeforeLosses(repository, extendedEntries);
+  const restoresAfter = restoresSince(await readRestores(repository, { after: extendedEntries }));
+  await collector.readEach(extendedEntries, async (entry, record) => {
     await collector.addLastBackup(entry, record);
-    await collector.addPredecessors(entry, record, restoresAfter(entry), followedStates.get(keyOf(entry)));
+    await collector.addPredecessors(entry, record, restoresAfter(entry), extendedPredecessors.get(keyOf(entry)));
   });
 
-  const replacements = new Map(
-    entries.map((entry) => [keyOf(entry), replacementSinceBackup(entry, saved.get(keyOf(entry)), restoresAfter)]),
-  );
-  collector.markReplaced(replacements);
+  const replacements = extendedEntries.map((entry) => {
+    const key = keyOf(entry);
+    return [key, replacementSinceBackup(entry, safetyEntries.get(key), restoresAfter)] as const;
+  });
+  collector.markReplaced(new Map(replacements));
+}
 
-  const safetyEntries = await notReplaced(repository, [...saved.values()]);
-  await collector.readEach(safetyEntries, (entry, record) =>
-    collector.addSafetyBackups(entry, record, lastBackupAt(keyOf(entry))),
+/** Skips the safety backups of streams that the operator replaced on purpose. */
+async function collectSafetyBackups(
+  collector: BackupCollector,
+  repository: Repository,
+  lastBackups: LastBackups,
+): Promise<void> {
+  const safetyEntries = [...lastBackups.saved.values()];
+  if (safetyEntries.length === 0) return;
+  const restoresAfter = restoresSince(await readRestores(repository, { after: safetyEntries }));
+  const mergeable = safetyEntries.filter((entry) => !restoresAfter(entry).some(isLocalReplace));
+  await collector.readEach(mergeable, (entry, record) =>
+    collector.addSafetyBackups(entry, record, lastBackupTime(lastBackups, keyOf(entry))),
   );
-  return { backups: collector.backups, refused: collector.refused };
 }
 
 /**
@@ -103,31 +138,28 @@ class BackupCollector {
     this.#add(entry, record, { role: "single", isListed: entry.vanishedAt === null, consumers });
   }
 
-  /** `followed`: a predecessor's backup with the messages that continuous backup added to it before the loss. */
+  /** `extended`: a predecessor's backup with the messages that continuous backup added to it before the loss. */
   async addPredecessors(
     entry: StreamEntry,
     lastRecord: StreamRecord,
     laterRestores: readonly RestoreRecord[],
-    followed: StreamEntry | undefined,
+    extended: StreamEntry | undefined,
   ): Promise<void> {
     const beforeOpenLosses = backupsBeforeLosses({ beforeLosses: openLosses(entry, laterRestores) }, lastRecord);
     const replacedAt = await this.#findBackedUpReplace(entry, lastRecord);
-    for (const { record: location, packs, takenAt, restoredAt, isContinued } of lastRecord.before) {
-      // The stream was only purged, which a recovery does not undo.
-      if (isContinued) continue;
+    for (const predecessor of lostPredecessors(lastRecord)) {
+      const { record: location, packs, takenAt } = predecessor;
       const precedesOpenLoss = beforeOpenLosses.some((backup) => backup.record === location);
-      // Restoring or merging this backup would revert the operator's replace.
-      if (replacedAt !== undefined && takenAt < replacedAt && !precedesOpenLoss) continue;
+      const wouldRevertReplace = replacedAt !== undefined && takenAt < replacedAt;
+      if (wouldRevertReplace && !precedesOpenLoss) continue;
+
       const record = await this.#repository.readRecord(location);
-      // Only a server or a restore resets a stream without changing its creation time.
-      const wasResetByServer = restoredAt === undefined && isAmong(record.created, [lastRecord.created]);
-      const isOfOpenLoss = wasResetByServer && precedesOpenLoss;
-      const traits: BackupTraits = {
-        role: wasResetByServer ? "single" : "superseded",
-        ...(isOfOpenLoss && { isOfOpenLoss }),
-      };
-      if (followed?.record.pack === location.pack && followed.record.offset === location.offset) {
-        this.#add(followed, await this.#repository.readRecord(followed.record), traits);
+      const traits: BackupTraits = wasResetByServer(predecessor, record, lastRecord)
+        ? { role: "single", ...(precedesOpenLoss && { isOfOpenLoss: true }) }
+        : { role: "superseded" };
+      const isExtended = extended?.record.pack === location.pack && extended.record.offset === location.offset;
+      if (isExtended) {
+        this.#add(extended, await this.#repository.readRecord(extended.record), traits);
       } else {
         const earlierEntry = { ...entry, record: location, packs, takenAt: record.takenAt, beforeLosses: undefined };
         this.#add(earlierEntry, record, traits);
@@ -146,8 +178,8 @@ class BackupCollector {
   async addSafetyBackups(entry: StreamEntry, lastRecord: StreamRecord, lastBackupAt: string): Promise<void> {
     this.#add(entry, lastRecord, { role: "superseded" });
     // A controller may have recreated the stream several times during a merge, and each one was saved.
-    for (const { record: location, packs, takenAt, isContinued } of lastRecord.before) {
-      if (isContinued || takenAt <= lastBackupAt) continue;
+    for (const { record: location, packs, takenAt } of lostPredecessors(lastRecord)) {
+      if (takenAt <= lastBackupAt) continue;
       const earlierEntry = { ...entry, record: location, packs, takenAt, beforeLosses: undefined };
       this.#add(earlierEntry, await this.#repository.readRecord(location), { role: "superseded" });
     }
@@ -172,12 +204,16 @@ class BackupCollector {
   }
 }
 
-/** Drops the safety backups of streams that the operator replaced on purpose. */
-async function notReplaced(repository: Repository, saved: readonly StreamEntry[]): Promise<readonly StreamEntry[]> {
-  if (saved.length === 0) return [];
-  const restoresAfter = restoresSince(await readRestores(repository, { after: saved }));
-  return saved.filter((entry) => !restoresAfter(entry).some(isLocalReplace));
-}
+/** Omits the backups of a stream that was only purged and then continued, because a recovery does not undo a purge. */
+const lostPredecessors = ({ before }: StreamRecord): readonly EarlierStream[] =>
+  before.filter(({ isContinued }) => !isContinued);
+
+/** Only a server or a restore resets a stream without changing its creation time. */
+const wasResetByServer = (
+  { restoredAt }: EarlierStream,
+  earlierRecord: StreamRecord,
+  lastRecord: StreamRecord,
+): boolean => restoredAt === undefined && isAmong(earlierRecord.created, [lastRecord.created]);
 
 /** The number of records that are read at the same time. */
 const concurrency = 16;
@@ -186,6 +222,7 @@ function describeConsumers(
   record: StreamRecord,
   references?: ReadonlyMap<string, ConsumerReference>,
 ): readonly BackedUpConsumer[] {
+  // After continuous backup, omit the latest acknowledgements: the workers' results may not be backed up yet.
   const { consumers } = record.followed?.covered ?? record;
   return consumers.map(({ name, ack_floor }) => {
     const reference = references?.get(name);
@@ -195,7 +232,7 @@ function describeConsumers(
 
 function describeBackup(record: StreamRecord, path: string): UsableBackup {
   const { account } = splitIdentity(record.account);
-  const { stream, created, takenAt, config, state, live, through } = record;
+  const { stream, created, takenAt, config, state, live: storedSequences, through: lastCoveredSequence } = record;
   const { messages, first_seq: firstSeq, last_seq: lastSeq, first_ts: firstTime, last_ts: lastTime } = state;
   return {
     // Servers before 2.10 do not name the account.
@@ -204,8 +241,8 @@ function describeBackup(record: StreamRecord, path: string): UsableBackup {
     path,
     created,
     takenAt,
-    messages: live.count,
-    lastSeq: through,
+    messages: storedSequences.count,
+    lastSeq: lastCoveredSequence,
     proven: true,
     consumers: describeConsumers(record),
     settings: toStreamSettings(config),

@@ -36,15 +36,18 @@ export interface BackupVerification {
 /**
  * The backups that a run may restore from: those given for this cluster and those made by the run, without the damaged
  * ones.
+ *
+ * A backup is checked twice. A plan uses it once it is `proven`, which means that its content is known, for example
+ * from a manifest. Before a step depends on it, it is verified: its data is read in full.
  */
 export class RecoveryBackups {
   readonly #candidates: FoundBackups;
-  /** The number of verified directories when the selection below was cached. */
-  #verifiedCount = -1;
+  /** The number of proven directories when the selection below was cached. */
+  #provenCount = -1;
   #selection: readonly UsableBackup[] = [];
   readonly #createdByRun: UsableBackup[] = [];
   /** Backups whose archives were read in full. */
-  readonly #fullyRead = new Set<UsableBackup>();
+  readonly #verified = new Set<UsableBackup>();
   /** Backups that turned out to be damaged, or that this cluster cannot restore. */
   readonly #excluded = new Set<UsableBackup>();
 
@@ -59,9 +62,9 @@ export class RecoveryBackups {
   /** `probe` shows which cluster this is and which backups may be needed. Throws CANCELLED. */
   async backups(probe: Probe, options: ProveBackupsOptions): Promise<readonly UsableBackup[]> {
     const candidates = await proveBackups(this.#candidates, probe, { ...options, needed: this.#needed });
-    const verifiedCount = candidates.backups.filter(({ backup }) => backup.proven).length;
-    if (verifiedCount !== this.#verifiedCount) this.#selection = selectForCluster(candidates, probe).backups;
-    this.#verifiedCount = verifiedCount;
+    const provenCount = candidates.backups.filter(({ backup }) => backup.proven).length;
+    if (provenCount !== this.#provenCount) this.#selection = selectForCluster(candidates, probe).backups;
+    this.#provenCount = provenCount;
     return [...this.#selection, ...this.#createdByRun].filter((backup) => !this.#excluded.has(backup));
   }
 
@@ -81,25 +84,17 @@ export class RecoveryBackups {
   ): Promise<BackupVerification> {
     const isIrreversible = needsConfirmation(step);
     if (!isIrreversible && step.kind !== "restore") return { damaged: [], refused: [], changed: false };
-    const unread = new Set(backupsReliedOn(plan, viewOf(planInput)).filter((backup) => !this.#fullyRead.has(backup)));
-    const inRepository = (this.#candidates.inRepository ?? []).filter(({ backup }) => unread.has(backup));
-    const failures: DamagedBackup[] = [];
-    for (const stored of inRepository) {
-      const { backup } = stored;
-      unread.delete(backup);
-      options.onEvent?.({ kind: "progress", step, text: `verifying ${backup.path}`, seconds: 0 });
-      try {
-        await verifyInRepository(options, stored, planInput.clusterState.later);
-        this.#fullyRead.add(backup);
-      } catch (error) {
-        options.signal?.throwIfAborted();
-        failures.push({ backup, error: asRelightError(error) });
-      }
-    }
-    // The rest are directories. A plain restore verifies its own archive.
+    const unverified = new Set(
+      backupsReliedOn(plan, viewOf(planInput)).filter((backup) => !this.#verified.has(backup)),
+    );
+    const inRepository = (this.#candidates.inRepository ?? []).filter(({ backup }) => unverified.has(backup));
+    const repositoryBackups = new Set(inRepository.map(({ backup }) => backup));
+    const inDirectories = [...unverified].filter((backup) => !repositoryBackups.has(backup));
+    const failures = await this.#verifyRepositoryBackups(inRepository, step, planInput.clusterState.later, options);
+    // A plain restore from a directory verifies its own archive.
     if (isIrreversible) {
-      failures.push(...(await findDamagedDirectories(options, [...unread])));
-      for (const backup of unread) this.#fullyRead.add(backup);
+      failures.push(...(await findDamagedDirectories(options, inDirectories)));
+      for (const backup of inDirectories) this.#verified.add(backup);
     }
     for (const { backup } of failures) this.#excluded.add(backup);
     return {
@@ -109,33 +104,40 @@ export class RecoveryBackups {
     };
   }
 
+  async #verifyRepositoryBackups(
+    backups: readonly RepositoryBackup[],
+    step: PlanStep,
+    probe: Probe,
+    options: RecoveryOptions,
+  ): Promise<VerificationFailure[]> {
+    const failures: VerificationFailure[] = [];
+    for (const stored of backups) {
+      const { backup } = stored;
+      options.onEvent?.({ kind: "progress", step, text: `verifying ${backup.path}`, seconds: 0 });
+      try {
+        await verifyInRepository(options, stored, probe);
+        this.#verified.add(backup);
+      } catch (error) {
+        options.signal?.throwIfAborted();
+        failures.push({ backup, error: asRelightError(error) });
+      }
+    }
+    return failures;
+  }
+
   /**
-   * Opens the backup that a step names, with the repository's backups to merge into it, oldest first. Those are the
-   * later backups of streams that took the name and, with a `session`, the backups from before earlier losses. Throws
-   * the errors of reading a backup.
+   * Opens the backup that a step names, with the repository's backups to merge into it, oldest first. Passing a
+   * `session` also includes the backups from before earlier losses. Throws the errors of reading a backup.
    */
   async sourcesAt(path: string, stream: string, session?: Session): Promise<BackupSource[]> {
     const sameName = (this.#candidates.inRepository ?? []).filter(({ backup }) => backup.stream === stream);
     const chosen = sameName.find(({ backup }) => backup.path === path);
     if (!chosen) return directorySources((await readBackup(path)).filter((stored) => stored.stream === stream));
-    const { repository } = chosen;
     const history = sameName
       .filter(({ entry, backup }) => entry.account === chosen.entry.account && !this.#excluded.has(backup))
       .sort((a, b) => (a.entry.takenAt < b.entry.takenAt ? -1 : 1));
-    const newest = history.at(-1) ?? chosen;
-    const hasOlderBackups = history[0] !== chosen;
-    const beforeLosses =
-      session && hasOlderBackups ? await withLosses(repository, session, [{ entry: newest.entry }]) : [];
-    const isIncluded = (candidate: RepositoryBackup): boolean => {
-      if (candidate === chosen) return true;
-      // A merge renumbers messages, but a mirror must keep the sequences of its origin.
-      if (chosen.backup.settings?.mirror) return false;
-      if (candidate.entry.takenAt > chosen.entry.takenAt) return candidate.backup.messages > 0;
-      return beforeLosses.some(({ entry }) => isDeepStrictEqual(entry.record, candidate.entry.record));
-    };
-    return history
-      .filter(isIncluded)
-      .map(({ entry }) => new RepositorySource(repository, { entry, coveredAcksOnly: true }));
+    const selected = await selectForMerge(chosen, history, session);
+    return selected.map(({ entry }) => new RepositorySource(chosen.repository, { entry, coveredAcksOnly: true }));
   }
 
   /** Streams that hold less than a backup that cannot be restored. Such a backup still shows that something is lost. */
@@ -143,11 +145,9 @@ export class RecoveryBackups {
     const streamsWithUsableBackup = new Set(request.backups.map(({ stream }) => stream));
     const clusters = request.clusterState.later.servers.map(({ cluster }) => cluster);
     const backups = this.#candidates.backups
-      .filter(
-        ({ backup, cluster }) =>
-          !streamsWithUsableBackup.has(backup.stream) && (cluster === null || clusters.includes(cluster)),
-      )
-      // The comparison ignores unverified backups. These are only compared, and never restored.
+      .filter(({ cluster }) => cluster === null || clusters.includes(cluster))
+      .filter(({ backup }) => !streamsWithUsableBackup.has(backup.stream))
+      // The comparison ignores unproven backups. These are only compared, and never restored.
       .map(({ backup }) => ({ ...backup, proven: true }));
     return lessThanBackups(viewOf({ ...request, backups })).map(({ key, text, backup }) => ({
       key,
@@ -164,7 +164,32 @@ export class RecoveryBackups {
   }
 }
 
-/** Reads all messages, and keeps none. Throws the repository's read errors, and RESTORE_REFUSED. */
+/**
+ * Picks `chosen` and the backups to merge with it from `history`, the usable backups of that stream name, oldest first.
+ */
+async function selectForMerge(
+  chosen: RepositoryBackup,
+  history: readonly RepositoryBackup[],
+  session: Session | undefined,
+): Promise<readonly RepositoryBackup[]> {
+  const newest = history.at(-1) ?? chosen;
+  const hasOlderBackups = history[0] !== chosen;
+  const beforeLosses =
+    session && hasOlderBackups ? await withLosses(chosen.repository, session, [{ entry: newest.entry }]) : [];
+  return history.filter((candidate) => {
+    if (candidate === chosen) return true;
+    // A merge renumbers messages, but a mirror must keep the sequences of its origin.
+    if (chosen.backup.settings?.mirror) return false;
+    const isOfSuccessorStream = candidate.entry.takenAt > chosen.entry.takenAt;
+    if (isOfSuccessorStream) return candidate.backup.messages > 0;
+    return beforeLosses.some(({ entry }) => isDeepStrictEqual(entry.record, candidate.entry.record));
+  });
+}
+
+/**
+ * Checks that the cluster can restore the backup, and that it is readable.
+ * Throws the repository's read errors, and RESTORE_REFUSED.
+ */
 async function verifyInRepository(
   { signal }: Context,
   { repository, entry, backup }: RepositoryBackup,
@@ -188,6 +213,7 @@ async function verifyInRepository(
   ).refused;
   if (refusal !== undefined)
     throw new RelightError("RESTORE_REFUSED", refusal, { hint: "This backup was excluded from the recovery plan." });
+  // Reading is the check. The messages are discarded.
   await drain(readEdited(source, { format: "v2", config, signal, begin: () => () => {} }));
 }
 
@@ -206,12 +232,12 @@ function backupsReliedOn({ steps }: ClusterPlan, view: View): readonly UsableBac
   );
 }
 
-interface DamagedBackup {
+interface VerificationFailure {
   readonly backup: UsableBackup;
   readonly error: RelightError;
 }
 
-const toManualCheck = ({ backup, error }: DamagedBackup): ManualCheck => ({
+const toManualCheck = ({ backup, error }: VerificationFailure): ManualCheck => ({
   step: `backup:${backup.path}`,
   text: `skipped backup: ${error.message}`,
   hint: error.hint,
@@ -224,8 +250,8 @@ const toManualCheck = ({ backup, error }: DamagedBackup): ManualCheck => ({
 async function findDamagedDirectories(
   { signal }: Context,
   backups: readonly UsableBackup[],
-): Promise<readonly DamagedBackup[]> {
-  const damaged: DamagedBackup[] = [];
+): Promise<readonly VerificationFailure[]> {
+  const damaged: VerificationFailure[] = [];
   for (const backup of backups) {
     try {
       const stored = (await readBackup(backup.path)).filter(({ stream }) => stream === backup.stream);

@@ -7,7 +7,8 @@
 // 3. `recoveryLossReport` adds the streams that were not restored when the run ends.
 //
 // `view.memory` has the ledger's entry for each stream. In an entry, `owed` is a pending restore, and `loss` is a
-// rollback of a stream that still exists, as after a power cut.
+// rollback of a stream that still exists, as after a power cut. A report lists its gaps in `inNoBackup`. In a gap,
+// `messages` is the exact count (null if unknown), and `atLeast` is a lower bound.
 
 import { suggested } from "../../hints/shell-command.ts";
 import {
@@ -57,14 +58,19 @@ export function lossesBefore(step: PlanStep, view: View): ReportsByStreamKey {
 
 /** `backupAt` is the time of the backup that the stream will be restored from, or null if it has none. */
 function provisionalReport(step: PlanStep, view: View, name: StreamName, backupAt: string | null): LossReport {
-  const key = streamKey(name.account, name.stream);
-  const isRestorePending = view.memory.get(key)?.owed != null;
-  const isDiscarded = step.kind === "delete-stub" && backupAt === null;
-  // In both cases an earlier step removed the last replica. Its estimate is better, because it still saw the server.
-  const earlierGap = isRestorePending || isDiscarded ? view.request.ledger.unreported?.[key]?.inNoBackup[0] : undefined;
+  const earlierGap = earlierEstimate(step, view, streamKey(name.account, name.stream), backupAt);
   const gap = earlierGap?.from === backupAt ? earlierGap : estimateGap(view, name, backupAt);
   const report = backupAt === null ? emptyReport : uncheckedReport(name.stream, suggested`relight status`);
   return inAccount({ ...report, inNoBackup: [gap] }, name.account);
+}
+
+/** If an earlier step removed the stream's last replica, its estimate is better, because it still saw the server. */
+function earlierEstimate(step: PlanStep, view: View, key: string, backupAt: string | null): DataGap | undefined {
+  const isRestorePending = view.memory.get(key)?.owed != null;
+  const isDiscarded = step.kind === "delete-stub" && backupAt === null;
+  if (!isRestorePending && !isDiscarded) return undefined;
+  const recordedReport = view.request.ledger.unreported?.[key];
+  return recordedReport?.inNoBackup[0];
 }
 
 function estimateGap(view: View, name: StreamName, backupAt: string | null): DataGap {
@@ -81,12 +87,13 @@ function minLostMessages(view: View, { account, stream }: StreamName, backupAt: 
   // The backup is either of the lost stream, or of a newer stream that took its name.
   const coverages = [coverageOf(view, account, stream, "lost"), coverageOf(view, account, stream, "last")];
   const coverage = coverages.find(({ backup }) => (backup?.takenAt ?? null) === backupAt);
-  return coverage?.baseline ? heldAfter(coverage.baseline, coverage.backup?.lastSeq ?? 0) : 0;
+  const { baseline: probedCounters, backup } = coverage ?? {};
+  return probedCounters ? heldAfter(probedCounters, backup?.lastSeq ?? 0) : 0;
 }
 
 /**
  * A lower bound for the number of messages after `sequence`. Subtracting sequences alone would also count overwritten
- * values and finished jobs.
+ * values and finished jobs. For example, of 70 messages with sequences from 1 to 100, at least 10 are after 60.
  */
 export function heldAfter({ messages, firstSeq, lastSeq }: StreamCounters, sequence: number): number {
   const sequencesUpTo = sequence - firstSeq + 1;
@@ -96,10 +103,9 @@ export function heldAfter({ messages, firstSeq, lastSeq }: StreamCounters, seque
 
 /** The latest time at which a stream can have been lost: when its servers restarted or died, or else now. */
 function latestLossTime({ memory, servers, streamsByKey, request }: View, key: string): string {
-  const ledgerEntry = memory.get(key);
+  const { loss: rollback, servers: serverNames = [] } = memory.get(key) ?? {};
   const health = streamsByKey.get(key);
-  if (ledgerEntry?.loss && health?.state) return ledgerEntry.loss.until;
-  const serverNames = ledgerEntry?.servers ?? [];
+  if (rollback && health?.state) return rollback.until;
   const hasMoved = (health?.movedFrom.length ?? 0) > 0;
   if (serverNames.length === 0 || hasMoved) return request.now;
   const deathTimes = serverNames.map((name) => {
@@ -156,38 +162,46 @@ export function recoveryLossReport(
 ): LossReport {
   if (view === null) return joinReports([...recorded.values()]);
   // A stream whose loss was accepted with --allow-loss may have needed no step, and then has no recorded report.
-  const releasedKeys = view.regressions
-    .filter(({ kind, account, stream }) => kind !== "consumer-reset" && coverageOf(view, account, stream).released)
-    .map(({ account, stream }) => streamKey(account, stream));
-  const unrecordedKeys = releasedKeys.filter((key) => !recorded.has(key));
+  const acceptedKeys = streamsWithAcceptedLoss(view);
+  const unrecordedKeys = acceptedKeys.filter((key) => !recorded.has(key));
   const reports = new Map(recorded);
   for (const key of [...unrecordedKeys, ...missingKeys]) {
-    const separator = key.lastIndexOf("/");
-    const name = { account: key.slice(0, separator), stream: key.slice(separator + 1) };
-    const report = unrestoredReport(view, name, recorded.get(key), releasedKeys.includes(key));
+    const name = parseStreamKey(key);
+    const report = unrestoredReport(view, name, recorded.get(key), acceptedKeys.includes(key));
     reports.set(key, inAccount(report, name.account));
   }
   const sortedByKey = [...reports].sort(([a], [b]) => (a < b ? -1 : 1));
   return joinReports(sortedByKey.map(([, report]) => report));
 }
 
+function streamsWithAcceptedLoss(view: View): readonly string[] {
+  return view.regressions
+    .filter(({ kind, account, stream }) => kind !== "consumer-reset" && coverageOf(view, account, stream).released)
+    .map(({ account, stream }) => streamKey(account, stream));
+}
+
+function parseStreamKey(key: string): StreamName {
+  const separator = key.lastIndexOf("/");
+  return { account: key.slice(0, separator), stream: key.slice(separator + 1) };
+}
+
 function unrestoredReport(
   view: View,
   name: StreamName,
   recorded: LossReport | undefined,
-  isReleased: boolean,
+  isLossAccepted: boolean,
 ): LossReport {
   const { account, stream } = name;
   const backup = coverageOf(view, account, stream, "lost").backup ?? coverageOf(view, account, stream).backup;
-  const { loss, owed: pendingRestore } = view.memory.get(streamKey(account, stream)) ?? {};
-  if (loss && !pendingRestore && backup && !hasLostMessages(backup, loss)) {
+  const { loss: rollback, owed: pendingRestore } = view.memory.get(streamKey(account, stream)) ?? {};
+  if (rollback && !pendingRestore && backup && !hasLostMessages(backup, rollback)) {
     // The backup has none of the lost messages. It may be from after the loss, so the gap's start is unknown.
-    return { ...emptyReport, inNoBackup: [{ stream, from: null, until: loss.until, messages: null }] };
+    return { ...emptyReport, inNoBackup: [{ stream, from: null, until: rollback.until, messages: null }] };
   }
-  const inNoBackup = recorded?.inNoBackup ?? [estimateGap(view, name, backup?.takenAt ?? null)];
-  const hasBackup = !inNoBackup.some(({ hasNoBackup }) => hasNoBackup);
-  if (hasBackup) return { ...failedReport(stream), inNoBackup };
-  if (isReleased) return { ...emptyReport, inNoBackup };
+  const gaps = recorded?.inNoBackup ?? [estimateGap(view, name, backup?.takenAt ?? null)];
+  const wasBackedUp = gaps.every((gap) => !gap.hasNoBackup);
+  if (wasBackedUp) return { ...failedReport(stream), inNoBackup: gaps };
+  if (isLossAccepted) return { ...emptyReport, inNoBackup: gaps };
   // Do not call it unrecoverable: a damaged backup, or one that this run was not given, may still have the stream.
   return uncheckedReport(stream);
 }

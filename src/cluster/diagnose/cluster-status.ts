@@ -49,7 +49,7 @@ export interface ClusterStatus {
   readonly notSeen: readonly BlindSpot[];
 }
 
-const lights: Readonly<Record<StreamState, Light>> = {
+const lightByState: Readonly<Record<StreamState, Light>> = {
   healthy: "green",
   short: "yellow",
   "no-leader": "red",
@@ -60,19 +60,19 @@ const lights: Readonly<Record<StreamState, Light>> = {
 
 /**
  * The traffic lights for a cluster state. The ledger tells which servers were removed, and which streams hold less than
- * before. `unlisted` are streams to report although the cluster does not list them, see `vanishedStreams`.
+ * before. `vanished` are streams to report although the cluster does not list them, see `vanishedStreams`.
  */
 export function clusterStatus(
   clusterState: ClusterState,
   ledger: Ledger = emptyLedger,
-  unlisted: readonly StreamVerdict[] = [],
+  vanished: readonly StreamVerdict[] = [],
   mirrors: readonly DifferingMirror[] = [],
 ): ClusterStatus {
   const { later } = clusterState;
   const losses = regressions(ledger, clusterState);
   const meta = diagnoseMeta(clusterState);
   const servers = later.servers.map((server) => diagnoseServer(server, later, ledger));
-  const streams = [...diagnoseStreams(clusterState), ...unlisted].map((verdict) => {
+  const streams = [...diagnoseStreams(clusterState), ...vanished].map((verdict) => {
     let status = streamStatus(verdict, clusterState);
     status = withLostMessages(status, losses);
     status = withLostPositions(status, losses);
@@ -81,20 +81,29 @@ export function clusterStatus(
   });
   // A stable sort: within one light they stay in the probe's order.
   streams.sort((a, b) => byLight(a.light, b.light));
-  // Without a system credential Relight knows nothing about the servers. `notSeen` says so.
-  const lacksSystemAccess = !isKnown(later.sight.system);
-  const serverVerdicts = [meta, ...servers].filter(({ light }) => !(lacksSystemAccess && light === "unknown"));
-  // An account that could not be opened or listed may have lost streams that nobody else can see.
-  const unopened = (later.sight.unopened ?? []).map(() => "yellow" as const);
-  const forbidden = later.accounts
-    .filter(({ inventory }) => isUnknown(inventory) && inventory.unseen === "forbidden")
-    .map(() => "unknown" as const);
-  const light = worstLight([...serverVerdicts, ...streams].map((verdict) => verdict.light).concat(unopened, forbidden));
+  const light = worstLight([
+    ...serverLights([meta, ...servers], later),
+    ...streams.map((stream) => stream.light),
+    ...inaccessibleAccountLights(later),
+  ]);
   const returned = later.servers.filter((server) => {
     const rejoin = removedAndBack(server, later, ledger);
     return rejoin !== null && rejoin.kind !== "member-again";
   });
   return { light, meta, servers, streams, returned: returned.map(({ name }) => name), notSeen: blindSpots(later) };
+}
+
+/** Without system credentials, an unknown server state is expected. It is listed in `notSeen`, and sets no light. */
+function serverLights(verdicts: readonly (MetaVerdict | ServerVerdict)[], { sight }: Probe): readonly Light[] {
+  const hasSystemAccess = isKnown(sight.system);
+  return verdicts.map(({ light }) => light).filter((light) => hasSystemAccess || light !== "unknown");
+}
+
+/** An account that could not be opened or listed may have lost streams that nobody else can see. */
+function inaccessibleAccountLights({ sight, accounts }: Probe): readonly Light[] {
+  const unopened = sight.unopened ?? [];
+  const forbidden = accounts.filter(({ inventory }) => isUnknown(inventory) && inventory.unseen === "forbidden");
+  return [...unopened.map((): Light => "yellow"), ...forbidden.map((): Light => "unknown")];
 }
 
 /** A stream that holds less than before, with the same creation time, lost messages even if its replicas are well. */
@@ -141,12 +150,12 @@ function withMirrorDivergence(status: StreamStatus, mirrors: readonly DifferingM
 function withUnfinishedRestore(status: StreamStatus, probe: Probe): StreamStatus {
   const stream = streamIn(probe, status.account, status.stream);
   if (!stream?.unfinished) return status;
-  const { kind, run } = stream.unfinished;
+  const { kind, run: restoreState } = stream.unfinished;
   const text = unfinishedText(stream.unfinished);
   const isAvailable = status.state === "healthy" || status.state === "short";
-  if (run === "running" || !isAvailable) return { ...status, reason: `${status.reason}; ${text}` };
+  if (restoreState === "running" || !isAvailable) return { ...status, reason: `${status.reason}; ${text}` };
   const isTemporaryStream = kind === "origin";
-  const light = worstLight([status.light, run === "killed" && !isTemporaryStream ? "red" : "yellow"]);
+  const light = worstLight([status.light, restoreState === "killed" && !isTemporaryStream ? "red" : "yellow"]);
   const reason = status.light === "green" ? text : `${status.reason}; ${text}`;
   if (kind !== "blocked") return { ...status, state: "leftover", light, reason };
   return { ...status, state: "blocked", light, reason, hint: finishHint(nameForCommand(stream, probe)) };
@@ -154,10 +163,11 @@ function withUnfinishedRestore(status: StreamStatus, probe: Probe): StreamStatus
 
 function streamStatus(verdict: StreamVerdict, { earlier, later }: ClusterState): StreamStatus {
   const stream = streamIn(later, verdict.account, verdict.stream);
-  const state = stream && isKnown(stream.state) ? stream.state : undefined;
-  const leaderless = stream ? silentConsumers(stream, streamIn(earlier, verdict.account, verdict.stream)) : [];
-  const light = lights[verdict.state];
-  const differences = stream ? replicaDifferences(streamIn(earlier, verdict.account, verdict.stream), stream) : [];
+  const earlierStream = streamIn(earlier, verdict.account, verdict.stream);
+  const counters = stream && isKnown(stream.state) ? stream.state : undefined;
+  const leaderless = stream ? silentConsumers(stream, earlierStream) : [];
+  const light = lightByState[verdict.state];
+  const differences = stream ? replicaDifferences(earlierStream, stream) : [];
   // A working stream is still red if its consumers deliver nothing, or its replicas differ.
   const faults = [
     ...(leaderless.length > 0 ? [`${countText(leaderless.length, "consumer")} without a leader`] : []),
@@ -170,8 +180,8 @@ function streamStatus(verdict: StreamVerdict, { earlier, later }: ClusterState):
     light: turnsRed ? "red" : light,
     replicas: stream && isKnown(stream.config) ? stream.config.replicas : null,
     leader: stream ? knownOr(stream.leader, null) : null,
-    messages: state?.messages ?? null,
-    lastSeq: state?.lastSeq ?? null,
+    messages: counters?.messages ?? null,
+    lastSeq: counters?.lastSeq ?? null,
     leaderlessConsumers: leaderless,
   };
 }
@@ -194,18 +204,19 @@ export function vanishedStreams(ledger: Ledger, clusterState: ClusterState): rea
   const { earlier, later } = clusterState;
   const deleted = deletedStreams(ledger, later);
   const listed = new Set(allStreams(later).map(({ account, name }) => streamKey(account, name)));
-  const gone = regressions(ledger, clusterState).flatMap(
-    ({ kind, account, stream, text, certain }): StreamVerdict[] => {
-      const key = streamKey(account, stream);
-      if (kind !== "vanished" || deleted.has(key) || listed.has(key)) return [];
-      const reason = `${text}. If this was intentional, run: ${shellCommand`relight cluster plan --accept ${key}`}`;
-      return [
-        { account, stream, state: "gone", reason, down: [], behind: [], settled: earlier === null ? null : certain },
-      ];
-    },
-  );
+  const isUnexplained = (key: string): boolean => !deleted.has(key) && !listed.has(key);
+  const gone = regressions(ledger, clusterState)
+    .filter(({ kind, account, stream }) => kind === "vanished" && isUnexplained(streamKey(account, stream)))
+    .map((regression) => goneVerdict(regression, earlier));
   const isClusterEmpty = listed.size === 0 && later.sight.allServersAnswered === true;
   return isClusterEmpty ? [...gone, ...streamsOfUnlistedAccounts(ledger, later)] : gone;
+}
+
+function goneVerdict({ account, stream, text, certain }: Regression, earlierProbe: Probe | null): StreamVerdict {
+  const key = streamKey(account, stream);
+  const reason = `${text}. If this was intentional, run: ${shellCommand`relight cluster plan --accept ${key}`}`;
+  const settled = earlierProbe === null ? null : certain;
+  return { account, stream, state: "gone", reason, down: [], behind: [], settled };
 }
 
 /** Without its account's stream list, a missing stream may be deleted or lost, so it is reported as unknown. */

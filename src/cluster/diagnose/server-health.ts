@@ -71,20 +71,23 @@ export function healthOfServers(facts: SilenceFacts, rules: ClusterRules): Reado
 
 const metaMembers = ({ meta }: Probe): readonly ObservedPeer[] => (isKnown(meta) ? knownOr(meta.peers, []) : []);
 
+/** The fields that are copied from the probe, the ledger and the operator's flags. The others are derived from them. */
+type ServerBasics = Omit<ServerHealth, "kind" | "silentSince" | "aliveUntil" | "goneAt">;
+
 function assessServer(facts: SilenceFacts, rules: ClusterRules, name: string, peer: string): ServerHealth {
-  const { clusterState, ledger, words, thresholds, now } = facts;
+  const { clusterState, ledger, words, now } = facts;
   const observed = clusterState.later.servers.find((server) => server.name === name) ?? null;
-  const entry = ledger.servers.find((server) => server.name === name);
+  const ledgerEntry = ledger.servers.find((server) => server.name === name);
   const membership = metaMembers(clusterState.later).find((member) => member.peer === peer);
   const standing = membership ? knownOr(membership.standing, null) : null;
-  const server = {
+  const server: ServerBasics = {
     name,
     peer,
     member: membership !== undefined,
     offline: standing?.offline ?? false,
-    lastSeen: latest(observed?.lastSeen, entry?.lastSeen),
+    lastSeen: latest(observed?.lastSeen, ledgerEntry?.lastSeen),
     byWord: words.gone.some((nameOrPeerId) => isMeant(nameOrPeerId, { name, peer })),
-    removedAt: entry?.removedAt ?? null,
+    removedAt: ledgerEntry?.removedAt ?? null,
     seen: observed,
   };
   if (observed?.answers === true) {
@@ -97,46 +100,72 @@ function assessServer(facts: SilenceFacts, rules: ClusterRules, name: string, pe
     };
   }
 
-  // The ledger may be old, or the meta leader new, so the latest contact counts.
-  const leaderContactAt = lastLeaderContact(clusterState.later, standing);
-  const silentSince = latest(server.lastSeen, leaderContactAt);
-  // The best estimate of when it failed: the leader's last contact, else its removal, else the first probe it missed.
-  const deadBy = leaderContactAt ?? entry?.removedAt ?? entry?.missedAt ?? now;
-  const { kind, meetsGoneRule } = classifySilent(facts, { ...server, silentSince }, standing?.activeMs ?? null);
-  // To count as gone it must also be marked offline, which takes the cluster `offlineAfterMs`.
-  const graceMs = Math.max(thresholds.goneAfterMs, server.offline ? 0 : rules.offlineAfterMs);
+  return assessUnreachable(facts, rules, server, {
+    msSinceLeaderContact: standing?.activeMs ?? null,
+    firstMissedProbeAt: ledgerEntry?.missedAt ?? null,
+  });
+}
+
+/** Each field is null if it is unknown. */
+interface Outage {
+  /** How long before the latest probe the meta leader last heard from the server. */
+  readonly msSinceLeaderContact: number | null;
+  readonly firstMissedProbeAt: string | null;
+}
+
+/** Assesses a server that missed the latest probe. */
+function assessUnreachable(
+  facts: SilenceFacts,
+  rules: ClusterRules,
+  server: ServerBasics,
+  outage: Outage,
+): ServerHealth {
+  const { silentSince, aliveUntil } = failureWindow(facts, server, outage);
+  // One missed probe is never enough, even with --gone.
+  const missedBothProbes = !answered(facts.clusterState.earlier, server.name);
+  const isDeclaredGone = server.byWord;
+  const isWaitOver = missedBothProbes && (isDeclaredGone || (server.offline && hasTimedOut(facts, silentSince)));
+  // Evidence of a partition overrides even --gone.
+  const isPartitioned = missedBothProbes && !server.offline && isHeardByLeader(outage);
+  const kindWithoutPartition = isWaitOver ? "gone" : "silent";
   return {
     ...server,
-    kind,
+    kind: isPartitioned ? "contradicted" : kindWithoutPartition,
     silentSince,
-    aliveUntil: latest(server.lastSeen, deadBy) ?? now,
-    goneAt: meetsGoneRule || silentSince === null ? null : new Date(Date.parse(silentSince) + graceMs).toISOString(),
+    aliveUntil,
+    goneAt: isWaitOver || silentSince === null ? null : addMs(silentSince, gracePeriodMs(facts, rules, server)),
     // A removal is recorded before it is sent. If the server is still a member, it had no effect.
     removedAt: server.member ? null : server.removedAt,
   };
 }
 
-/** A meta leader that heard from a server more recently than this is still in contact with it. */
-const leaderContactMs = 10_000;
-
-/**
- * Classifies a server that missed the latest probe. `activeMs` is the time since the meta leader last heard from it.
- * `meetsGoneRule` means that no more waiting is needed: the server is gone, unless the leader contradicts that.
- */
-function classifySilent(
-  { clusterState, thresholds, now }: SilenceFacts,
-  { name, offline, byWord, silentSince }: Pick<ServerHealth, "name" | "offline" | "byWord" | "silentSince">,
-  activeMs: number | null,
-): { readonly kind: ServerHealth["kind"]; readonly meetsGoneRule: boolean } {
-  // One missed probe is never enough, even with --gone.
-  if (answered(clusterState.earlier, name)) return { kind: "silent", meetsGoneRule: false };
-  const hasTimedOut = silentSince !== null && Date.parse(now) - Date.parse(silentSince) >= thresholds.goneAfterMs;
-  const meetsGoneRule = byWord || (offline && hasTimedOut);
-  // Evidence of a partition overrides even --gone.
-  const isHeardByLeader = !offline && activeMs !== null && activeMs < leaderContactMs;
-  if (isHeardByLeader) return { kind: "contradicted", meetsGoneRule };
-  return { kind: meetsGoneRule ? "gone" : "silent", meetsGoneRule };
+/** The server failed between `silentSince` and `aliveUntil`. */
+function failureWindow(
+  { clusterState, now }: SilenceFacts,
+  { lastSeen: lastAnsweredProbeAt, removedAt }: ServerBasics,
+  { msSinceLeaderContact, firstMissedProbeAt }: Outage,
+): Pick<ServerHealth, "silentSince" | "aliveUntil"> {
+  const leaderContactAt =
+    msSinceLeaderContact === null ? null : addMs(clusterState.later.takenAt, -msSinceLeaderContact);
+  const estimatedFailureAt = leaderContactAt ?? removedAt ?? firstMissedProbeAt ?? now;
+  // The ledger may be old, or the meta leader new, so the latest contact counts.
+  return {
+    silentSince: latest(lastAnsweredProbeAt, leaderContactAt),
+    aliveUntil: latest(lastAnsweredProbeAt, estimatedFailureAt) ?? now,
+  };
 }
+
+const hasTimedOut = ({ now, thresholds }: SilenceFacts, silentSince: string | null): boolean =>
+  silentSince !== null && Date.parse(now) - Date.parse(silentSince) >= thresholds.goneAfterMs;
+
+/** To count as gone, a server must also be marked offline, which takes the cluster `offlineAfterMs`. */
+const gracePeriodMs = ({ thresholds }: SilenceFacts, rules: ClusterRules, { offline }: ServerBasics): number =>
+  Math.max(thresholds.goneAfterMs, offline ? 0 : rules.offlineAfterMs);
+
+const contactTimeoutMs = 10_000;
+
+const isHeardByLeader = ({ msSinceLeaderContact }: Outage): boolean =>
+  msSinceLeaderContact !== null && msSinceLeaderContact < contactTimeoutMs;
 
 function classifyResponding(
   server: ObservedServer,
@@ -160,10 +189,7 @@ function answered(probe: Probe | null, name: string): boolean {
   return server !== undefined && knownOr(server.answers, false);
 }
 
-function lastLeaderContact(probe: Probe, health: { readonly activeMs: number | null } | null): string | null {
-  if (health?.activeMs == null) return null;
-  return new Date(Date.parse(probe.takenAt) - health.activeMs).toISOString();
-}
+const addMs = (time: string, ms: number): string => new Date(Date.parse(time) + ms).toISOString();
 
 /** The latest of these RFC 3339 times in UTC, which sort as text. */
 function latest(...times: readonly (string | null | undefined)[]): string | null {

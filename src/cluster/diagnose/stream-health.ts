@@ -83,33 +83,41 @@ export function healthOfStreams(
   const electionCutoff = emptyReplicasOutvote
     ? null
     : new Date(Date.parse(clusterState.later.takenAt) - electionMs).toISOString();
-  const ledgerEntries = new Map(ledger.streams.map((stream) => [streamKey(stream.account, stream.name), stream]));
-  const laterStreams = byKey(clusterState.later);
-  const earlierStreams =
-    clusterState.earlier === null ? new Map<string, ObservedStream>() : byKey(clusterState.earlier);
   const context = { servers, listingServers: serversThatList(clusterState, servers), electionCutoff };
   const listedAccounts = new Set(
     clusterState.later.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name),
   );
-  const keys = new Map<string, { readonly account: string; readonly name: string }>([
-    ...ledgerEntries,
-    ...laterStreams,
-  ]);
-  return [...keys.entries()]
-    .sort(([a], [b]) => (a < b ? -1 : 1))
-    .flatMap(([key, { account, name }]) => {
-      const later = laterStreams.get(key) ?? null;
-      // If a complete list lacks the stream, it does not exist any more, and `regressions` reports it. If nobody lists
-      // the account, all its streams may have been on dead servers.
-      if ((later === null || later.answer.kind === "not-found") && listedAccounts.has(account)) return [];
-      const earlier = earlierStreams.get(key) ?? null;
-      return [
-        assessStream({ key, account, name, earlier, later, remembered: ledgerEntries.get(key) ?? null }, context),
-      ];
-    });
+  return joinProbesAndLedger(clusterState, ledger)
+    .filter((stream) => mayStillExist(stream, listedAccounts))
+    .map((stream) => assessStream(stream, context));
 }
 
-function assessStream(stream: KnownStream, { servers, listingServers, electionCutoff }: ClusterContext): StreamHealth {
+/** Every stream in the latest probe or the ledger, sorted by key. */
+function joinProbesAndLedger({ earlier, later }: ClusterState, ledger: Ledger): readonly KnownStream[] {
+  const ledgerEntries = new Map(ledger.streams.map((stream) => [streamKey(stream.account, stream.name), stream]));
+  const laterStreams = byKey(later);
+  const earlierStreams = earlier && byKey(earlier);
+  const allStreams = new Map<string, LedgerStream | ObservedStream>([...ledgerEntries, ...laterStreams]);
+  return [...allStreams]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([key, { account, name }]) => ({
+      key,
+      account,
+      name,
+      earlier: earlierStreams?.get(key) ?? null,
+      later: laterStreams.get(key) ?? null,
+      remembered: ledgerEntries.get(key) ?? null,
+    }));
+}
+
+/** Only its account's complete list proves that a stream is gone. Without one, the stream may be on dead servers. */
+function mayStillExist({ account, later }: KnownStream, listedAccounts: ReadonlySet<string>): boolean {
+  const wasFound = later !== null && later.answer.kind !== "not-found";
+  return wasFound || !listedAccounts.has(account);
+}
+
+function assessStream(stream: KnownStream, context: ClusterContext): StreamHealth {
+  const { servers, electionCutoff } = context;
   const { key, account, name, earlier, later, remembered } = stream;
   const settings = later && knownOr(later.config, null);
   const peers = later === null ? [] : knownOr(later.peers, []);
@@ -118,14 +126,12 @@ function assessStream(stream: KnownStream, { servers, listingServers, electionCu
   const currentLeader = later && knownOr(later.leader, null);
   // A stream that is new since the first probe cannot have had another leader.
   const isLeaderStable = earlier === null || earlier.leader === currentLeader;
-  const leader = isLeaderStable ? currentLeader : null;
+  const stableLeader = isLeaderStable ? currentLeader : null;
 
-  // If no server reports the group, the ledger supplies it. But if a recorded host no longer has the stream, that
-  // record is stale, and the group is unknown.
-  const isGroupReported = peers.length > 0 || currentLeader !== null;
-  const movedFrom = isGroupReported ? [] : formerHosts(remembered, [earlier, later], listingServers);
-  const group =
-    movedFrom.length > 0 ? null : findGroup({ peers, leader: currentLeader, replicas, remembered, wanted }, servers);
+  const reportedGroup = findReportedGroup(peers, currentLeader, servers);
+  const { group, movedFrom } = reportedGroup
+    ? { group: reportedGroup, movedFrom: [] }
+    : inferGroup(stream, wanted, context);
   const { alive = [], dead = [] } = Object.groupBy(group ?? [], (server) =>
     canServeReplica(servers, server, currentLeader !== null) ? "alive" : "dead",
   );
@@ -133,7 +139,7 @@ function assessStream(stream: KnownStream, { servers, listingServers, electionCu
     size: group?.length ?? null,
     alive: alive.length,
     voters: currentLeader === null ? countVoters({ alive, replicas, remembered }, electionCutoff) : alive.length,
-    led: leader !== null,
+    led: stableLeader !== null,
     behind: peers.some(isBehind),
     wanted,
   });
@@ -148,7 +154,7 @@ function assessStream(stream: KnownStream, { servers, listingServers, electionCu
     alive,
     dead,
     quorum: quorumOf(group?.length ?? 0),
-    leader,
+    leader: stableLeader,
     kind,
     moving: later !== null && isMoving(later),
     divergence: differences.map((difference) => `${difference.replica.server} ${differenceText(difference)}`),
@@ -193,29 +199,32 @@ function countVoters(
 const isMoving = ({ desired, config, peers }: ObservedStream): boolean =>
   desired !== null || (isKnown(config) && knownOr(peers, []).length > config.replicas);
 
-/**
- * The members that servers report. For an R1 stream that is its leader; for a dead stream only the ledger knows them.
- */
-function findGroup(
-  {
-    peers,
-    leader,
-    replicas,
-    remembered,
-    wanted,
-  }: Pick<StreamHealth, "peers" | "leader" | "replicas" | "remembered" | "wanted">,
+/** The members that servers report. For an R1 stream that is its leader. Null if they report none. */
+function findReportedGroup(
+  peers: readonly ObservedPeer[],
+  leader: string | null,
   servers: ReadonlyMap<string, ServerHealth>,
 ): readonly string[] | null {
+  if (peers.length === 0) return leader === null ? null : [leader];
   const namesByPeerId = new Map([...servers.values()].map(({ name, peer }) => [peer, name]));
-  if (peers.length > 0) return [...new Set(peers.map(({ name, peer }) => name ?? namesByPeerId.get(peer) ?? peer))];
-  if (leader !== null) return [leader];
-  if (remembered !== null && remembered.servers.length > 0) {
-    // Replicas on living servers count even if the ledger does not know them.
-    return [...new Set([...remembered.servers, ...replicas.map(({ server }) => server)])];
-  }
-  // If the ledger does not know the stream, the replicas that answer are the whole group only if none is missing.
-  if (wanted !== null && replicas.length >= wanted) return replicas.map(({ server }) => server);
-  return null;
+  return [...new Set(peers.map(({ name, peer: peerId }) => name ?? namesByPeerId.get(peerId) ?? peerId))];
+}
+
+/** Derives an unreported group from the ledger and the replicas that still respond. */
+function inferGroup(
+  { earlier, later, remembered }: KnownStream,
+  wantedReplicas: number | null,
+  { listingServers }: ClusterContext,
+): Pick<StreamHealth, "group" | "movedFrom"> {
+  const movedFrom = formerHosts(remembered, [earlier, later], listingServers);
+  const isLedgerStale = movedFrom.length > 0;
+  if (isLedgerStale) return { group: null, movedFrom };
+
+  const recordedHosts = remembered?.servers ?? [];
+  const respondingHosts = replicasFurthestFirst(later).map(({ server }) => server);
+  if (recordedHosts.length > 0) return { group: [...new Set([...recordedHosts, ...respondingHosts])], movedFrom };
+  const haveAllResponded = wantedReplicas !== null && respondingHosts.length >= wantedReplicas;
+  return { group: haveAllResponded ? respondingHosts : null, movedFrom };
 }
 
 /** Servers that listed their streams in every probe. */

@@ -1,6 +1,9 @@
 /**
  * Joins the two sources of a probe. An account's API lists all its streams, including offline ones, but needs that
  * account's credentials. The system account sees every account, but only the replicas on running servers.
+ *
+ * A standalone server in the same JetStream domain can answer an account's requests in the cluster's place. Such
+ * responses are not trusted.
  */
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -61,26 +64,21 @@ async function describeAccount(
 ): Promise<ObservedAccount> {
   const view = asked?.view;
   const standaloneServers = isKnown(system) ? system.alone : [];
-  const names = view ? trustedNames(standaloneServers, view.names) : ({ unseen: "no-account-credential" } as const);
-  // A standalone server in the same domain can answer in the cluster's place. Ignore the streams that only it has.
-  const clusterResponses = [...(view?.streams ?? [])].filter(
-    ([name, { info }]) => replicasByStream.has(name) || !isFromStandalone(standaloneServers, info),
-  );
-  // A stream of the earlier probe that no server holds any more was deleted.
-  const existingStreams = clusterResponses.filter(([, { answer }]) => answer.kind !== "not-found");
-  const streamNames = [...new Set([...existingStreams.map(([name]) => name), ...replicasByStream.keys()])].sort();
+  const streamNames = [...new Set([...namesFromResponses(view, standaloneServers), ...replicasByStream.keys()])].sort();
   const streams: ObservedStream[] = new Array(streamNames.length);
   await inParallel([...streamNames.entries()], concurrency, async ([index, name]) => {
     const replicas: Known<readonly StreamReplica[]> = isUnknown(system) ? system : (replicasByStream.get(name) ?? []);
-    const response: StreamView = view?.streams.get(name) ?? { answer: { kind: "not-asked" } };
-    const trustedResponse = isFromStandalone(standaloneServers, response.info) ? { answer: foreignAnswer } : response;
-    streams[index] = await describeWithConsumers(
-      { account, name, ...trustedResponse, replicas },
-      asked?.api,
-      timeoutMs,
-    );
+    const response = trustedResponse(view?.streams.get(name), standaloneServers);
+    streams[index] = await describeWithConsumers({ account, name, ...response, replicas }, asked?.api, timeoutMs);
   });
-  return { name: account, inventory: isKnown(names) ? "complete" : names, streams };
+  return { name: account, inventory: describeInventory(view, standaloneServers), streams };
+}
+
+/** The streams that the account was asked for, except deleted ones and those for which a standalone server answered. */
+function namesFromResponses(view: AccountView | undefined, standaloneServers: readonly string[]): readonly string[] {
+  return [...(view?.streams ?? [])]
+    .filter(([, { answer, info }]) => answer.kind !== "not-found" && !isFromStandalone(standaloneServers, info))
+    .map(([name]) => name);
 }
 
 /** Adds a stream's consumers, and any unfinished restore. `api` is undefined without the account's credentials. */
@@ -115,11 +113,21 @@ function isFromStandalone(standaloneServers: readonly string[], info: StreamInfo
   return standaloneServers.includes(info?.cluster?.leader ?? "");
 }
 
-const foreignAnswer = { kind: "refused", detail: "a server outside this cluster responded" } as const;
+function trustedResponse(response: StreamView | undefined, standaloneServers: readonly string[]): StreamView {
+  if (isFromStandalone(standaloneServers, response?.info)) {
+    return { answer: { kind: "refused", detail: "a server outside this cluster responded" } };
+  }
+  return response ?? { answer: { kind: "not-asked" } };
+}
 
-/** The stream list, or unknown if a server outside this cluster may have answered instead. */
-function trustedNames(standaloneServers: readonly string[], names: Known<readonly string[]>): Known<readonly string[]> {
-  if (standaloneServers.length === 0 || isUnknown(names)) return names;
+/** Whether the account's stream list is complete, or else why that is unknown. */
+function describeInventory(
+  view: AccountView | undefined,
+  standaloneServers: readonly string[],
+): ObservedAccount["inventory"] {
+  if (!view) return { unseen: "no-account-credential" };
+  if (isUnknown(view.names)) return view.names;
+  if (standaloneServers.length === 0) return "complete";
   const detail = `the response may have come from ${nameList(standaloneServers)} (standalone JetStream in the same domain as this cluster)`;
   return { unseen: "not-told", detail };
 }

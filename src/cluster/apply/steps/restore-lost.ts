@@ -1,7 +1,9 @@
 // The "restore" step restores a lost stream under its own name, and verifies it against the backup.
 //
 // If one backup is the only source of messages, the stream is simply created. Otherwise the backup is merged with the
-// other sources: a live stream of that name, the safety backup of a deleted stub, later backups, or a mirror.
+// other sources: a live stream of that name, the safety backup of a deleted stub, later backups, or a mirror. A stub
+// is whatever held the name after the loss, such as a placeholder stream. The origins of a stream are those that it
+// mirrors or sources.
 
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
@@ -23,6 +25,7 @@ import { pause } from "../../../system/until.ts";
 import { formatBytes } from "../../../text/text.ts";
 import { lostCopy } from "../../plan/lost-copies.ts";
 import { withMerged } from "../../plan/record-step.ts";
+import type { ManualCheck } from "../../state/ledger.ts";
 import { skippedText } from "../../state/loss-text.ts";
 import { mergeBegan, notePendingRestores, pendingBackup, withAbsolutePath } from "../../state/pending-restores.ts";
 import { warningMark } from "../recovery-request.ts";
@@ -42,7 +45,7 @@ import {
 interface RestoreContext extends StepContext {
   readonly backupPath: string;
   /** That backup and any others to merge with it, oldest first. */
-  readonly sources: readonly BackupSource[];
+  readonly backups: readonly BackupSource[];
   readonly engine: typeof restoreWithoutWaiting;
 }
 
@@ -53,20 +56,20 @@ export async function restoreLost(stepContext: StepContext, engine = restoreWith
   const backupPath = step.arguments.backup;
   if (backupPath === null || !sourcesAt)
     throw new RelightError("INTERNAL", `step ${step.id} does not specify a backup`);
-  const sources = await sourcesAt(backupPath, stream);
-  if (sources.length === 0)
+  const backups = await sourcesAt(backupPath, stream);
+  if (backups.length === 0)
     throw new RelightError("BACKUP_NOT_FOUND", `${backupPath} does not contain a backup of ${stream}`);
-  const context: RestoreContext = { ...stepContext, backupPath, sources, engine };
+  const context: RestoreContext = { ...stepContext, backupPath, backups, engine };
   const safety = await RecoverySafety.open(context);
   const unfinished = await safety.unfinished(stream);
-  const target = await context.target?.();
+  const accountState = await context.target?.();
   const needsMerge =
-    isMergeInPlace(context) || unfinished !== undefined || hasLocalMirror(context) || sources.length > 1;
-  if (needsMerge) return await restoreByMerge(context, { safety, unfinished, target });
-  const created = await restoreUnderFreeName(context, target);
+    isMergeInPlace(context) || unfinished !== undefined || hasLocalMirror(context) || backups.length > 1;
+  if (needsMerge) return await restoreByMerge(context, { safety, unfinished, accountState });
+  const created = await restoreUnderFreeName(context, accountState);
   if (created) return created;
   // Race: an application has created the stream since the plan was made.
-  return await restoreByMerge(context, { safety, unfinished, target: await observeAgain(context) });
+  return await restoreByMerge(context, { safety, unfinished, accountState: await refreshAccountState(context) });
 }
 
 /** Whether the plan found a live stream under the name. */
@@ -80,11 +83,11 @@ function hasLocalMirror(context: StepContext): boolean {
 /** Returns undefined if a stream has the name. */
 async function restoreUnderFreeName(
   context: RestoreContext,
-  target: RestoreTarget | undefined,
+  accountState: RestoreTarget | undefined,
 ): Promise<CarriedOut | undefined> {
-  let result = await runEngine(context, { target });
+  let result = await runEngine(context, { target: accountState });
   if (isNameTaken(result) && (await freeOrphanedName(context))) {
-    result = await runEngine(context, { target: await observeAgain(context) });
+    result = await runEngine(context, { target: await refreshAccountState(context) });
   }
   if (isNameTaken(result)) return undefined;
   const evidence = restoreEvidenceOrThrow(result, context.backupPath);
@@ -92,7 +95,7 @@ async function restoreUnderFreeName(
   const notes = result?.plan ? await releaseOrigins(context, accountOf(context).api, result.plan.config) : [];
   return {
     evidence: [...evidence, ...notes.map((text) => warningMark + text)],
-    loss: describeRestoredLoss(context, result, context.sources),
+    loss: describeRestoredLoss(context, result, context.backups),
     checks: faultChecks(stepStreamKey(context), result),
   };
 }
@@ -101,16 +104,16 @@ interface MergeInput {
   readonly safety: RecoverySafety;
   /** What earlier steps or runs have saved from streams that they deleted. */
   readonly unfinished: UnfinishedMerge | undefined;
-  readonly target: RestoreTarget | undefined;
+  readonly accountState: RestoreTarget | undefined;
 }
 
 async function restoreByMerge(context: RestoreContext, input: MergeInput): Promise<CarriedOut> {
-  const { safety, unfinished, target } = input;
+  const { safety, unfinished, accountState } = input;
   const key = stepStreamKey(context);
   await ensurePendingRestore(context);
   const config = await configForLegacyStub(context, input);
   const result = await runEngine(context, {
-    target,
+    target: accountState,
     choices: { config, ifExists: "merge", endsLoss: true },
     mergeSafety: safety,
   });
@@ -119,26 +122,34 @@ async function restoreByMerge(context: RestoreContext, input: MergeInput): Promi
     ...skippedMessageWarnings(context, result),
     ...safety.evidence,
   ];
-  const loss = describeRestoredLoss(context, result, context.sources);
-  const checks = [...faultChecks(key, result)];
+  const loss = describeRestoredLoss(context, result, context.backups);
   const hadStub = isMergeInPlace(context) || Boolean(unfinished?.saved.length);
-  const plan = result?.plan;
-  if (hadStub && plan && configuredOrigins(plan.config).length > 0) {
-    // The stub copied messages from its origins again, and they replaced those in the backup. That is not data loss,
-    // but consumers may receive duplicates.
-    const mergedAt = currentDate(context).toISOString();
-    await context.note((ledger) => withMerged(ledger, key, mergedAt));
-    if (plan.expected.consumers.length > 0) checks.push(lostCopy(context.step.target.account ?? "", streamOf(context)));
-  }
+  const checks = [...faultChecks(key, result), ...(hadStub ? await recordRecopiedMessages(context, result) : [])];
   return { evidence, loss, checks };
+}
+
+/**
+ * A stub with origins has copied their messages again, and those replaced the ones in the backup. That is not data
+ * loss, but consumers may receive duplicates, which the operator has to check.
+ */
+async function recordRecopiedMessages(
+  context: StepContext,
+  result: StreamRestoreResult | undefined,
+): Promise<readonly ManualCheck[]> {
+  const restorePlan = result?.plan;
+  if (!restorePlan || configuredOrigins(restorePlan.config).length === 0) return [];
+  const mergedAt = currentDate(context).toISOString();
+  await context.note((ledger) => withMerged(ledger, stepStreamKey(context), mergedAt));
+  const hasConsumers = restorePlan.expected.consumers.length > 0;
+  return hasConsumers ? [lostCopy(context.step.target.account ?? "", streamOf(context))] : [];
 }
 
 /** Warns of consumers that were ahead of a rolled-back stream, and so have skipped messages. */
 function skippedMessageWarnings(context: StepContext, result: StreamRestoreResult | undefined): readonly string[] {
   const ledgerEntry = context.view.memory.get(stepStreamKey(context));
   if (!ledgerEntry) return [];
-  const { renumbered, moved } = result?.plan?.merge ?? {};
-  const text = skippedText(ledgerEntry, { by: renumbered?.by, moved: moved?.moves.map(({ name }) => name) });
+  const { renumbered, moved: movedConsumers } = result?.plan?.merge ?? {};
+  const text = skippedText(ledgerEntry, { by: renumbered?.by, moved: movedConsumers?.moves.map(({ name }) => name) });
   return text ? [warningMark + text] : [];
 }
 
@@ -148,30 +159,28 @@ async function runEngine(
   context: RestoreContext,
   { choices, ...shared }: EngineOptions,
 ): Promise<StreamRestoreResult | undefined> {
-  const { sources, engine } = context;
-  const { replicas } = context.step.arguments;
+  const { backups, engine, restored: restoredStreams } = context;
   const { cluster, dropPlacement } = context.view.request.words;
-  // If the account only has limits for three replicas, the stream must be created with three.
-  const canUsePlannedReplicas =
-    replicas !== null && (!shared.target || allowsReplicas(shared.target.account, replicas));
-  const origins = (await sources[0]?.describe(context.signal))?.config.sources ?? [];
+  const replicas = allowedReplicas(context, shared.target);
+  const origins = (await backups[0]?.describe(context.signal))?.config.sources ?? [];
   noteOriginsElsewhere(context, origins);
+  const wereOriginsRestored = origins.every((origin) =>
+    restoredStreams?.has(origin.external ? originInHeaders(origin) : origin.name),
+  );
   const [result] = await engine(accountOf(context), {
-    sources,
+    sources: backups,
     choices: {
       ...context.choices,
       ifExists: "fail",
       ...choices,
       cluster,
       dropPlacement,
-      replicas: canUsePlannedReplicas ? replicas : undefined,
-      withOrigins: origins.every((origin) =>
-        context.restored?.has(origin.external ? originInHeaders(origin) : origin.name),
-      ),
+      replicas,
+      withOrigins: wereOriginsRestored,
     },
     shared: {
       ...shared,
-      restored: context.restored,
+      restored: restoredStreams,
       elsewhere: await copiesElsewhere(context),
       log: context.restoreLog,
     },
@@ -192,14 +201,22 @@ async function runEngine(
         context.say("verified on the leader, waiting for the other replicas to catch up");
     },
   });
+  // At its end, the recovery waits for the workers of the streams in `watched`.
   if (result && watchOf(result)) context.watched?.push({ ...result, stream: stepStreamKey(context) });
   return result;
+}
+
+/** The planned replica count, unless the account has no limits for it. Undefined leaves the count to the restore. */
+function allowedReplicas({ step }: StepContext, accountState: RestoreTarget | undefined): number | undefined {
+  const { replicas } = step.arguments;
+  if (replicas === null) return undefined;
+  return !accountState || allowsReplicas(accountState.account, replicas) ? replicas : undefined;
 }
 
 const isNameTaken = (result: StreamRestoreResult | undefined): boolean =>
   result !== undefined && "error" in result && isRelightError(result.error, "STREAM_EXISTS");
 
-const observeAgain = (context: StepContext): Promise<RestoreTarget> =>
+const refreshAccountState = (context: StepContext): Promise<RestoreTarget> =>
   observeTarget(accountOf(context), { oneByOne: true });
 
 /** A merge records its safety backups with the pending restore. If the plan expected a free name, there is none yet. */
@@ -221,14 +238,14 @@ async function ensurePendingRestore(context: StepContext): Promise<void> {
  */
 async function configForLegacyStub(
   context: RestoreContext,
-  { target, unfinished }: MergeInput,
+  { accountState, unfinished }: MergeInput,
 ): Promise<StreamConfig | undefined> {
   const stream = streamOf(context);
   const isLegacyBlocked = (config: StreamConfig | undefined): boolean =>
     config !== undefined && withoutAside(config).subjects?.[0] === `_relight.aside.${stream}`;
-  const live = target?.streams.find(({ config }) => config.name === stream);
+  const live = accountState?.streams.find(({ config }) => config.name === stream);
   if (!isLegacyBlocked(live?.config) && !isLegacyBlocked(unfinished?.config)) return undefined;
-  const described = await Array.fromAsync(context.sources, (source) => source.describe(context.signal));
+  const described = await Array.fromAsync(context.backups, (backup) => backup.describe(context.signal));
   return described.findLast(({ config }) => !isLegacyBlocked(config))?.config;
 }
 
