@@ -106,6 +106,35 @@ describe("streams that were lost together", () => {
     assert.match(await printed(story, "release", "--lost", incident), /of 1 stream \(3 messages\): \$G\/A/);
   });
 
+  it("are released only if both the incident and the stream argument match, and not in a dry run", async () => {
+    await using story = await start();
+    await fill(story, ["A", "AB", "B", "PURGED"]);
+    await lose(story, ["A", "AB", "B"]);
+    await story.backUp();
+    const [incident = ""] = await incidents(story);
+    await purgeStream(story.server.nc, "PURGED", {});
+    await story.backUp();
+    const lossesAfterRelease = async (exitCode: number, ...args: string[]): Promise<string[]> => {
+      const { code, stderr } = await runRelight(story.server.directory, [
+        "release",
+        ...args,
+        "-r",
+        story.store.address,
+      ]);
+      assert.equal(code, exitCode, stderr);
+      return (await story.backUp()).losses.map(({ stream }) => stream).sort();
+    };
+
+    const all = ["A", "AB", "B", "PURGED"];
+    assert.deepEqual(await lossesAfterRelease(2), all);
+    assert.deepEqual(await lossesAfterRelease(0, "A", "--dry-run"), all);
+    assert.deepEqual(await lossesAfterRelease(0, "A", "--lost", incident, "--dry-run"), all);
+    assert.deepEqual(await lossesAfterRelease(0, "A", "--lost", incident), ["AB", "B", "PURGED"]);
+    assert.deepEqual(await lossesAfterRelease(1, "PURGED", "--lost", incident), ["AB", "B", "PURGED"]);
+    assert.deepEqual(await lossesAfterRelease(0, "A*", "--lost", incident), ["B", "PURGED"]);
+    assert.deepEqual(await lossesAfterRelease(0, "--lost", incident), ["PURGED"]);
+  });
+
   it("are undone on the page with one plan, or released by a person whom the repository records", async () => {
     await using story = await start();
     process.env.XDG_STATE_HOME = story.server.path("state");
