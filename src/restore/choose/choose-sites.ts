@@ -96,50 +96,59 @@ export async function chooseSites(
   const storedSites = await readSites(repository);
   const preselectedSite = storedSites.find(({ number }) => number === preselected?.number);
   const candidates = preselectedSite ? [preselectedSite] : await pickSites(repository, choice, storedSites);
-  const activeSites = await activeCandidates(repository, candidates, storedSites);
-  let source = (activeSites[0] ?? candidates[0]) as KnownSite;
+  const eligibleSites = await keepEligible(repository, candidates, storedSites);
+  const firstCandidate = (eligibleSites[0] ?? candidates[0]) as KnownSite;
   // `stays` lists the servers that a site has been seen on.
-  const isRepositoryEmpty = source.version === 0 && source.stays.length === 0;
-  if (isRepositoryEmpty) return { repository: repository.ofSite(source), route: undefined };
+  const isRepositoryEmpty = firstCandidate.version === 0 && firstCandidate.stays.length === 0;
+  if (isRepositoryEmpty) return { repository: repository.ofSite(firstCandidate), route: undefined };
 
   const targetName = currentSiteName(storedSites, toSite);
   const identify: Identify = (request) =>
     identifySite(context, repository, servers, { ...request, name: targetName, purpose: "restore" });
-  if (activeSites.length > 1) source = chooseAmongSeveral(activeSites, await identify({ dryRun: true }));
-  const identified = await recordTarget(identify, source, dryRun || Boolean(repository.store.asOf));
-  const { site: target, sites } = identified;
+  const hasChoice = eligibleSites.length > 1;
+  const chosen = hasChoice ? chooseAmongSeveral(eligibleSites, await identify({ dryRun: true })) : firstCandidate;
+  const identified = await recordTarget(identify, chosen, dryRun || Boolean(repository.store.asOf));
+  const { site: target, sites: updatedSites } = identified;
 
   const hasSnapshotId = choice.snapshot !== undefined && isSnapshotId(choice.snapshot);
-  if (!hasSnapshotId) await requireUnambiguousHistory(repository, sites, source);
+  if (!hasSnapshotId) await requireUnambiguousHistory(repository, updatedSites, chosen);
 
-  const isAcross = target.number !== source.number;
-  // `target` is the up-to-date record of the same site. Keep the view of set-aside snapshots that an ID has chosen.
-  if (!isAcross) source = { ...target, setAside: source.setAside };
-  const claims = openQuestions(sites, source).filter(({ kind }) => kind === "claim");
-  // `displacedAt`: the claimant's servers were once backed up as the claimed site, so it has backups of both.
-  const mixedHistoryClaim = claims.find(({ other, displacedAt }) => other?.id === target.id && displacedAt);
+  const isAcross = target.number !== chosen.number;
+  // Within one site, `target` is its up-to-date record. Keep the view of set-aside snapshots that an ID has chosen.
+  const source = isAcross ? chosen : { ...target, setAside: chosen.setAside };
   const route: Route = {
     from: source.name,
     to: target.name,
     servers: serversText(identified.servers),
     isAcross,
     isOnlySite: !isAcross && storedSites.length <= 1,
-    formerly: sites.findLast(({ successor }) => successor === target.id)?.name,
-    others: activeSites.filter(({ number }) => number !== source.number).map(({ name }) => name),
+    formerly: updatedSites.findLast(({ successor }) => successor === target.id)?.name,
+    others: eligibleSites.filter(({ number }) => number !== source.number).map(({ name }) => name),
     mayBeMove: isAcross && !target.isNamed && (await mayHaveMoved(repository, source, identified)),
     areNamed: targetName !== undefined && choice.site !== undefined,
-    newer: hasSnapshotId ? undefined : await newerOfPredecessor(repository, sites, source),
+    newer: hasSnapshotId ? undefined : await findNewerSnapshotBeforeMove(repository, updatedSites, source),
     newerSites: hasSnapshotId ? [] : await sitesNewerThan(repository, source, candidates),
-    questions: claims,
-    doubt: isAcross ? findSiteClaim(sites, target) : mixedHistoryClaim,
+    ...findClaims(updatedSites, source, target),
   };
   return { repository: repository.ofSite(source, target), route };
+}
+
+function findClaims(
+  sites: readonly KnownSite[],
+  source: KnownSite,
+  target: KnownSite,
+): Pick<Route, "questions" | "doubt"> {
+  const claims = openQuestions(sites, source).filter(({ kind }) => kind === "claim");
+  if (target.number !== source.number) return { questions: claims, doubt: findSiteClaim(sites, target) };
+  // `displacedAt`: the claimant's servers were once backed up as the claimed site, so it has backups of both.
+  const mixedHistoryClaim = claims.find(({ other: claimed, displacedAt }) => claimed?.id === target.id && displacedAt);
+  return { questions: claims, doubt: mixedHistoryClaim };
 }
 
 type Identify = (request: SiteRequest) => Promise<FoundSite>;
 
 /** Drops the sites that have ended. If there is a choice, it also drops claimants and sites without streams. */
-async function activeCandidates(
+async function keepEligible(
   repository: Repository,
   candidates: readonly KnownSite[],
   allSites: readonly KnownSite[],
@@ -172,9 +181,9 @@ async function requireUnambiguousHistory(
   source: KnownSite,
 ): Promise<void> {
   const rivalClaim = openQuestions(sites, source).find(
-    ({ other, hasRunAllAlong }) => other?.id === source.id && hasRunAllAlong,
+    ({ other: claimed, hasRunAllAlong }) => claimed?.id === source.id && hasRunAllAlong,
   );
-  if (rivalClaim) throw await unclearLatest(repository, rivalClaim, source);
+  if (rivalClaim) throw await ambiguousLatestError(repository, rivalClaim, source);
 }
 
 /** After a disaster, the servers' own site may be an old drill on the same host, so the operator gets a warning. */
@@ -208,7 +217,7 @@ async function lastBackupTime(repository: Repository): Promise<string> {
 const newestSnapshot = async (repository: Repository, site: KnownSite) =>
   (await repository.ofSite(site).snapshots({ newest: true })).at(-1);
 
-async function newerOfPredecessor(
+async function findNewerSnapshotBeforeMove(
   repository: Repository,
   sites: readonly KnownSite[],
   site: KnownSite,
@@ -237,7 +246,11 @@ function chooseAmongSeveral(candidates: readonly KnownSite[], { site, servers }:
 }
 
 /** Two sets of servers were backed up as this site while both were running, so `latest` is ambiguous. */
-async function unclearLatest(repository: Repository, claim: OpenQuestion, site: KnownSite): Promise<RelightError> {
+async function ambiguousLatestError(
+  repository: Repository,
+  claim: OpenQuestion,
+  site: KnownSite,
+): Promise<RelightError> {
   const siteLatest = (await newestSnapshot(repository, site))?.id ?? "none";
   const claimantLatest = (await newestSnapshot(repository, claim.asker))?.id ?? "none";
   const { message, context } = undecided(claim, "restoring `latest` or a point in time");

@@ -32,10 +32,13 @@ export interface StartRequest extends Pick<Context, "signal"> {
 export type CopyFinder = (origin: { readonly account: string; readonly stream: string }) => string | undefined;
 
 /**
- * Looks for mirrors and sources in the last backups of all accounts, and among `live`, the streams of the account that is
- * restored into. An origin in another account or domain is known only by its name. Throws the store's errors.
+ * Looks for mirrors and sources in the last backups of all accounts, and among `liveConfigs`, the streams of the
+ * target account. An origin in another account or domain is known only by its name. Throws the store's errors.
  */
-export async function findCopies(repository: Repository, live: readonly StreamConfig[] = []): Promise<CopyFinder> {
+export async function findCopies(
+  repository: Repository,
+  liveConfigs: readonly StreamConfig[] = [],
+): Promise<CopyFinder> {
   const states = Array.from((await latestEntries(repository)).values(), (entry) => ({ entry }));
   const originCopyPairs = (config: StreamConfig, account?: string): (readonly [string, string])[] =>
     configuredOrigins(config).map(({ name, external }) => [
@@ -45,7 +48,10 @@ export async function findCopies(repository: Repository, live: readonly StreamCo
   const stored = await readRecords(repository, states, ({ config }, { entry }) =>
     originCopyPairs(config, entry.account),
   );
-  const copyByOrigin = new Map([...live.flatMap((config) => originCopyPairs(config)), ...[...stored.values()].flat()]);
+  const copyByOrigin = new Map([
+    ...liveConfigs.flatMap((config) => originCopyPairs(config)),
+    ...[...stored.values()].flat(),
+  ]);
   return (origin) => copyByOrigin.get(keyOf(origin)) ?? copyByOrigin.get(origin.stream);
 }
 
@@ -59,7 +65,7 @@ export async function chooseStarts(
   request: StartRequest,
 ): Promise<readonly StreamState[]> {
   const choose = async (backups: readonly StreamState[]): Promise<readonly StreamState[]> =>
-    (await withStart(repository, backups, request).catch(ignoreUnlessCancelled)) ?? backups;
+    (await trimOldestBackup(repository, backups, request).catch(ignoreUnlessCancelled)) ?? backups;
   const byStream = Map.groupBy(states, ({ entry }) => keyOf(entry));
   return (await Array.fromAsync(readAhead([...byStream.values()], 8, choose))).flat();
 }
@@ -106,19 +112,19 @@ function estimateTailBytes(
  * gap in a later one would look like messages that its consumers never received. Old backups that contribute nothing
  * to the tail are therefore dropped first.
  */
-async function withStart(
+async function trimOldestBackup(
   repository: Repository,
   [oldest, ...later]: readonly StreamState[],
   request: StartRequest,
 ): Promise<readonly StreamState[]> {
   if (!oldest) return [];
   const record = await repository.readRecord(oldest.entry.record);
-  const start = await startOf(repository, oldest, record, request);
+  const start = await findStartInBackup(repository, oldest, record, request);
   const [next] = later;
   if (next && start.firstSequence > 0) {
     const nextRecord = await repository.readRecord(next.entry.record);
     const isRedundant = isTailRestored(oldest, start) || containsTail(nextRecord, record, start);
-    if (isRedundant) return await withStart(repository, later, request);
+    if (isRedundant) return await trimOldestBackup(repository, later, request);
   }
   return [{ ...oldest, start }, ...later];
 }
@@ -134,7 +140,7 @@ const isTailRestored = ({ restoredParts = [] }: StreamState, start: StreamStart)
 const containsTail = (later: StreamRecord, earlier: StreamRecord, { firstSequence }: StreamStart): boolean =>
   !isOtherBranch(earlier, later) && earlier.live.above(firstSequence - 1).difference(later.live).count === 0;
 
-async function startOf(
+async function findStartInBackup(
   repository: Repository,
   state: StreamState,
   record: StreamRecord,
@@ -143,7 +149,7 @@ async function startOf(
   const fullRestore = wholeStart({ ...record, copy: copyOf(state.entry), isAlone }, choice);
   if (fullRestore) return fullRestore;
   const history = await openHistory(new RepositorySource(repository, state), signal);
-  const { sequences: live, description } = history;
+  const { sequences, description } = history;
   const needs = consumerNeeds(record);
   /**
    * The first sequence at or after `time`. Falls back to the start of its segment, which only restores more, if that
@@ -151,29 +157,40 @@ async function startOf(
    */
   const sequenceAt = async (time: bigint, upperBound = Number.POSITIVE_INFINITY): Promise<number> => {
     const segmentStart = (description.lastBefore?.(time) ?? 0) + 1;
-    if (isEstimate || segmentStart >= Math.min(upperBound, live.last + 1)) return segmentStart;
+    if (isEstimate || segmentStart >= Math.min(upperBound, sequences.last + 1)) return segmentStart;
     try {
-      return (await firstSince(history, time))?.sequence ?? live.last + 1;
+      return (await firstSince(history, time))?.sequence ?? sequences.last + 1;
     } catch (error) {
       if (isDamage(error)) return segmentStart;
       throw error;
     }
   };
-  const oldestNeeded = needs[0]?.sequence;
+  const oldestNeededSequence = needs[0]?.sequence;
   // A tail also covers the duplicate window, so that the server still recognises retried publishes.
-  const window = choice.tail ? await sequenceAt(windowStart(record, state), oldestNeeded) : undefined;
-  const since = choice.time === undefined ? undefined : await sequenceAt(choice.time);
+  const windowSequence = choice.tail
+    ? await sequenceAt(duplicateWindowStartNs(record, state), oldestNeededSequence)
+    : undefined;
+  const sequenceAtChosenTime = choice.time === undefined ? undefined : await sequenceAt(choice.time);
   // With both --first-seq and --after, a message has to match both.
-  const hasExplicitStart = choice.sequence !== undefined || since !== undefined;
-  const chosen = hasExplicitStart ? Math.max(choice.sequence ?? 1, since ?? 1) : undefined;
-  return decideStart({ needs, window, chosen, first: live.first, last: live.last });
+  const hasExplicitStart = choice.sequence !== undefined || sequenceAtChosenTime !== undefined;
+  const chosenSequence = hasExplicitStart ? Math.max(choice.sequence ?? 1, sequenceAtChosenTime ?? 1) : undefined;
+  return decideStart({
+    needs,
+    window: windowSequence,
+    chosen: chosenSequence,
+    first: sequences.first,
+    last: sequences.last,
+  });
 }
 
 /**
  * The start of the duplicate window. It is measured from the backup, by the server's clock, so that every shard and
  * every rerun gets the same result. Pure.
  */
-function windowStart({ config, takenAt, serverTime = takenAt }: StreamRecord, { entry, until }: StreamState): bigint {
+function duplicateWindowStartNs(
+  { config, takenAt, serverTime = takenAt }: StreamRecord,
+  { entry, until }: StreamState,
+): bigint {
   const clockSkewMs = Date.parse(serverTime) - Date.parse(takenAt);
   const endMs = until?.getTime() ?? Date.parse(entry.takenAt) + clockSkewMs;
   return BigInt(endMs) * 1_000_000n - BigInt(Math.round(Number(config.duplicate_window ?? 0)));

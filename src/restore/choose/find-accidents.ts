@@ -47,9 +47,17 @@ import { unreportedAccident } from "./unreported-accident.ts";
 
 const changesSequences = ({ kind }: FoundAccident): boolean => kind !== "purged";
 
+const precedesOpenLoss = (backup: StreamEntry, { since: restoresAfter }: Search): boolean =>
+  openLosses(backup, restoresAfter(backup)).includes(backup.takenAt);
+
+const withoutEarlierUndos = (search: Search): Search => ({
+  ...search,
+  since: (backup) => search.since(backup).map((restore) => ({ ...restore, undoes: [] })),
+});
+
 /** The search depth for unreported losses: deep for a stream that the operator has named, shallow in a listing. */
-const namedSearch: QueueSearch = { maxSnapshots: 300, isNamed: true };
-const bulkSearch: QueueSearch = { maxSnapshots: 50, isNamed: false };
+const deepSearch: QueueSearch = { maxSnapshots: 300, isNamed: true };
+const shallowSearch: QueueSearch = { maxSnapshots: 50, isNamed: false };
 
 /**
  * Finds the accidents in one account. An accident is a loss that a merge can undo, such as a purge, a deletion or a
@@ -63,8 +71,8 @@ const bulkSearch: QueueSearch = { maxSnapshots: 50, isNamed: false };
  */
 export class Accidents {
   readonly #search: Search;
-  readonly #unfinished: ReadonlyMap<string, MergeNote>;
-  readonly #repaired: ReadonlyMap<string, MergeNote>;
+  readonly #unfinishedMerges: ReadonlyMap<string, MergeNote>;
+  readonly #repairedMerges: ReadonlyMap<string, MergeNote>;
 
   private constructor(
     repository: Repository,
@@ -88,8 +96,8 @@ export class Accidents {
       log: new LossesInLog(repository),
       expectsPurges,
     };
-    this.#unfinished = unfinishedMerges(reports, restores);
-    this.#repaired = repairedMerges(reports, restores);
+    this.#unfinishedMerges = unfinishedMerges(reports, restores);
+    this.#repairedMerges = repairedMerges(reports, restores);
   }
 
   static async open(repository: Repository, session: Session): Promise<Accidents> {
@@ -108,27 +116,27 @@ export class Accidents {
     readonly unverifiedQueues: number;
   }> {
     const { api } = this.#search.session;
-    const [account, entries, { streams, missing }] = await Promise.all([
+    const [account, entries, { streams: liveStreams, missing: unresponsive }] = await Promise.all([
       accountName(api),
       exactEntries(this.#search.repository).then((exact) => withFollowed(this.#search.repository, exact)),
       api.streams(),
     ]);
-    const infos = new Map(streams.map((info) => [info.config.name, info]));
+    const infos = new Map(liveStreams.map((info) => [info.config.name, info]));
     const lastBackups = [...entries.values()].filter(
-      (entry) => entry.account === account && isSelected(entry.stream) && !missing.includes(entry.stream),
+      (entry) => entry.account === account && isSelected(entry.stream) && !unresponsive.includes(entry.stream),
     );
-    const followed = await followedBeforeLosses(this.#search.repository, lastBackups);
-    const inspect = (entry: StreamEntry) => this.#inspectForListing(entry, infos.get(entry.stream), followed);
+    const continuousBackups = await followedBeforeLosses(this.#search.repository, lastBackups);
+    const inspect = (entry: StreamEntry) => this.#inspectForListing(entry, infos.get(entry.stream), continuousBackups);
     const findings = await Array.fromAsync(readAhead(lastBackups, 8, inspect));
     const absent = lastBackups.filter(({ stream }) => !infos.has(stream));
     const accidents = await this.#withLoadFailures(
-      findings.flatMap(({ streams }) => streams),
+      findings.flatMap(({ ofStream }) => ofStream),
       absent,
     );
     return {
       streams: accidents,
-      consumers: findings.flatMap(({ consumers }) => consumers),
-      unchecked: missing.filter(isSelected),
+      consumers: findings.flatMap(({ ofConsumers }) => ofConsumers),
+      unchecked: unresponsive.filter(isSelected),
       unverifiedQueues: findings.filter(({ isUnverified }) => isUnverified).length,
     };
   }
@@ -157,11 +165,13 @@ export class Accidents {
     const losses = await this.#lossesAndLoadFailures(lastBackup, info);
     const loweredLimit = await limitAccident(this.#search, lastBackup, info);
     if (losses.length > 0) {
-      const purges = losses.some(changesSequences) ? [] : (await this.#checkQueue(lastBackup, info, bulkSearch)).purges;
+      const purges = losses.some(changesSequences)
+        ? []
+        : (await this.#checkQueue(lastBackup, info, shallowSearch)).purges;
       // Open losses come first: the command in an alarm must undo that loss, and not an intentional limit.
       return { accidents: withLoweredLimit([...losses, ...withoutReported(purges, losses)], loweredLimit) };
     }
-    const { purges, unproven } = await this.#checkQueue(lastBackup, info, namedSearch);
+    const { purges, unproven } = await this.#checkQueue(lastBackup, info, deepSearch);
     const minorLoss = purges.length > 0 ? undefined : await this.#lossWithoutAlarm(lastBackup, info);
     const accidents = [...purges, minorLoss, loweredLimit].filter((candidate) => candidate !== undefined);
     if (accidents.length === 0) return { accidents, unproven };
@@ -173,13 +183,11 @@ export class Accidents {
    * which discards what earlier restores have recovered.
    */
   async stillOpen(lastBackup: StreamEntry, { isRebuilt = false } = {}): Promise<readonly FoundAccident[]> {
-    const { since } = this.#search;
-    const search: Search = isRebuilt
-      ? { ...this.#search, since: (entry) => since(entry).map((restore) => ({ ...restore, undoes: [] })) }
-      : this.#search;
-    const isLastOpen = openLosses(lastBackup, search.since(lastBackup)).includes(lastBackup.takenAt);
+    const search = isRebuilt ? withoutEarlierUndos(this.#search) : this.#search;
     const kind = lastBackup.vanishedAt ? "vanished" : "messages-lost";
-    const latestLoss = isLastOpen ? [accident(kind, lastBackup, [{ entry: lastBackup }])] : [];
+    const latestLoss = precedesOpenLoss(lastBackup, search)
+      ? [accident(kind, lastBackup, [{ entry: lastBackup }])]
+      : [];
     const losses = [...latestLoss, ...(await reportedAccidents(search, lastBackup))];
     return losses.map((loss) => withRestoredParts(loss, search.restores));
   }
@@ -191,7 +199,7 @@ export class Accidents {
 
   /** Whether a restore has changed a stream after its last backup. */
   wasRestoredAfter(lastBackup: StreamEntry): boolean {
-    return this.#search.since(lastBackup).length > 0;
+    return this.#restoresSince(lastBackup).length > 0;
   }
 
   /**
@@ -202,30 +210,35 @@ export class Accidents {
     const lastBackup = state.entry;
     const losses = await this.stillOpen(lastBackup);
     const { config } = await this.#search.repository.readRecord(lastBackup.record);
-    const isQueue = removesAcknowledged(config) && !isOffline;
-    const info = isQueue ? await fetchLeaderInfo(this.#search.session, lastBackup.stream) : undefined;
-    const { purges, unproven } = await this.#checkQueue(lastBackup, info, bulkSearch);
-    const [purge, earlierPurge] = withoutReported(purges, losses);
-    const toUndo = purge ? [...losses.toReversed(), purge] : losses.toReversed();
-    const beforeLosses = toUndo.flatMap(({ states }) => states);
-
-    // The latest backup may itself precede a loss. It must appear only once.
-    const latestBeforeLoss = beforeLosses.find(({ entry }) => entry.takenAt === lastBackup.takenAt);
-    const isStillDeleted = lastBackup.vanishedAt !== null && !isUndone(this.#search.since(lastBackup), lastBackup);
-    const precedesLoss = latestBeforeLoss !== undefined || isStillDeleted;
-    const earlierStates = beforeLosses.filter((candidate) => candidate !== latestBeforeLoss);
-    const states = [
-      ...earlierStates.map((earlier) => ({ ...earlier, isBeforeLoss: true })),
-      ...(await lastStates(this.#search, lastBackup)).slice(0, -1),
-      { ...state, ...latestBeforeLoss, ...(precedesLoss && { isBeforeLoss: true }) },
-    ];
+    const needsLiveState = removesAcknowledged(config) && !isOffline;
+    const info = needsLiveState ? await fetchLeaderInfo(this.#search.session, lastBackup.stream) : undefined;
+    const { purges, unproven } = await this.#checkQueue(lastBackup, info, shallowSearch);
+    const [newestPurge, earlierPurge] = withoutReported(purges, losses);
+    const toUndo = newestPurge ? [...losses.toReversed(), newestPurge] : losses.toReversed();
+    const statesBeforeLosses = toUndo.flatMap(({ states }) => states);
+    const states = await this.#withLastBackup(statesBeforeLosses, state);
 
     // The report must mention a purge that this merge does not undo.
-    const possiblePurge = beforeLosses.length === 0 ? unproven : undefined;
-    const unclearBackup = (earlierPurge ?? possiblePurge)?.backup;
-    return states
-      .map((merged) => (unclearBackup ? { ...merged, unclear: { backup: unclearBackup } } : merged))
-      .sort((a, b) => Date.parse(a.entry.takenAt) - Date.parse(b.entry.takenAt));
+    const possiblePurge = statesBeforeLosses.length === 0 ? unproven : undefined;
+    const remainingPurge = earlierPurge ?? possiblePurge;
+    if (!remainingPurge?.backup) return states;
+    return states.map((toMerge) => ({ ...toMerge, unclear: { backup: remainingPurge.backup } }));
+  }
+
+  /** Oldest first. The last backup may itself precede a loss, and must then appear only once. */
+  async #withLastBackup(statesBeforeLosses: readonly StreamState[], lastState: StreamState): Promise<StreamState[]> {
+    const lastBackup = lastState.entry;
+    const duplicate = statesBeforeLosses.find(({ entry }) => entry.takenAt === lastBackup.takenAt);
+    const earlierStates = statesBeforeLosses.filter((state) => state !== duplicate);
+    const isStillDeleted = lastBackup.vanishedAt !== null && !isUndone(this.#restoresSince(lastBackup), lastBackup);
+    const precedesLoss = duplicate !== undefined || isStillDeleted;
+    // If a merge has followed the last backup, the messages that it restored are only in older backups.
+    const mergedSinceBackup = (await lastStates(this.#search, lastBackup)).slice(0, -1);
+    return [
+      ...earlierStates.map((state) => ({ ...state, isBeforeLoss: true })),
+      ...mergedSinceBackup,
+      { ...lastState, ...duplicate, ...(precedesLoss && { isBeforeLoss: true }) },
+    ].sort((a, b) => Date.parse(a.entry.takenAt) - Date.parse(b.entry.takenAt));
   }
 
   /**
@@ -233,7 +246,7 @@ export class Accidents {
    * its losses are still open.
    */
   async leftByRepair(lastBackup: StreamEntry): Promise<readonly StreamState[]> {
-    const note = this.#repaired.get(keyOf(lastBackup));
+    const note = this.#repairedMerges.get(keyOf(lastBackup));
     const remaining = note
       ? (await reportedAccidents(this.#search, lastBackup)).filter((loss) => isNoted(loss, note))
       : [];
@@ -242,7 +255,7 @@ export class Accidents {
 
   /** The streams for which {@link leftByRepair} may find something, as "ACCOUNT/STREAM". */
   get repaired(): ReadonlySet<string> {
-    return new Set(this.#repaired.keys());
+    return new Set(this.#repairedMerges.keys());
   }
 
   /**
@@ -281,19 +294,24 @@ export class Accidents {
       : { purges: [] };
   }
 
-  async #inspectForListing(lastBackup: StreamEntry, info: StreamInfo | undefined, followed: Followed) {
-    const losses = await this.#currentLosses(lastBackup, info, followed);
+  async #inspectForListing(lastBackup: StreamEntry, info: StreamInfo | undefined, continuousBackups: Followed) {
+    const losses = await this.#currentLosses(lastBackup, info, continuousBackups);
     const seemsIntact = info !== undefined && losses.length === 0;
-    const queue = seemsIntact ? await this.#checkQueue(lastBackup, info, bulkSearch) : undefined;
+    const queue = seemsIntact ? await this.#checkQueue(lastBackup, info, shallowSearch) : undefined;
     const loweredLimit = await limitAccident(this.#search, lastBackup, info, { isListed: true });
-    // If the sequences were reset, the undo of the stream repositions its consumers too.
+    const ofConsumers = await this.#consumerAccidents(lastBackup, info, losses);
+    const restart = seemsIntact ? await restartAccident(this.#search, lastBackup) : undefined;
+    const hiddenLosses = [...(queue?.purges ?? []), ...(restart ? [restart] : [])];
+    const ofStream = withLoweredLimit(seemsIntact ? hiddenLosses : losses, loweredLimit);
+    const isUnverified = ofStream.length === 0 && queue?.unproven !== undefined;
+    return { ofStream, ofConsumers, isUnverified };
+  }
+
+  /** Empty if the stream is missing or its sequences were reset, because its undo repositions the consumers too. */
+  async #consumerAccidents(lastBackup: StreamEntry, info: StreamInfo | undefined, losses: readonly FoundAccident[]) {
     const keepsSequences = info !== undefined && !losses.some(changesSequences);
     const lostPositions = keepsSequences ? await formerPositions(this.#search, lastBackup, info, keepsSequences) : [];
-    const restart = seemsIntact ? await restartAccident(this.#search, lastBackup) : undefined;
-    const accidents = queue ? queue.purges : losses;
-    const streams = withLoweredLimit(restart ? [...accidents, restart] : accidents, loweredLimit);
-    const isUnverified = streams.length === 0 && queue?.unproven !== undefined;
-    return { streams, consumers: consumerAccidents(lastBackup, lostPositions), isUnverified };
+    return consumerAccidents(lastBackup, lostPositions);
   }
 
   async #lossWithoutAlarm(lastBackup: StreamEntry, info: StreamInfo | undefined): Promise<FoundAccident | undefined> {
@@ -301,7 +319,7 @@ export class Accidents {
     return (
       (await restartAccident(this.#search, lastBackup)) ??
       (await accidentSinceBackup(this.#search, lastBackup, info, includeSmallLosses)) ??
-      (await unreportedAccident(this.#search, lastBackup, namedSearch.maxSnapshots))
+      (await unreportedAccident(this.#search, lastBackup, deepSearch.maxSnapshots))
     );
   }
 
@@ -316,28 +334,35 @@ export class Accidents {
   async #currentLosses(
     lastBackup: StreamEntry,
     info: StreamInfo | undefined,
-    followed?: Followed,
+    continuousBackups?: Followed,
   ): Promise<FoundAccident[]> {
-    const unfinishedMerge = this.#unfinished.get(keyOf(lastBackup));
+    const unfinishedMerge = this.#unfinishedMerges.get(keyOf(lastBackup));
     if (unfinishedMerge && !(await isMergeRepaired(this.#search.repository, unfinishedMerge, info)))
       return [accident("unfinished", lastBackup, unfinishedMerge.backups.map(stateOfNote))];
 
-    // A partial restore may have omitted too few messages for the counters to show it.
-    const isPartlyRestored =
-      info && openLosses(lastBackup, this.#search.since(lastBackup)).includes(lastBackup.takenAt);
-    const includeSmallLosses = false;
-    let latest = await accidentSinceBackup(this.#search, lastBackup, info, includeSmallLosses);
-    if (!latest && isPartlyRestored) latest = accident("messages-lost", lastBackup, [{ entry: lastBackup }]);
-
+    const latest = await this.#lossSinceBackup(lastBackup, info);
     // A mass deletion that has continued since a backup reported it is still one accident.
     const isPartOfLatest = (loss: FoundAccident): boolean =>
       Boolean(latest?.deleted && loss.deleted && isSameStart(loss, latest));
-    const reported = (await reportedAccidents(this.#search, lastBackup, followed)).filter(
+    const reported = (await reportedAccidents(this.#search, lastBackup, continuousBackups)).filter(
       (loss) => !isPartOfLatest(loss),
     );
     const losses = latest ? [latest, ...reported] : reported;
     const annotated = info ? losses.map((loss) => withRestoredParts(loss, this.#search.restores)) : losses;
-    return combineInterrupted(annotated, [unfinishedMerge, this.#repaired.get(keyOf(lastBackup))]);
+    return combineInterrupted(annotated, [unfinishedMerge, this.#repairedMerges.get(keyOf(lastBackup))]);
+  }
+
+  async #lossSinceBackup(lastBackup: StreamEntry, info: StreamInfo | undefined): Promise<FoundAccident | undefined> {
+    const includeSmallLosses = false;
+    const shownByCounters = await accidentSinceBackup(this.#search, lastBackup, info, includeSmallLosses);
+    if (shownByCounters) return shownByCounters;
+    // A partial restore may have omitted too few messages for the counters to show it.
+    const isPartlyRestored = info && precedesOpenLoss(lastBackup, this.#search);
+    return isPartlyRestored ? accident("messages-lost", lastBackup, [{ entry: lastBackup }]) : undefined;
+  }
+
+  #restoresSince(backup: StreamEntry) {
+    return this.#search.since(backup);
   }
 }
 

@@ -133,7 +133,7 @@ class Restores implements Work {
         awaySince: interruptedSwap?.restore.since,
         priority: (options.priority?.(source) ?? 0) + quotaPriority,
         weight: restoreWeight(prepared, choices.parallel),
-        run: () => this.#restore(prepared),
+        run: () => this.#runTask(prepared),
       };
     });
   }
@@ -175,29 +175,40 @@ class Restores implements Work {
    * everything from the new origin again, and its limits would then delete messages that only it has.
    */
   async #deleteCopiesFirst(ordered: readonly PreparedRestore[]): Promise<void> {
-    const { context } = this.#job;
-    const replaced = new Map(ordered.map((prepared) => [prepared.plan.stream, prepared]));
-    // A stream whose backup fails verification is not touched. Its own task reports the error.
-    const willReplace = async (prepared: PreparedRestore | undefined): Promise<boolean> =>
-      prepared !== undefined && (await this.#verify(prepared).catch(() => undefined))?.plan.action === "replace";
-    for (const [stream, copy] of [...replaced].reverse()) {
-      const live = targetStreams(this.#input.target).byName.get(stream)?.config;
-      const origins = live ? originNames(withoutAside(live)) : [];
-      let hasReplacedOrigin = false;
-      for (const name of origins) hasReplacedOrigin ||= await willReplace(replaced.get(name));
-      if (!hasReplacedOrigin || context.signal?.aborted || !(await willReplace(copy))) continue;
-      const deletion = Replacement.prepare(context, this.#shared, await this.#verify(copy)).then(
-        async (replacement) => {
-          await replacement.takeAway();
-          return replacement;
-        },
-      );
+    const replacements = new Map(ordered.map((prepared) => [prepared.plan.stream, prepared]));
+    for (const copy of [...replacements.values()].reverse()) {
+      if (!(await this.#hasReplacedOrigin(copy.plan.stream, replacements))) continue;
+      if (this.#job.context.signal?.aborted || !(await this.#willReplace(copy))) continue;
+      const deletion = this.#saveAndDelete(await this.#verify(copy));
       this.#deletedCopies.set(copy.source, deletion);
+      // The copy's own task reports a failure.
       await deletion.catch(() => {});
     }
   }
 
-  async #restore(prepared: PreparedRestore): Promise<StreamRestoreResult | undefined> {
+  async #hasReplacedOrigin(stream: string, replacements: ReadonlyMap<string, PreparedRestore>): Promise<boolean> {
+    const liveConfig = targetStreams(this.#input.target).byName.get(stream)?.config;
+    if (!liveConfig) return false;
+    for (const name of originNames(withoutAside(liveConfig))) {
+      const origin = replacements.get(name);
+      if (origin && (await this.#willReplace(origin))) return true;
+    }
+    return false;
+  }
+
+  /** A stream whose backup fails verification is not touched. Its own task reports the error. */
+  async #willReplace(prepared: PreparedRestore): Promise<boolean> {
+    const verified = await this.#verify(prepared).catch(() => undefined);
+    return verified?.plan.action === "replace";
+  }
+
+  async #saveAndDelete(verified: PreparedRestore): Promise<Replacement> {
+    const replacement = await Replacement.prepare(this.#job.context, this.#shared, verified);
+    await replacement.takeAway();
+    return replacement;
+  }
+
+  async #runTask(prepared: PreparedRestore): Promise<StreamRestoreResult | undefined> {
     const { context } = this.#job;
     const { source } = prepared;
     let result: StreamRestoreResult;
@@ -207,7 +218,7 @@ class Restores implements Work {
         if (this.#hasReportedCancellation) return undefined;
         throw new RelightError("CANCELLED", "the restore was cancelled");
       }
-      result = await this.#execute(this.#needsVerification(prepared) ? await this.#verify(prepared) : prepared);
+      result = await this.#executePlan(this.#needsVerification(prepared) ? await this.#verify(prepared) : prepared);
     } catch (thrown) {
       const error = toRestoreError(thrown, context.signal);
       const { plan } = this.#verified.get(source) ?? prepared;
@@ -237,20 +248,29 @@ class Restores implements Work {
     return verified;
   }
 
-  async #execute(prepared: PreparedRestore): Promise<StreamRestoreResult> {
-    const { context, journal, choices } = this.#job;
-    const { plan, source, content } = prepared;
+  async #executePlan(prepared: PreparedRestore): Promise<StreamRestoreResult> {
+    const { context, choices } = this.#job;
+    const { plan, content } = prepared;
     const { stream } = plan;
-    const { origins } = this.#shared;
     context.onEvent?.({ kind: "planned", plan });
-    if (plan.action === "skip") {
-      const isEarlier = journal?.finished.has(source.stream) ?? false;
-      const outcome = isEarlier ? { returned: plan.expected.messages, done: {} } : { returned: 0 };
-      await this.#job.conclude({ plan, sources: [source], ...outcome });
-      return { stream, status: "skipped", plan, isEarlier };
-    }
+    if (plan.action === "skip") return await this.#skip(prepared);
     if (plan.action === "refuse") return { stream, status: "refused", plan, error: refusal(prepared) };
     if (choices.dryRun) return { stream, status: "planned", plan, isVerified: content.basis === "verified" };
+    return await this.#createOrReplace(prepared);
+  }
+
+  async #skip({ plan, source }: PreparedRestore): Promise<StreamRestoreResult> {
+    // A stream that the interrupted run has finished is reported as restored in full.
+    const wasRestoredEarlier = this.#job.journal?.finished.has(source.stream) ?? false;
+    const outcome = wasRestoredEarlier ? { returned: plan.expected.messages, done: {} } : { returned: 0 };
+    await this.#job.conclude({ plan, sources: [source], ...outcome });
+    return { stream: plan.stream, status: "skipped", plan, isEarlier: wasRestoredEarlier };
+  }
+
+  async #createOrReplace(prepared: PreparedRestore): Promise<StreamRestoreResult> {
+    const { journal } = this.#job;
+    const { origins } = this.#shared;
+    const { plan, source } = prepared;
     // Verification can change the last sequence from which copies resume, so it is updated before and after.
     origins.willRestore({ plan });
     await journal?.starts(prepared);
@@ -260,15 +280,11 @@ class Restores implements Work {
       await journal?.finishes(prepared, done.info);
       const restored = restoredStream(prepared, done);
       await this.#job.conclude({ plan: done.plan, sources: [source], returned: restored.returned, done }, restored);
-      return { stream, status: "restored", plan: done.plan, done };
+      return { stream: plan.stream, status: "restored", plan: done.plan, done };
     } catch (error) {
-      if (error instanceof PlanChanged) return await this.#execute(error.verified);
-      if (plan.action !== "create" || !isOutOfRoom(error)) throw error;
-      // The server may have space for `max_bytes`, but not for the archive too. Retry once with a smaller reservation.
-      const target = asTight(prepared.target, plan.config);
-      const cannotShrink = target === prepared.target || prepared.target.tight?.has(stream);
-      if (cannotShrink) throw error;
-      return await this.#execute(withContent({ ...prepared, target }, content));
+      const replanned = planRetry(prepared, error);
+      if (!replanned) throw error;
+      return await this.#executePlan(replanned);
     }
   }
 
@@ -285,6 +301,17 @@ class Restores implements Work {
 }
 
 const isOutOfRoom = hasErrCode(ApiErrorCode.storageExceeded, ApiErrorCode.insufficientResources);
+
+/** Undefined if no other plan can avoid the error. */
+function planRetry(prepared: PreparedRestore, error: unknown): PreparedRestore | undefined {
+  if (error instanceof PlanChanged) return error.verified;
+  const { plan, target, content } = prepared;
+  if (plan.action !== "create" || !isOutOfRoom(error)) return undefined;
+  // The server may have space for `max_bytes`, but not for the archive too. Retry once with a smaller reservation.
+  const withSmallerReservation = asTight(target, plan.config);
+  const cannotShrink = withSmallerReservation === target || target.tight?.has(plan.stream);
+  return cannotShrink ? undefined : withContent({ ...prepared, target: withSmallerReservation }, content);
+}
 
 /** Safety backups go to a directory, unless the user asked for a snapshot or no directory is writable. */
 function replaceSafety({ session, place, context, options, choices }: RestoreJob): SafetyBackups {

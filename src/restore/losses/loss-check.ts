@@ -12,23 +12,39 @@ import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import { findLosses, type KnownBackups, type Loss } from "./find-losses.ts";
 import { type LeftHistory, leftHistory, lossOfHistory } from "./left-history.ts";
-import { LossComparer } from "./loss-comparer.ts";
+import { type ComparedLoss, LossComparer } from "./loss-comparer.ts";
 import { type Missing, reportLosses, type StreamFacts } from "./report-losses.ts";
 
 /** How the restored stream relates to the backups in the repository. */
 interface RestoreOrigin {
-  /** The newest source of the restore. */
-  readonly source: BackupSource;
-  /** The same source, unless it is a directory. */
-  readonly backup: RepositorySource | undefined;
-  /** The same source, if it is also from this site and account. */
-  readonly localBackup: RepositorySource | undefined;
+  readonly newestSource: BackupSource;
+  /** `newestSource`, unless it is a directory. */
+  readonly repositoryBackup: RepositorySource | undefined;
+  /** It is a repository backup of this site and account. */
+  readonly isLocal: boolean;
   readonly isFromOtherAccount: boolean;
+}
+
+/** What a restored stream still lacks. */
+interface Comparison {
+  readonly streamBeforeRestore: StreamInfo | undefined;
+  /** False if the repository cannot be read, so that `priorLosses` may be incomplete. */
+  readonly isChecked: boolean;
+  /** The losses that were open before the restore, each with what is still missing. */
+  readonly priorLosses: readonly ComparedLoss[];
+  /** What a partial restore has omitted from its own backup, unless one of `priorLosses` counts that. */
+  readonly omitted: Missing | undefined;
+  /** Set if only the tail was restored. */
+  readonly tail: LeftHistory["tail"] | undefined;
+  /** The history that a tail restore has omitted is recorded as a new loss. */
+  readonly isHistoryNewLoss: boolean;
+  /** The stored form of the prior losses and the new one. */
+  readonly records: readonly ComparedBackup[];
 }
 
 /**
  * Runs after each stream of a job, and works out which of the stream's losses are resolved. The result is a report for
- * the operator, and a `ComparedBackup` for each loss, which goes into the record of the restore.
+ * the operator, and a `ComparedBackup` for each loss, which is the record that the repository stores.
  *
  * A record with `missing: 0` closes its loss, and retention may then delete the backup. So a failure here must never
  * look like "nothing is missing".
@@ -47,113 +63,137 @@ export class LossCheck implements LossReview {
     this.#startedAt = currentDate(job.context).toISOString();
   }
 
-  /**
-   * `isRecorded`: the result is stored in the repository. `ended.done` is set if the stream was created or replaced.
-   */
+  /** `isRecorded`: the caller will store the records in the repository. */
   async of(ended: EndedStream, isRecorded: boolean): Promise<ReviewedStream> {
-    const { plan, sources } = ended;
     const origin = this.#findOrigin(ended);
     if (!origin) return { report: undefined, compared: [] };
+    const comparison = await this.#compare(ended, origin);
+    const report = await this.#buildReport(ended, origin, comparison, isRecorded);
 
-    const before = this.#streamBeforeRestore(ended);
-    const openLosses = await this.#findOpenLosses(ended, origin, before);
-    // The older messages that a tail restore has left in the backup, if any.
+    // The undo of a consumer restores no messages, so it reports only if it has come across a loss.
+    const isConsumerUndo = ended.plan.merge?.moved?.isAlone === true;
+    const isWorthReporting = !isConsumerUndo || report.onlyInBackup.length > 0;
+    return { report: isWorthReporting ? report : undefined, compared: this.#withLossTime(comparison.records, report) };
+  }
+
+  async #compare(ended: EndedStream, origin: RestoreOrigin): Promise<Comparison> {
+    const streamBeforeRestore = this.#streamBeforeRestore(ended);
+    const searchResult = await this.#findPriorLosses(ended, origin, streamBeforeRestore);
     const history = await leftHistory(this.#job, ended);
     const comparer = new LossComparer(this.#job, ended, history);
-    const losses = await comparer.compareAll(openLosses ?? [], before);
-    const leftInSource = await comparer.countLeftInSource(losses);
-    const historyLoss = await this.#openHistoryLoss(origin, history, leftInSource);
-    const unreadable = await countUnreadable(sources);
+    const priorLosses = await comparer.compareAll(searchResult ?? [], streamBeforeRestore);
+    const records = priorLosses.flatMap((loss) => comparer.toRecord(loss) ?? []);
 
-    const report = reportLosses({
+    const omitted = await comparer.countOmitted(priorLosses);
+    const historyRecord = await this.#buildHistoryRecord(origin, history, omitted);
+    if (historyRecord) records.push(historyRecord);
+    return {
+      streamBeforeRestore,
+      isChecked: searchResult !== undefined && this.#backups.kind !== "unreadable",
+      priorLosses,
+      omitted,
+      tail: history?.tail,
+      isHistoryNewLoss: historyRecord !== undefined,
+      records,
+    };
+  }
+
+  async #buildReport(
+    ended: EndedStream,
+    origin: RestoreOrigin,
+    comparison: Comparison,
+    isRecorded: boolean,
+  ): Promise<LossReport> {
+    const { plan, sources, returned: restoredCount } = ended;
+    const unreadable = await countUnreadable(sources);
+    return reportLosses({
       ...ended,
       // A merge counts its messages when it plans, before it finds that some are damaged.
-      returned: plan.merge ? Math.max(0, ended.returned - unreadable) : ended.returned,
-      before,
-      losses,
+      returned: plan.merge ? Math.max(0, restoredCount - unreadable) : restoredCount,
+      before: comparison.streamBeforeRestore,
+      losses: comparison.priorLosses,
       isRecorded,
-      leftInSource,
-      tail: history?.tail,
-      isHistoryOpen: isRecorded && origin.localBackup !== undefined && historyLoss !== undefined,
-      isChecked: openLosses !== undefined && this.#backups.kind !== "unreadable",
+      leftInSource: comparison.omitted,
+      tail: comparison.tail,
+      isHistoryOpen: isRecorded && origin.isLocal && comparison.isHistoryNewLoss,
+      isChecked: comparison.isChecked,
       startedAt: this.#startedAt,
       endedAt: currentDate(this.#job.context).toISOString(),
       unreadable,
       source: await this.#describeSource(origin, sources),
       typedName: this.#nameInCommands(plan.stream, origin),
     });
-    const records = losses.flatMap((loss) => comparer.toRecord(loss) ?? []);
-    if (historyLoss) records.push(historyLoss);
-    // The undo of a consumer restores no messages, so it reports only if it has come across a loss.
-    const isConsumerUndo = plan.merge?.moved?.isAlone === true;
-    const isWorthReporting = !isConsumerUndo || report.onlyInBackup.length > 0;
-    return { report: isWorthReporting ? report : undefined, compared: this.#withLossTime(records, report) };
   }
 
   /** Undefined for a restore under another name, which resolves no loss. */
   #findOrigin({ plan, sources }: EndedStream): RestoreOrigin | undefined {
-    const source = sources.at(-1);
-    if (!source || this.#job.choices.as !== undefined) return undefined;
-    if (source.stream && source.stream !== plan.stream) return undefined;
-    const backup = source instanceof RepositorySource ? source : undefined;
+    const newestSource = sources.at(-1);
+    if (!newestSource || this.#job.choices.as !== undefined) return undefined;
+    if (newestSource.stream && newestSource.stream !== plan.stream) return undefined;
+    const repositoryBackup = newestSource instanceof RepositorySource ? newestSource : undefined;
     const isFromOtherAccount =
-      backup !== undefined && this.#backups.kind === "read" && backup.state.entry.account !== this.#backups.account;
-    const isLocal = this.#job.log.ownRepository !== undefined && !isFromOtherAccount;
-    return { source, backup, localBackup: isLocal ? backup : undefined, isFromOtherAccount };
+      repositoryBackup !== undefined &&
+      this.#backups.kind === "read" &&
+      repositoryBackup.state.entry.account !== this.#backups.account;
+    const isLocal = repositoryBackup !== undefined && this.#job.log.ownRepository !== undefined && !isFromOtherAccount;
+    return { newestSource, repositoryBackup, isLocal, isFromOtherAccount };
   }
 
   #streamBeforeRestore({ plan, done }: EndedStream): StreamInfo | undefined {
-    const wasMissing = done !== undefined && plan.action !== "replace";
+    const wasCreatedOrReplaced = done !== undefined;
+    const wasMissing = wasCreatedOrReplaced && plan.action !== "replace";
     return wasMissing ? undefined : targetStreams(this.#target).byName.get(plan.stream);
   }
 
   /** Undefined if the repository cannot be read. */
-  async #findOpenLosses(
+  async #findPriorLosses(
     { plan, done }: EndedStream,
-    { localBackup, isFromOtherAccount }: RestoreOrigin,
+    { repositoryBackup, isLocal, isFromOtherAccount }: RestoreOrigin,
     before: StreamInfo | undefined,
   ): Promise<readonly Loss[] | undefined> {
     if (isFromOtherAccount) return [];
+    const localBackup = isLocal ? repositoryBackup : undefined;
     const search = { stream: plan.stream, localBackup, before, isRebuilt: done !== undefined };
     return await findLosses(this.#backups, search).catch(ignoring());
   }
 
-  /** The older messages that a tail restore leaves in the backup become an open loss of their own. */
-  async #openHistoryLoss(
-    { backup }: RestoreOrigin,
+  async #buildHistoryRecord(
+    { repositoryBackup }: RestoreOrigin,
     history: LeftHistory | undefined,
     missing: Missing | undefined,
   ): Promise<ComparedBackup | undefined> {
-    if (!history || !backup) return undefined;
-    return await lossOfHistory(this.#job, backup, { ...history, missing }).catch(ignoring());
+    if (!history || !repositoryBackup) return undefined;
+    return await lossOfHistory(this.#job, repositoryBackup, { ...history, missing }).catch(ignoring());
   }
 
   /** After a partial restore the stream no longer shows when the loss happened, so the record has to. */
-  #withLossTime(records: readonly ComparedBackup[], { inNoBackup }: LossReport): ComparedBackup[] {
-    const lostBy = inNoBackup.length === 1 ? inNoBackup[0]?.until : this.#startedAt;
+  #withLossTime(records: readonly ComparedBackup[], { inNoBackup: gaps }: LossReport): ComparedBackup[] {
+    // A gap is a period that no backup covers, and ends when its loss had happened at the latest. Several gaps cannot be
+    // matched to the records, so the start of the restore serves as an upper bound for all of them.
+    const lostBy = gaps.length === 1 ? gaps[0]?.until : this.#startedAt;
     return records.map((record) => (record.isPart ? { ...record, lostBy } : record));
   }
 
   async #describeSource(
-    { source, backup, localBackup }: RestoreOrigin,
+    { newestSource, repositoryBackup, isLocal }: RestoreOrigin,
     [oldest]: readonly BackupSource[],
   ): Promise<StreamFacts["source"]> {
-    const directory = backup ? undefined : await source.describe().catch(ignoring());
+    const directory = repositoryBackup ? undefined : await newestSource.describe().catch(ignoring());
     return {
-      location: source.location,
-      state: backup?.state,
+      location: newestSource.location,
+      state: repositoryBackup?.state,
       oldest: oldest instanceof RepositorySource ? oldest.state.entry.takenAt : undefined,
       lastTime: directory?.facts.lastTime ?? null,
-      canUndo: localBackup !== undefined,
-      sites: backup && crossSiteNames(backup.repository),
-      isAlone: !backup && this.#backups.kind !== "read",
+      canUndo: isLocal,
+      sites: repositoryBackup && crossSiteNames(repositoryBackup.repository),
+      isAlone: !repositoryBackup && this.#backups.kind !== "read",
     };
   }
 
   /** Credentials for a whole site reach every account, so a suggested command has to name the account. */
-  #nameInCommands(stream: string, { backup }: RestoreOrigin): string {
+  #nameInCommands(stream: string, { repositoryBackup }: RestoreOrigin): string {
     const hasSiteCredentials = this.#job.session.api.account !== undefined;
-    return backup && hasSiteCredentials ? `${backup.state.entry.account}/${stream}` : stream;
+    return repositoryBackup && hasSiteCredentials ? `${repositoryBackup.state.entry.account}/${stream}` : stream;
   }
 }
 

@@ -23,39 +23,29 @@ type LossToCompare = Loss & { readonly isRead: boolean };
 /**
  * Decides for each loss of one restored stream whether its messages are restored, were given up by the operator's choice
  * of an earlier point in time, or have to be counted on the server.
- *
- * A "cut" is the filter of a restore, by subject, sequence or time. A "tail" restore leaves out the oldest messages of a
- * backup, which are its "history". A loss is identified by `backup`, the time of the last backup before it. `done` is
- * set if the stream was created or replaced, `plan.merge` for a merge, and `plan.keys` for writes to a live bucket.
  */
 export class LossComparer {
   readonly #job: RestoreJob;
   readonly #ended: EndedStream;
-  readonly #history: LeftHistory | undefined;
-  readonly #cut: MessageSelection | undefined;
+  /** Set if only the tail of the backup was restored. */
+  readonly #omittedHistory: LeftHistory | undefined;
+  /** Limits the restore by subject, sequence or time. */
+  readonly #filter: MessageSelection | undefined;
 
   constructor(job: RestoreJob, ended: EndedStream, history: LeftHistory | undefined) {
     this.#job = job;
     this.#ended = ended;
-    this.#history = history;
-    this.#cut = job.choices.cut?.select;
+    this.#omittedHistory = history;
+    this.#filter = job.choices.cut?.select;
   }
 
-  /** `before`: the stream before the restore, if it existed. */
-  async compareAll(openLosses: readonly Loss[], before: StreamInfo | undefined): Promise<ComparedLoss[]> {
-    const { plan, sources, done } = this.#ended;
+  async compareAll(openLosses: readonly Loss[], streamBeforeRestore: StreamInfo | undefined): Promise<ComparedLoss[]> {
     const losses = openLosses.map((loss) => ({ ...loss, isRead: this.#hasReadBackupOf(loss) }));
-    const wasSkipped = plan.action === "skip" && !done;
-    const givenUp = givenUpByTime({
-      losses,
-      chosenAt: wasSkipped ? undefined : findChosenTime(sources),
-      // The whole stream returns to the chosen time, unlike in a merge, which only adds what the stream had then.
-      goesBack: !before || done !== undefined || Boolean(plan.keys?.to),
-    });
-    const cutHasEnd = this.#cut?.before !== undefined || this.#cut?.lastSequence !== undefined;
+    const givenUpBackupTimes = this.#findGivenUpBackupTimes(losses, streamBeforeRestore);
+    const filterHasEnd = this.#filter?.before !== undefined || this.#filter?.lastSequence !== undefined;
     const isPart = this.#isPartialRestore();
     return await Array.fromAsync(losses, async (loss) => {
-      const isAfterChosenEnd = givenUp.includes(loss.backup) || (loss.isRead && cutHasEnd);
+      const isAfterChosenEnd = givenUpBackupTimes.includes(loss.backup) || (loss.isRead && filterHasEnd);
       const verdict = classifyLoss({ isRead: loss.isRead, isAfterChosenEnd, isPart });
       if (verdict !== "compare") return { ...loss, verdict };
       return {
@@ -66,28 +56,51 @@ export class LossComparer {
     });
   }
 
-  /** What a partial restore has left in its own source. Undefined if one of the losses accounts for that already. */
-  async countLeftInSource(losses: readonly ComparedLoss[]): Promise<Missing | undefined> {
+  /** The losses that a chosen point in time gives up, each identified by the time of the last backup before it. */
+  #findGivenUpBackupTimes(
+    losses: readonly LossToCompare[],
+    streamBeforeRestore: StreamInfo | undefined,
+  ): readonly string[] {
+    const { plan, sources, done } = this.#ended;
+    const wasCreatedOrReplaced = done !== undefined;
+    const wasSkipped = plan.action === "skip" && !wasCreatedOrReplaced;
+    if (wasSkipped) return [];
+    const isBucketReverted = Boolean(plan.keys?.to);
+    // Any other merge only adds what the stream had at the chosen time.
+    const revertsWholeStream = !streamBeforeRestore || wasCreatedOrReplaced || isBucketReverted;
+    return givenUpByTime({ losses, chosenAt: findChosenTime(sources), goesBack: revertsWholeStream });
+  }
+
+  /** What a partial restore has omitted from its own backup. Undefined if one of the losses accounts for that already. */
+  async countOmitted(losses: readonly ComparedLoss[]): Promise<Missing | undefined> {
     const isCountedByLoss = losses.some(({ isRead, isOfTail }) => isRead || isOfTail);
     if (!this.#isPartialRestore() || isCountedByLoss) return undefined;
-    return this.#history?.missing ?? (await this.#count(withHistory(this.#ended.sources), { isRead: true }));
+    return this.#omittedHistory?.missing ?? (await this.#count(withHistory(this.#ended.sources), { isRead: true }));
   }
 
   /** Undefined for a backup that was restored in full, because the record of the restore lists that anyway. */
-  toRecord({ backup, states, verdict, missing, isRead, isOfTail }: ComparedLoss): ComparedBackup | undefined {
+  toRecord({
+    backup: lastBackupTime,
+    states,
+    verdict,
+    missing,
+    isRead,
+    isOfTail,
+  }: ComparedLoss): ComparedBackup | undefined {
     if (verdict === "back" && !this.#job.choices.cut) return undefined;
     // A record names backups by their times. A state from a continuous backup also names its base backup.
     const times = states.flatMap(({ entry }) => [entry.record.followed?.since ?? [], entry.takenAt].flat());
-    const backups = [...new Set(times.filter((time) => time <= backup))];
-    if (!missing || missing.count === 0) return { backups, missing: 0 };
+    const backupTimes = [...new Set(times.filter((time) => time <= lastBackupTime))];
+    if (!missing || missing.count === 0) return { backups: backupTimes, missing: 0 };
 
-    const tailStart = startOf(this.#ended.sources);
-    const restored = tailStart > 0 ? { ...this.#cut, firstSequence: tailStart } : this.#cut;
-    const tail = this.#history?.tail;
+    const tailFirstSequence = startOf(this.#ended.sources);
+    const restoredSelection =
+      tailFirstSequence > 0 ? { ...this.#filter, firstSequence: tailFirstSequence } : this.#filter;
+    const tail = this.#omittedHistory?.tail;
     return {
-      backups,
+      backups: backupTimes,
       missing: missing.count,
-      ...(isRead && { isPart: true, part: restored && toRestoredPart(restored) }),
+      ...(isRead && { isPart: true, part: restoredSelection && toRestoredPart(restoredSelection) }),
       ...(isOfTail && tail && { isPart: true, tail }),
     };
   }
@@ -99,13 +112,17 @@ export class LossComparer {
   ): Promise<Pick<ComparedLoss, "missing" | "isOfTail">> {
     const { sources } = this.#ended;
     const { isRead, earlierTail } = loss;
-    // That is the case for a tail of the loss's own backup, and also for a tail of an earlier point in time.
-    const isOfTail = startOf(sources) > 0 && (isAfterChosenEnd || coversBackupOf(loss, sources[0] as BackupSource));
-    if (isOfTail && this.#history?.missing?.count) return { missing: this.#history.missing, isOfTail };
+    const isTailRestore = startOf(sources) > 0;
+    // The tail may be from the loss's own backup, or from an earlier point in time.
+    const isOfTail = isTailRestore && (isAfterChosenEnd || coversBackupOf(loss, sources[0] as BackupSource));
+    const missingHistory = this.#omittedHistory?.missing;
+    if (isOfTail && missingHistory?.count) return { missing: missingHistory, isOfTail };
 
-    let select = isAfterChosenEnd ? this.#upToChosenEnd() : undefined;
-    // A tail that was restored earlier is in a later backup, whose own loss counts it. Only the history counts here.
-    if (earlierTail && !isRead && !isOnlyLoss) select = { lastSequence: earlierTail.firstSequence - 1 };
+    // A tail that an earlier run restored is in a later backup, whose own loss counts it.
+    const countsOnlyHistory = earlierTail && !isRead && !isOnlyLoss;
+    let select: MessageSelection | undefined;
+    if (countsOnlyHistory) select = { lastSequence: earlierTail.firstSequence - 1 };
+    else if (isAfterChosenEnd) select = this.#upToChosenEnd();
     const backups = repositorySources(loss.repository, loss.states);
     const missing = await this.#count(backups, { isRead, select });
     await Promise.all(backups.map((backup) => backup.close()));
@@ -129,7 +146,7 @@ export class LossComparer {
     if (!removesAcknowledged(config) && merge?.way !== "append") return [];
     // Only a merge keeps what earlier restores have written.
     const earlierParts = merge ? repositoryStates(backups).flatMap(({ restoredParts = [] }) => restoredParts) : [];
-    return isRead && this.#cut ? [...earlierParts, toRestoredPart(this.#cut)] : earlierParts;
+    return isRead && this.#filter ? [...earlierParts, toRestoredPart(this.#filter)] : earlierParts;
   }
 
   #upToChosenEnd(): MessageSelection {
@@ -137,7 +154,7 @@ export class LossComparer {
     // A time that was chosen for some keys gives up nothing of the other keys.
     const chosenAt = plan.keys ? undefined : findChosenTime(sources);
     const chosenNs = chosenAt === undefined ? undefined : nanosecondsOf(new Date(chosenAt));
-    return { before: this.#cut?.before ?? chosenNs, lastSequence: this.#cut?.lastSequence };
+    return { before: this.#filter?.before ?? chosenNs, lastSequence: this.#filter?.lastSequence };
   }
 
   /** Neither a skipped stream nor the undo of a consumer gets any message from its sources. */
@@ -151,7 +168,7 @@ export class LossComparer {
   /** Whether the restore has left out anything other than the messages after a chosen end. */
   #isPartialRestore(): boolean {
     const { hasFailures = false, sources } = this.#ended;
-    const { before: _endTime, lastSequence: _endSequence, ...filters } = this.#cut ?? {};
+    const { before: _endTime, lastSequence: _endSequence, ...filters } = this.#filter ?? {};
     const isFiltered = Object.values(filters).some((filter) => filter !== undefined);
     const selectsKeys = Boolean(this.#job.choices.bucket?.keys?.length);
     const isTail = startOf(sources) > 0;
@@ -161,12 +178,12 @@ export class LossComparer {
 }
 
 /** Whether a source has every message of the last backup before a loss. */
-function coversBackupOf({ backup, states }: Loss, source: BackupSource): boolean {
+function coversBackupOf({ backup: lastBackupTime, states }: Loss, source: BackupSource): boolean {
   if (!(source instanceof RepositorySource) || source.state.seenUntil) return false;
   const { takenAt, record } = source.state.entry;
-  // The backups of an unchanged stream share one record, but each has its own time.
-  const lastRecord = states.findLast(({ entry }) => entry.takenAt <= backup)?.entry.record;
-  return takenAt === backup || isDeepStrictEqual(record, lastRecord);
+  // The backups of an unchanged stream share one stream record, but each has its own time.
+  const lastRecord = states.findLast(({ entry }) => entry.takenAt <= lastBackupTime)?.entry.record;
+  return takenAt === lastBackupTime || isDeepStrictEqual(record, lastRecord);
 }
 
 const findChosenTime = (sources: readonly BackupSource[]): string | undefined =>

@@ -22,11 +22,11 @@ import type { Relatives } from "./relatives.ts";
 const appendOffer = `Alternatively, pass ${Flag.append} to publish the lost messages to the end of the stream without deleting anything.`;
 
 /** An ack refers to a sequence. After renumbering, a late one hits the restored message with that sequence. Pure. */
-function lateAckWarnings({ info: { config }, reported }: LiveHistory): string[] {
+function lateAckWarnings({ info: { config }, reported: consumers }: LiveHistory): string[] {
   const stop = "stop consumer applications first. Messages will be renumbered, so a late acknowledgement";
   const deletesOnAck = config.retention === "workqueue" || config.retention === "interest";
   if (deletesOnAck) return [`${stop} would delete an unprocessed message`];
-  const isInFlight = reported.some(({ num_ack_pending }) => num_ack_pending > 0);
+  const isInFlight = consumers.some(({ num_ack_pending }) => num_ack_pending > 0);
   return isInFlight ? [`${stop} would acknowledge the wrong message`] : [];
 }
 
@@ -38,24 +38,29 @@ interface MethodInput {
   readonly isBegun: boolean;
 }
 
-/** `alignment.newer.last` is the amount that a swap would add to the newest live sequences. */
-const renumbersLiveMessages = ({ live, merge }: PlannedMerge): boolean =>
-  merge.alignment.newer.last > 0 && (live?.lastSequence ?? 0) > 0;
+function renumbersLiveMessages({ live, merge }: PlannedMerge): boolean {
+  const shiftOfNewestSequences = merge.alignment.newer.last;
+  return shiftOfNewestSequences > 0 && (live?.lastSequence ?? 0) > 0;
+}
 
-function findAppendObstacle({ live, unfinished, moved }: PlannedMerge): Refusal | undefined {
-  const hasSavedStream = Boolean(unfinished?.saved.length);
-  if (!moved) return live && streamRefusal(live.info, hasSavedStream);
+function findAppendObstacle({
+  live,
+  unfinished: interruptedSwap,
+  moved: consumerMoves,
+}: PlannedMerge): Refusal | undefined {
+  const hasSavedStream = Boolean(interruptedSwap?.saved.length);
+  if (!consumerMoves) return live && streamRefusal(live.info, hasSavedStream);
   return {
     code: "append",
-    text: `${formatConsumerNames(moved.moves)} would skip messages, because an append cannot rewind consumers`,
+    text: `${formatConsumerNames(consumerMoves.moves)} would skip messages, because an append cannot rewind consumers`,
     hint: `Omit ${Flag.append}.`,
   };
 }
 
 /** Without a flag, the method is an append only to resume one, or to avoid renumbering the jobs of a work queue. */
-function wantsAppend(swap: PlannedMerge, { choices, relatives, isBegun }: MethodInput): boolean {
+function wantsAppend(swap: PlannedMerge, { choices, relatives, isBegun: hasInterruptedAppend }: MethodInput): boolean {
   if (choices.append !== undefined) return choices.append;
-  if (isBegun) return true;
+  if (hasInterruptedAppend) return true;
   const renumbersJobs = renumbersLiveMessages(swap) && swap.live?.info.config.retention === "workqueue";
   // Only a swap changes settings, and keeps the sequences that mirrors and sources refer to.
   const hasCopies = relatives.copies.length + relatives.backedUp.length > 0;
@@ -89,33 +94,43 @@ export function chooseMergeMethod(
   const { plan } = swap.prepared;
   if (!live || swap.work !== "swap") return swap;
   const obstacle = findAppendObstacle(swap);
-  const refusals = append?.refusals ?? (obstacle ? [obstacle] : []);
-  if (append && refusals.length === 0) {
-    const planned = withPlan(swap, appendPlan(plan, append, live, choices));
-    const hasWork = planned.prepared.plan.action === "merge";
-    // `work` covers only the swap, which the append replaces.
-    return { ...planned, work: "none", renumbering: undefined, append: hasWork ? append : undefined };
-  }
+  const appendRefusals = append?.refusals ?? (obstacle ? [obstacle] : []);
+  if (append && appendRefusals.length === 0)
+    return switchToAppend(swap, append, appendPlan(plan, append, live, choices));
   // An explicit request for an append never falls back to a swap.
-  if (choices.append) return withPlan(swap, { ...plan, action: "refuse", warnings: [], refusals });
+  if (choices.append) return withPlan(swap, { ...plan, action: "refuse", warnings: [], refusals: appendRefusals });
 
   // The merge stays a swap. An append is offered as the alternative, unless lowered limits have to be reverted.
-  const mayAppend = refusals.length === 0 && Object.keys(choices.limits ?? {}).length === 0;
+  const mayAppend = appendRefusals.length === 0 && Object.keys(choices.limits ?? {}).length === 0;
+  return withPlan(swap, swapPlanWithAdvice(swap, live, choices, mayAppend));
+}
+
+function switchToAppend(swap: PlannedMerge, append: PlannedAppend, plan: RestorePlan): PlannedMerge {
+  const changesStream = plan.action === "merge";
+  // `work` and `renumbering` describe the swap, which is dropped.
+  return { ...withPlan(swap, plan), work: "none", renumbering: undefined, append: changesStream ? append : undefined };
+}
+
+function swapPlanWithAdvice(swap: PlannedMerge, live: LiveHistory, choices: Choices, mayAppend: boolean): RestorePlan {
+  const { plan } = swap.prepared;
   const withOffer = (refusal: Refusal): Refusal => ({ ...refusal, hint: `${refusal.hint} ${appendOffer}` });
   const ackWarnings = renumbersLiveMessages(swap) ? lateAckWarnings(live) : [];
-  return withPlan(swap, {
+  return {
     ...plan,
     refusals: mayAppend ? plan.refusals.map(withOffer) : plan.refusals,
     warnings: [...ackWarnings, ...plan.warnings, ...cancelWarnings(swap, choices)],
     merge: plan.merge && { ...plan.merge, mayAppend },
-  });
+  };
 }
 
 /** An interrupted swap can be cancelled as long as it has not saved the stream. */
-function cancelWarnings({ unfinished, prepared }: PlannedMerge, { withOrigins }: Choices): string[] {
-  if (!unfinished || unfinished.saved.length > 0) return [];
-  // The restore of a whole site (`withOrigins`) repeats its warnings at the end, when this one would be stale.
-  if (withOrigins) return [];
+function cancelWarnings(
+  { unfinished: interruptedSwap, prepared }: PlannedMerge,
+  { withOrigins: isSiteRestore }: Choices,
+): string[] {
+  if (!interruptedSwap || interruptedSwap.saved.length > 0) return [];
+  // The restore of a whole site repeats its warnings at the end, when this one would be stale.
+  if (isSiteRestore) return [];
   const cancel = shellCommand`relight undo ${prepared.plan.stream} --cancel`;
   return [`consumers are still blocked by an unfinished undo. To cancel the undo instead: ${cancel}`];
 }
@@ -137,11 +152,11 @@ function appendPlan(plan: RestorePlan, append: PlannedAppend, live: LiveHistory,
   const { config, state } = live.info;
   const liftsMaxAge = Boolean(choices.liftMaxAge && config.max_age);
   const summary = plan.merge as MergePlan;
-  const hasWork = sequences.count + comingBack.length > 0;
-  const last = state.last_seq + sequences.count;
+  const changesStream = sequences.count + comingBack.length > 0;
+  const lastSequence = state.last_seq + sequences.count;
   return {
     ...plan,
-    action: hasWork ? "merge" : "skip",
+    action: changesStream ? "merge" : "skip",
     config: liftsMaxAge ? { ...config, max_age: 0 } : config,
     route: "by-message",
     settleConfig: false,
@@ -156,8 +171,8 @@ function appendPlan(plan: RestorePlan, append: PlannedAppend, live: LiveHistory,
       messages: state.messages + sequences.count,
       atLeast: 0,
       firstSequence: state.messages > 0 ? state.first_seq : state.last_seq + 1,
-      lastSequence: last,
-      streamLastSequence: last,
+      lastSequence,
+      streamLastSequence: lastSequence,
       consumers: consumers.map(({ name }) => name),
     },
     merge: {

@@ -114,80 +114,110 @@ function aboveLiveFloor({ live, sequences, isWorkQueue }: MoveSituation): Sequen
  */
 export function decideMove(situation: MoveSituation, gaps: SequenceRanges): MoveDecision {
   const progress = measureProgress(situation, gaps);
-  const { position, acknowledged, passed, isAhead, needsMove } = progress;
   const { way, because, avoidsReset, redelivers } = chooseMethod(situation, progress, gaps);
   const effects = predictEffects(situation, progress, redelivers);
-
-  // Unless the consumer is rewound, it keeps whatever progress it makes until the move. `kept` then has its minimum
-  // position, and the messages to redeliver.
-  const isForward = gaps.count === 0 && passed.count === 0 && !isAhead && situation.cause !== "time";
-  const lastAcknowledged = acknowledged.intersection(situation.sequences).last;
-  const least = redelivers ? Math.max(lastAcknowledged, gaps.last) : position;
   return {
-    way: needsMove || effects.skipped.count > 0 ? way : "none",
-    position,
-    kept: redelivers || isForward ? { least, pending: [...gaps] } : undefined,
+    way: progress.needsMove || effects.skipped.count > 0 ? way : "none",
+    position: progress.targetFloor,
+    kept: findKeptProgress(situation, progress, gaps, redelivers),
     because,
     ...(avoidsReset && { avoidsReset }),
     ...effects,
   };
 }
 
+/**
+ * A consumer keeps whatever progress it makes until the move. The result has its minimum position (`least`), and the
+ * messages to redeliver. Undefined if the consumer is rewound, which discards that progress.
+ */
+function findKeptProgress(
+  { cause, sequences }: MoveSituation,
+  { targetFloor, acknowledged, outstandingBehindLive, isPastStreamEnd }: Progress,
+  gaps: SequenceRanges,
+  redelivers: boolean,
+): MoveDecision["kept"] {
+  if (redelivers) {
+    const lastAcknowledged = acknowledged.intersection(sequences).last;
+    return { least: Math.max(lastAcknowledged, gaps.last), pending: [...gaps] };
+  }
+  const isRewound = gaps.count > 0 || outstandingBehindLive.count > 0 || isPastStreamEnd || cause === "time";
+  return isRewound ? undefined : { least: targetFloor, pending: [] };
+}
+
 /** Where the consumer is, compared with where it should be. */
 interface Progress {
   /** The ack floor that it should have. */
-  readonly position: number;
+  readonly targetFloor: number;
   readonly acknowledged: SequenceRanges;
   /** The messages that still have to be delivered. */
   readonly outstanding: SequenceRanges;
   /** The outstanding messages that the live consumer has moved past. */
-  readonly passed: SequenceRanges;
+  readonly outstandingBehindLive: SequenceRanges;
   /** For a rewind to a point in time: what the live consumer has received. */
   readonly receivedByLive: SequenceRanges;
   /** The live consumer's deliveries above its floor, if it has to go back behind them. */
   readonly inFlight: SequenceRanges;
-  /** What a plain rewind to `position` would deliver again. */
-  readonly repeated: SequenceRanges;
+  /** What a plain rewind to `targetFloor` would deliver again. */
+  readonly repeatedByRewind: SequenceRanges;
   /** What the live consumer would receive without a move. */
-  readonly upcoming: SequenceRanges;
+  readonly aheadOfLive: SequenceRanges;
   /** The live consumer is beyond the end of the stream. */
-  readonly isAhead: boolean;
+  readonly isPastStreamEnd: boolean;
   readonly needsMove: boolean;
 }
 
 function measureProgress(situation: MoveSituation, gaps: SequenceRanges): Progress {
-  const { cause, sequences, lastSequence, live } = situation;
-  const isReplay = cause === "time";
+  const { sequences, lastSequence, live } = situation;
   const acknowledged = findAcknowledged(situation);
   const outstanding = gaps.union(sequences.above(lastReached(situation)));
   const beforeOutstanding = outstanding.count > 0 ? outstanding.first - 1 : lastSequence;
   // The floor goes just before the first gap. Without gaps it goes to the last ack, but never past an outstanding
   // message.
-  const position = gaps.count > 0 ? gaps.first - 1 : Math.min(acknowledged.last, beforeOutstanding);
+  const targetFloor = gaps.count > 0 ? gaps.first - 1 : Math.min(acknowledged.last, beforeOutstanding);
 
-  const aboveFloor = aboveLiveFloor(situation);
-  const lastPassed = Math.max(live?.position ?? 0, isReplay ? aboveFloor.last : 0);
-  const passed = outstanding.upTo(lastPassed);
-  const receivedByLive = isReplay && live ? between(live.after, lastPassed) : new SequenceRanges();
-  const inFlight = !isReplay && passed.count > 0 ? aboveFloor.above(position) : new SequenceRanges();
-  const repeated = acknowledged.intersection(sequences).above(position).union(inFlight);
+  const { outstandingBehindLive, receivedByLive, inFlight } = measureLiveDeliveries(
+    situation,
+    outstanding,
+    targetFloor,
+  );
+  const repeatedByRewind = acknowledged.intersection(sequences).above(targetFloor).union(inFlight);
 
-  const upcoming = sequences.above(live?.delivered ?? lastSequence);
-  const isAhead = live !== undefined && live.delivered > lastSequence;
-  const isBehind = acknowledged.upTo(position).intersection(upcoming).count > 0;
-  const needsMove = !live || isAhead || isBehind || passed.count > 0;
+  const aheadOfLive = sequences.above(live?.delivered ?? lastSequence);
+  const isPastStreamEnd = live !== undefined && live.delivered > lastSequence;
+  const wouldRepeatAcknowledged = acknowledged.upTo(targetFloor).intersection(aheadOfLive).count > 0;
+  const needsMove = !live || isPastStreamEnd || wouldRepeatAcknowledged || outstandingBehindLive.count > 0;
   return {
-    position,
+    targetFloor,
     acknowledged,
     outstanding,
-    passed,
+    outstandingBehindLive,
     receivedByLive,
     inFlight,
-    repeated,
-    upcoming,
-    isAhead,
+    repeatedByRewind,
+    aheadOfLive,
+    isPastStreamEnd,
     needsMove,
   };
+}
+
+function measureLiveDeliveries(
+  situation: MoveSituation,
+  outstanding: SequenceRanges,
+  targetFloor: number,
+): Pick<Progress, "outstandingBehindLive" | "receivedByLive" | "inFlight"> {
+  const { cause, live } = situation;
+  const liveFloor = live?.position ?? 0;
+  const deliveredAboveFloor = aboveLiveFloor(situation);
+  const none = new SequenceRanges();
+  if (cause === "time") {
+    // A replay repeats deliveries whether or not they were acknowledged.
+    const lastDelivered = Math.max(liveFloor, deliveredAboveFloor.last);
+    const receivedByLive = live ? between(live.after, lastDelivered) : none;
+    return { outstandingBehindLive: outstanding.upTo(lastDelivered), receivedByLive, inFlight: none };
+  }
+  const outstandingBehindLive = outstanding.upTo(liveFloor);
+  const inFlight = outstandingBehindLive.count > 0 ? deliveredAboveFloor.above(targetFloor) : none;
+  return { outstandingBehindLive, receivedByLive: none, inFlight };
 }
 
 interface Method extends Pick<MoveDecision, "way" | "because"> {
@@ -200,36 +230,45 @@ interface Method extends Pick<MoveDecision, "way" | "because"> {
 /** A reset sets one position, so it cannot keep the acknowledgements above a pending message. A swap can. */
 function chooseMethod(situation: MoveSituation, progress: Progress, gaps: SequenceRanges): Method {
   const { former, resetsFrom } = situation;
-  const { position, repeated, isAhead, needsMove } = progress;
+  const { targetFloor, repeatedByRewind, isPastStreamEnd, needsMove } = progress;
   const obstacle = whyNoRedeliveries(situation, gaps);
-  const canRedeliver = !obstacle && !isAhead;
+  const canRedeliver = !obstacle && !isPastStreamEnd;
   // Only the out-of-order acks of former consumers count against a reset. If the consumer could stay where it is, a
   // reset must not repeat any of them.
   const maxAcksAboveFloor = Math.max(0, ...former.map(({ aboveFloor }) => aboveFloor?.maxCount ?? 0));
   const toleratedRepeats = needsMove ? maxRepeatsOfReset : 0;
-  const prefersSwap = canRedeliver && Math.min(repeated.count, maxAcksAboveFloor) > toleratedRepeats;
-  const canReset = resetsFrom !== undefined && position >= resetsFrom;
+  const prefersSwap = canRedeliver && Math.min(repeatedByRewind.count, maxAcksAboveFloor) > toleratedRepeats;
+  const canReset = resetsFrom !== undefined && targetFloor >= resetsFrom;
   if (canReset && !prefersSwap) return { way: "reset", avoidsReset: false, redelivers: false };
   // A rewind that repeats nothing needs no redeliveries.
-  if (repeated.count === 0) return { way: "swap", avoidsReset: false, redelivers: false };
+  if (repeatedByRewind.count === 0) return { way: "swap", avoidsReset: false, redelivers: false };
   return { way: "swap", because: obstacle, avoidsReset: canReset, redelivers: canRedeliver };
 }
 
 function predictEffects(situation: MoveSituation, progress: Progress, redelivers: boolean): MoveSets {
   const { cause, sequences, lastSequence, former, isWorkQueue } = situation;
-  const { position, acknowledged, outstanding, passed, receivedByLive, inFlight, repeated, upcoming } = progress;
-  const replayed = passed.intersection(receivedByLive);
+  const {
+    targetFloor,
+    acknowledged,
+    outstanding,
+    outstandingBehindLive,
+    receivedByLive,
+    inFlight,
+    repeatedByRewind,
+    aheadOfLive,
+  } = progress;
+  const replayed = outstandingBehindLive.intersection(receivedByLive);
   const afterBackups = unionOf(former.map((tenure) => between(tenure.position, tenure.mayHaveReached)));
   const maybeReceived = outstanding.intersection(afterBackups).difference(receivedByLive);
-  const keptAcks = redelivers ? acknowledged : acknowledged.upTo(position);
+  const keptAcks = redelivers ? acknowledged : acknowledged.upTo(targetFloor);
   // The jobs that a work queue lacks were most likely finished.
   const countsGone = !isWorkQueue || cause === "time";
   return {
-    missed: passed.difference(receivedByLive),
-    again: redelivers ? replayed : repeated.union(replayed),
+    missed: outstandingBehindLive.difference(receivedByLive),
+    again: redelivers ? replayed : repeatedByRewind.union(replayed),
     // Without its exact state, a swap restarts the live consumer at its floor.
     unsure: redelivers ? maybeReceived.union(inFlight) : maybeReceived,
-    skipped: keptAcks.intersection(upcoming),
+    skipped: keptAcks.intersection(aheadOfLive),
     gone: countsGone ? between(0, lastSequence).difference(acknowledged).difference(sequences) : new SequenceRanges(),
   };
 }

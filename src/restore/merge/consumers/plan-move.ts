@@ -62,19 +62,18 @@ interface LiveConsumer {
 export async function planMove(undo: ConsumerUndo, context: MoveContext): Promise<PlannedMove> {
   const { name, former } = undo;
   const { stream, signal } = context;
-  const info = context.consumers.find((consumer) => consumer.name === name);
-  const oldest = former[0] as FormerConsumer;
-  const latest = former.at(-1) as FormerConsumer;
-  const config = info?.config ?? latest.config;
+  const liveInfo = context.consumers.find((consumer) => consumer.name === name);
+  const lastFormer = former.at(-1) as FormerConsumer;
+  const config = liveInfo?.config ?? lastFormer.config;
   const subjects = filtersOf(config).filter((subject) => subject !== ">");
   const isFiltered = subjects.length > 0;
   const matching = async (among: SequenceRanges): Promise<SequenceRanges> =>
     isFiltered ? await selected(stream, among, { subjects }, signal) : among;
 
-  const isToTime = undo.at !== undefined;
+  const isReplay = undo.at !== undefined;
   const situation: MoveSituation = {
-    ...(await readTenures(former, info && { info, matching }, context)),
-    cause: isToTime ? "time" : latest.cause,
+    ...(await readTenures(former, liveInfo && { info: liveInfo, matching }, context)),
+    cause: isReplay ? "time" : lastFormer.cause,
     sequences: stream.sequences,
     lastSequence: stream.lastSequence,
     isWorkQueue: stream.description.config.retention === "workqueue",
@@ -84,41 +83,51 @@ export async function planMove(undo: ConsumerUndo, context: MoveContext): Promis
     noRedeliveries: context.noRedeliveries,
   };
   const decision = decideMove(situation, await matching(findDeliveryGaps(situation)));
-  const { position, kept, because } = decision;
+  const counts = await countEffects(decision, stream, { isFiltered, matching });
 
-  const affected = decision.missed.union(decision.again).union(decision.unsure).union(decision.skipped);
-  const isEstimate = isFiltered && isTooLargeToCount(affected, stream);
-  const relevant = isEstimate ? affected : await matching(affected);
-  const count = (set: keyof MoveSets): number => decision[set].intersection(relevant).count;
-
+  // A missing consumer, or one beyond the end of the stream, has to be moved even if no message is affected.
   const { live } = situation;
   const isWithinStream = live !== undefined && live.delivered <= stream.lastSequence;
-  const changesNothing = count("missed") + count("again") + count("skipped") === 0;
-  const hasNothingToReplay = isToTime && info !== undefined && isUnchanged(latest, info);
-  const liveAboveFloor = live ? live.delivered - live.position : 0;
+  const changesNothing = counts.missed + counts.again + counts.skipped === 0;
+  const hasNothingToReplay = isReplay && liveInfo !== undefined && isUnchanged(lastFormer, liveInfo);
   return {
     way: isWithinStream && (changesNothing || hasNothingToReplay) ? "none" : decision.way,
     move: {
       name,
       cause: situation.cause,
-      ...(latest.isStateLost && { isStateLost: latest.isStateLost }),
-      backup: oldest.backup ?? null,
-      config: info ? undefined : config,
-      from: info?.delivered.stream_seq ?? null,
-      position,
-      kept,
-      missed: count("missed"),
-      again: count("again"),
-      // Possible duplicates cannot outnumber the deliveries that may have happened.
-      unsure: Math.min(count("unsure"), maxDeliveries(former) + liveAboveFloor),
-      skipped: count("skipped"),
+      ...(lastFormer.isStateLost && { isStateLost: lastFormer.isStateLost }),
+      backup: former[0]?.backup ?? null,
+      config: liveInfo ? undefined : config,
+      from: liveInfo?.delivered.stream_seq ?? null,
+      position: decision.position,
+      kept: decision.kept,
+      missed: counts.missed,
+      again: counts.again,
+      unsure: Math.min(counts.unsure, maxPossibleDuplicates(former, live)),
+      skipped: counts.skipped,
       gone: Math.max(decision.gone.count, countDroppedBacklog(former, stream)),
       mayBeFewerGone: isFiltered || former.some(({ backlog }) => backlog),
-      isEstimate,
-      because,
+      isEstimate: counts.isEstimate,
+      because: decision.because,
       ...(decision.avoidsReset && { avoidsReset: true }),
     },
   };
+}
+
+/**
+ * Counts the messages that the move delivers late (`missed`), twice (`again`), possibly twice (`unsure`) or no longer
+ * (`skipped`). An estimate ignores the consumer's filter.
+ */
+async function countEffects(
+  { missed, again, unsure, skipped }: MoveSets,
+  stream: History,
+  { isFiltered, matching }: { readonly isFiltered: boolean; readonly matching: LiveConsumer["matching"] },
+) {
+  const affected = missed.union(again).union(unsure).union(skipped);
+  const isEstimate = isFiltered && isTooLargeToCount(affected, stream);
+  const relevant = isEstimate ? affected : await matching(affected);
+  const count = (sequences: SequenceRanges): number => sequences.intersection(relevant).count;
+  return { missed: count(missed), again: count(again), unsure: count(unsure), skipped: count(skipped), isEstimate };
 }
 
 /**
@@ -134,17 +143,24 @@ async function readTenures(
     findStart(consumer.next?.start, context, consumer === former.at(-1) ? live : undefined),
   );
   const tenures = await Array.fromAsync(former, (consumer, index) =>
-    readFormerTenure(consumer, successorStarts[index - 1]?.after ?? 0, successorStarts[index] as Start, context),
+    readFormerTenure(
+      consumer,
+      successorStarts[index - 1]?.sequenceBeforeStart ?? 0,
+      successorStarts[index] as Start,
+      context,
+    ),
   );
-  return { former: tenures, live: live && liveTenure(live.info, successorStarts.at(-1)?.after ?? 0, context) };
+  return {
+    former: tenures,
+    live: live && liveTenure(live.info, successorStarts.at(-1)?.sequenceBeforeStart ?? 0, context),
+  };
 }
 
-/** `after`: where the live consumer began. */
-function liveTenure(info: ConsumerInfo, after: number, { shifts }: MoveContext): MoveSituation["live"] {
+function liveTenure(info: ConsumerInfo, sequenceBeforeStart: number, { shifts }: MoveContext): MoveSituation["live"] {
   const delivered = shifts.place(info.delivered.stream_seq);
   // It has passed all messages before its start, even if a pending message keeps its floor below that.
-  const position = Math.max(shifts.place(positionOf(info)), Math.min(after, delivered));
-  return { after, position, delivered };
+  const position = Math.max(shifts.place(positionOf(info)), Math.min(sequenceBeforeStart, delivered));
+  return { after: sequenceBeforeStart, position, delivered };
 }
 
 /** Whether a consumer with pending messages has neither received a new message nor acknowledged one since its backup. */
@@ -167,34 +183,40 @@ function countDroppedBacklog(former: readonly FormerConsumer[], { sequences }: H
   return dropped;
 }
 
-const maxDeliveries = (former: readonly FormerConsumer[]): number =>
-  former.reduce((sum, { deliveries = Number.POSITIVE_INFINITY }) => sum + deliveries, 0);
+/** Duplicates cannot outnumber the deliveries that may have happened. */
+function maxPossibleDuplicates(former: readonly FormerConsumer[], live: MoveSituation["live"]): number {
+  const formerDeliveries = former.reduce((sum, { deliveries = Number.POSITIVE_INFINITY }) => sum + deliveries, 0);
+  const liveAboveFloor = live ? live.delivered - live.position : 0;
+  return formerDeliveries + liveAboveFloor;
+}
 
 function isTooLargeToCount({ count }: SequenceRanges, { description, sequences }: History): boolean {
   const bytesEach = (description.facts.bytes ?? 0) / Math.max(1, sequences.count);
   return count > maxCounted.messages || count * bytesEach > maxCounted.bytes;
 }
 
-/** `after`: where this consumer started. `next`: where its successor started. */
 async function readFormerTenure(
   consumer: FormerConsumer,
-  after: number,
-  next: Start,
+  sequenceBeforeStart: number,
+  successor: Start,
   context: MoveContext,
 ): Promise<Tenure> {
   const { stream } = context;
   // After a rollback, new messages reuse sequences. An old position is valid only for messages that the backup saw.
-  const lastBackedUp = await lastBefore(stream, (parseRfc3339(consumer.lastTime ?? "") ?? 0n) + 1n);
+  const lastBackedUpSequence = await lastSequenceBefore(stream, (parseRfc3339(consumer.lastTime ?? "") ?? 0n) + 1n);
   // A consumer that is "ahead" of a rolled-back stream is still running. Any other tenure had ended by the time its
   // successor was created, or a backup detected the lost position.
   const endTime = consumer.cause === "ahead" ? undefined : parseRfc3339(consumer.next?.created ?? consumer.foundAt);
-  const reached = endTime === undefined ? stream.lastSequence : await lastBefore(stream, endTime);
+  const sequenceAtEnd = endTime === undefined ? stream.lastSequence : await lastSequenceBefore(stream, endTime);
   return {
-    after,
-    position: Math.min(await findFloor(consumer, context), lastBackedUp),
-    mayHaveReached: Math.max(reached, next.isSure ? 0 : next.after),
+    after: sequenceBeforeStart,
+    position: Math.min(await findFloor(consumer, context), lastBackedUpSequence),
+    mayHaveReached: Math.max(sequenceAtEnd, successor.isExact ? 0 : successor.sequenceBeforeStart),
     // A consumer that was ahead gets no redeliveries, so only its floor matters.
-    aboveFloor: consumer.cause === "ahead" ? undefined : acknowledgedAboveFloor(consumer, after, lastBackedUp),
+    aboveFloor:
+      consumer.cause === "ahead"
+        ? undefined
+        : acknowledgedAboveFloor(consumer, sequenceBeforeStart, lastBackedUpSequence),
   };
 }
 
@@ -206,12 +228,16 @@ async function findFloor({ position, aboveFloor, config }: FormerConsumer, conte
   return await findStartFloor(config, aboveFloor, searchedStream(context.stream, context.signal));
 }
 
-/** Only sequences above `after` and up to `lastKnown` count. */
-function acknowledgedAboveFloor(former: FormerConsumer, after: number, lastKnown: number): Tenure["aboveFloor"] {
+/** Only sequences above `sequenceBeforeStart` and up to `lastBackedUpSequence` count. */
+function acknowledgedAboveFloor(
+  former: FormerConsumer,
+  sequenceBeforeStart: number,
+  lastBackedUpSequence: number,
+): Tenure["aboveFloor"] {
   if (!former.aboveFloor?.exact) return undefined;
   const { exact, deliveries, pendingCount } = former.aboveFloor;
-  const first = Math.max(after, former.position) + 1;
-  const last = Math.min(exact.upTo, lastKnown);
+  const first = Math.max(sequenceBeforeStart, former.position) + 1;
+  const last = Math.min(exact.upTo, lastBackedUpSequence);
   const delivered = SequenceRanges.from(first <= last ? [[first, last]] : []);
   return {
     acknowledged: delivered.difference(SequenceRanges.from(exact.pending)),
@@ -219,10 +245,10 @@ function acknowledgedAboveFloor(former: FormerConsumer, after: number, lastKnown
   };
 }
 
-/** A consumer started after this sequence. Unless `isSure`, that is an upper bound. */
+/** A consumer started after this sequence. Unless `isExact`, that is an upper bound. */
 interface Start {
-  readonly after: number;
-  readonly isSure: boolean;
+  readonly sequenceBeforeStart: number;
+  readonly isExact: boolean;
 }
 
 /** How long a new consumer can take to choose its first message. */
@@ -238,26 +264,27 @@ async function findStart(
   live: LiveConsumer | undefined,
 ): Promise<Start> {
   const { stream } = context;
-  const after = await sequenceBeforeStart(start, context);
-  if (!start?.isEarly) return { after, isSure: true };
+  const sequenceBeforeStart = await resolveStart(start, context);
+  if (!start?.isEarly) return { sequenceBeforeStart, isExact: true };
   if (live) {
-    const passed = stream.sequences.above(after).upTo(live.info.delivered.stream_seq);
+    const passed = stream.sequences.above(sequenceBeforeStart).upTo(live.info.delivered.stream_seq);
     const canCount = filtersOf(live.info.config).length === 0 || !isTooLargeToCount(passed, stream);
     const lastSkipped = canCount ? lastUndelivered(await live.matching(passed), live.info) : undefined;
-    if (lastSkipped !== undefined) return { after: Math.max(after, lastSkipped), isSure: true };
+    if (lastSkipped !== undefined)
+      return { sequenceBeforeStart: Math.max(sequenceBeforeStart, lastSkipped), isExact: true };
   }
   const waitMs = startingMs[(stream.description.config.num_replicas ?? 1) > 1 ? "replicated" : "single"];
-  const latest = (parseRfc3339(start.time ?? "") ?? 0n) + BigInt(waitMs) * 1_000_000n;
-  return { after: await lastBefore(stream, latest), isSure: false };
+  const latestStartNs = (parseRfc3339(start.time ?? "") ?? 0n) + BigInt(waitMs) * 1_000_000n;
+  return { sequenceBeforeStart: await lastSequenceBefore(stream, latestStartNs), isExact: false };
 }
 
 /** The sequence before the first message since a time. */
-async function lastBefore(stream: History, time: bigint): Promise<number> {
+async function lastSequenceBefore(stream: History, time: bigint): Promise<number> {
   return ((await firstSince(stream, time))?.sequence ?? stream.lastSequence + 1) - 1;
 }
 
-async function sequenceBeforeStart(start: ConsumerStart | undefined, { stream, shifts }: MoveContext): Promise<number> {
-  if (start?.time !== undefined) return await lastBefore(stream, parseRfc3339(start.time) ?? 0n);
+async function resolveStart(start: ConsumerStart | undefined, { stream, shifts }: MoveContext): Promise<number> {
+  if (start?.time !== undefined) return await lastSequenceBefore(stream, parseRfc3339(start.time) ?? 0n);
   return start?.sequence && start.sequence > 1 ? shifts.place(start.sequence - 1) : 0;
 }
 
@@ -265,5 +292,5 @@ async function sequenceBeforeStart(start: ConsumerStart | undefined, { stream, s
 async function lowestResetPosition(config: ConsumerConfig, context: MoveContext): Promise<number | undefined> {
   if (!context.version || !canBeReset(config, context.version)) return undefined;
   const time = config.opt_start_time ? String(config.opt_start_time) : undefined;
-  return await sequenceBeforeStart({ time, sequence: Number(config.opt_start_seq ?? 1) }, context);
+  return await resolveStart({ time, sequence: Number(config.opt_start_seq ?? 1) }, context);
 }

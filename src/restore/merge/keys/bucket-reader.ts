@@ -7,13 +7,19 @@ import type { Limits } from "../../../jetstream/limit-of.ts";
 import { unlessUnreadable } from "../../../repository/snapshots/latest-entries.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import type { BucketContents, KeptKeys } from "./bucket-contents.ts";
-import type { KeyComparison } from "./key-comparison.ts";
+import type { ComparedKeys, KeyComparison } from "./key-comparison.ts";
 import { KeySelection } from "./key-selection.ts";
 import type { KeysSituation } from "./keys-situation.ts";
 import { copiesWithLaterWrites, isExactMirror, lastWriteOf } from "./newer-in-copies.ts";
 import { nanosecondsOf } from "./plan-keys.ts";
 import { PlanMemory } from "./plan-memory.ts";
-import { type BucketBackup, type LiveOptions, readBackupContents, readLiveContents } from "./read-contents.ts";
+import {
+  type BucketBackup,
+  type ContentsOptions,
+  type LiveOptions,
+  readBackupContents,
+  readLiveContents,
+} from "./read-contents.ts";
 
 export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "onRead">, Pick<LiveOptions, "dedicate"> {
   /** Oldest first. For a point in time: the last backup before it, and the first one after it. */
@@ -38,18 +44,20 @@ interface ReaderOptions extends KeysOptions {
   readonly kind: BucketKind;
   /** Extra backups from around a mass deletion. They supply its delete markers, and values for the deleted keys. */
   readonly evidenceBackups: readonly BucketBackup[];
-  /** `to` in nanoseconds since 1970. */
-  readonly moment: bigint | undefined;
 }
 
 type BackupContents = Map<BucketContents, BackupSource>;
 
-interface BucketReading extends Pick<KeysSituation, "live" | "info" | "settled" | "markers"> {
-  /** The contents of `backups`. */
-  readonly sources: BackupContents;
+/** What one pass has read. `live` and `info` describe the live bucket. */
+interface Pass extends Pick<KeysSituation, "live" | "info"> {
+  readonly backups: BackupContents;
   /** The contents of `evidenceBackups`. */
   readonly evidence: BackupContents;
   readonly mirrors: Map<BucketContents, StreamInfo>;
+}
+
+/** `settled` counts the keys that need no write, and `markers` lists the delete markers around mass deletions. */
+interface BucketReading extends Pass, Pick<KeysSituation, "settled" | "markers"> {
   /** Downstream streams with newer writes that the plan does not use. */
   readonly ignoredCopies: readonly StreamInfo[];
 }
@@ -57,7 +65,7 @@ interface BucketReading extends Pick<KeysSituation, "live" | "info" | "settled" 
 /** Which mirrors are read, and from what time on. */
 interface MirrorChoice extends Pick<BucketReading, "ignoredCopies"> {
   readonly names: readonly string[];
-  readonly after: bigint;
+  readonly writtenAfterNs: bigint;
 }
 
 /** Reads the entries of a bucket from its backups, its mirrors and the live stream, within the available memory. */
@@ -65,11 +73,14 @@ export class BucketReader {
   readonly #api: JetStreamApi;
   readonly #options: ReaderOptions;
   readonly #memory: PlanMemory;
+  /** Like all `Ns` times here, in nanoseconds since 1970. */
+  readonly #pointInTimeNs: bigint | undefined;
 
   constructor(api: JetStreamApi, options: ReaderOptions) {
     this.#api = api;
     this.#options = options;
     this.#memory = new PlanMemory(options.stream);
+    this.#pointInTimeNs = options.to && nanosecondsOf(options.to);
   }
 
   /**
@@ -77,53 +88,66 @@ export class BucketReader {
    * only those. Without one, the first pass keeps everything.
    */
   async read(comparison: KeyComparison | undefined): Promise<BucketReading> {
-    const { stream } = this.#options;
-    let sources = await this.#readBackups(({ isAfterLoss }) =>
+    const { mirrorChoice, ...firstPass } = await this.#readFirstPass(comparison);
+    const { settled, differing, markers } = comparison?.conclude() ?? {};
+    const needsSecondPass = comparison && differing && differing.all > 0;
+    const pass = needsSecondPass
+      ? await this.#readSecondPass(comparison, differing, firstPass, mirrorChoice)
+      : firstPass;
+
+    const keyCounts = [...pass.backups.keys(), pass.live].map(({ newest }) => newest.size);
+    this.#memory.requireRoom(Math.max(...keyCounts));
+    return { ...pass, settled, markers, ignoredCopies: mirrorChoice.ignoredCopies };
+  }
+
+  async #readFirstPass(comparison: KeyComparison | undefined): Promise<Pass & { readonly mirrorChoice: MirrorChoice }> {
+    const backups = await this.#readBackups(({ isAfterLoss }) =>
       comparison?.comparing(isAfterLoss ? "later backup" : "backup"),
     );
-    let evidence = await this.#readEvidence(() => comparison?.comparing("evidence"));
-    const mirrorChoice = this.#chooseMirrors([...sources.keys()]);
-    let mirrors = await this.#readMirrors(mirrorChoice, () => comparison?.comparing("mirror"));
+    const evidence = await this.#readEvidence(() => comparison?.comparing("evidence"));
+    const mirrorChoice = this.#chooseMirrors([...backups.keys()]);
+    const mirrors = await this.#readMirrors(mirrorChoice, () => comparison?.comparing("mirror"));
     // The bucket is read last, so that the revisions which the writes expect are as recent as possible.
-    let bucket = await this.#readStream(stream, comparison?.comparing("live"));
+    const { contents: live, info } = await this.#readStream(this.#options.stream, comparison?.comparing("live"));
+    return { backups, evidence, mirrors, live, info, mirrorChoice };
+  }
 
-    const { settled, differing, markers } = comparison?.conclude() ?? {};
-    if (comparison && differing && differing.all > 0) {
-      const onlyDiffering = (): KeptKeys => comparison.differing();
-      this.#memory.keys = differing.all;
-      sources = await this.#readBackups(onlyDiffering);
-      evidence = await this.#readEvidence(onlyDiffering);
-      mirrors = await this.#readMirrors(mirrorChoice, onlyDiffering);
-      // If the bucket has none of the differing keys, the empty result of its first pass is already correct.
-      if (differing.live > 0) {
-        const infoInFirstPass = bucket.info;
-        bucket = await this.#readStream(stream, onlyDiffering());
-        checkSameStream(infoInFirstPass, bucket.info);
-      }
-    }
-    const { contents: live, info } = bucket;
-    const keyCounts = [...sources.keys(), live].map(({ newest }) => newest.size);
-    this.#memory.requireRoom(Math.max(...keyCounts));
-    return { sources, evidence, mirrors, live, info, settled, markers, ignoredCopies: mirrorChoice.ignoredCopies };
+  async #readSecondPass(
+    comparison: KeyComparison,
+    differingCounts: ComparedKeys["differing"],
+    firstPass: Pass,
+    mirrorChoice: MirrorChoice,
+  ): Promise<Pass> {
+    const onlyDiffering = (): KeptKeys => comparison.differing();
+    this.#memory.keys = differingCounts.all;
+    const backups = await this.#readBackups(onlyDiffering);
+    const evidence = await this.#readEvidence(onlyDiffering);
+    const mirrors = await this.#readMirrors(mirrorChoice, onlyDiffering);
+    // If the bucket has none of the differing keys, the empty result of its first pass is already correct.
+    if (differingCounts.live === 0) return { ...firstPass, backups, evidence, mirrors };
+
+    const { contents: live, info } = await this.#readStream(this.#options.stream, onlyDiffering());
+    checkSameStream(firstPass.info, info);
+    return { backups, evidence, mirrors, live, info };
   }
 
   async #readBackups(filterFor: (backup: BucketBackup) => KeptKeys | undefined): Promise<BackupContents> {
-    const { backups, kind, moment, select, signal, onRead } = this.#options;
+    const { backups, select, onRead } = this.#options;
     const sources: BackupContents = new Map();
     for (const backup of backups) {
-      const kept = this.#memory.watching(filterFor(backup));
-      sources.set(await readBackupContents(backup, { kind, moment, select, signal, onRead, kept }), backup.source);
+      const options = { ...this.#scanOptions(filterFor(backup)), select, onRead };
+      sources.set(await readBackupContents(backup, options), backup.source);
     }
     return sources;
   }
 
   /** These backups are optional, so damage in them does not prevent the undo. */
   async #readEvidence(newFilter: () => KeptKeys | undefined): Promise<BackupContents> {
-    const { evidenceBackups, kind, moment, select, signal } = this.#options;
+    const { evidenceBackups, select } = this.#options;
     const sources: BackupContents = new Map();
     for (const backup of evidenceBackups) {
-      const kept = this.#memory.watching(newFilter());
-      const contents = await readBackupContents(backup, { kind, moment, select, signal, kept }).catch(unlessUnreadable);
+      const options = { ...this.#scanOptions(newFilter()), select };
+      const contents = await readBackupContents(backup, options).catch(unlessUnreadable);
       if (contents) sources.set(contents, backup.source);
     }
     return sources;
@@ -131,47 +155,62 @@ export class BucketReader {
 
   /** A purge does not reach a mirror, so a mirror may have values that are newer than any backup. */
   #chooseMirrors(backups: readonly BucketContents[]): MirrorChoice {
-    const { stream, streams = [], kind, moment, to, select, deletions, isForeign } = this.#options;
-    const lastBackedUp = lastWriteOf(backups);
-    const after = moment ?? lastBackedUp;
-    if (backups.length === 0) return { names: [], after, ignoredCopies: [] };
-
-    // Mirrors supply values only if the latest ones are wanted: `to`, `select` and a backup of another installation ask
-    // for the backup's values. After a mass deletion a mirror is of no use, because it has copied the deletions.
-    const wantsLatest = !to && !select && !deletions?.length && !isForeign;
-    // A mirror that serves the bucket's reads has to be reverted to the point in time as well.
-    const mustBeReverted = ({ config }: StreamInfo): boolean =>
-      Boolean(to && kind === "key-value" && config.mirror_direct);
-    const names = copiesWithLaterWrites(stream, streams, after)
-      .filter((copy) => isExactMirror(copy) && (wantsLatest || mustBeReverted(copy)))
+    if (backups.length === 0) return { names: [], writtenAfterNs: 0n, ignoredCopies: [] };
+    const { stream, streams = [] } = this.#options;
+    const lastBackedUpNs = lastWriteOf(backups);
+    const writtenAfterNs = this.#pointInTimeNs ?? lastBackedUpNs;
+    const names = copiesWithLaterWrites(stream, streams, writtenAfterNs)
+      .filter((copy) => this.#suppliesValues(copy) || this.#mustBeReverted(copy))
       .map(({ config }) => config.name);
+
     // The restore may overwrite newer values in the copies that supply none, so the plan warns about those.
-    const earliest = moment !== undefined && moment < lastBackedUp ? moment : lastBackedUp;
-    const newerCopies = copiesWithLaterWrites(stream, streams, earliest);
-    return { names, after, ignoredCopies: newerCopies.filter((copy) => !wantsLatest || !isExactMirror(copy)) };
+    const revertsBackedUpWrites = writtenAfterNs < lastBackedUpNs;
+    const warnAfterNs = revertsBackedUpWrites ? writtenAfterNs : lastBackedUpNs;
+    const newerCopies = copiesWithLaterWrites(stream, streams, warnAfterNs);
+    return { names, writtenAfterNs, ignoredCopies: newerCopies.filter((copy) => !this.#suppliesValues(copy)) };
+  }
+
+  #suppliesValues(copy: StreamInfo): boolean {
+    const { select: messageFilter, isForeign: isFromOtherInstallation, deletions = [] } = this.#options;
+    const wantsBackedUpValues = this.#pointInTimeNs !== undefined || messageFilter || isFromOtherInstallation;
+    // After a mass deletion a mirror is of no use, because it has copied the deletions.
+    return !wantsBackedUpValues && deletions.length === 0 && isExactMirror(copy);
+  }
+
+  /** A mirror that serves the bucket's reads has to be reverted to the point in time as well. */
+  #mustBeReverted(copy: StreamInfo): boolean {
+    const servesReads = this.#options.kind === "key-value" && Boolean(copy.config.mirror_direct);
+    return this.#pointInTimeNs !== undefined && servesReads && isExactMirror(copy);
   }
 
   async #readMirrors(
-    { names, after }: MirrorChoice,
+    { names, writtenAfterNs }: MirrorChoice,
     newFilter: () => KeptKeys | undefined,
   ): Promise<BucketReading["mirrors"]> {
-    const mirrors = await Array.fromAsync(names, (name) => this.#readStream(name, newFilter(), after));
+    const mirrors = await Array.fromAsync(names, (name) => this.#readStream(name, newFilter(), writtenAfterNs));
     return new Map(mirrors.map(({ contents, info }) => [contents, info]));
   }
 
-  /** Reads the bucket or a mirror. `after`: only writes after this time, in nanoseconds since 1970. Default: all. */
+  /** Reads the bucket or a mirror. By default, it reads the writes of all times. */
   async #readStream(
     name: string,
     filter: KeptKeys | undefined,
-    after = -1n,
+    writtenAfterNs = -1n,
   ): Promise<{ readonly contents: BucketContents; readonly info: StreamInfo }> {
-    const { stream, kind, moment, signal, dedicate, historySinceMs } = this.#options;
+    const { stream: bucketName, dedicate, historySinceMs } = this.#options;
     const info = await this.#api.streamInfo(name);
-    const since = historySinceMs !== undefined && name === stream ? nanosecondsOf(new Date(historySinceMs)) : undefined;
-    const kept = this.#memory.watching(filter);
-    return {
-      contents: await readLiveContents(this.#api, info, { kind, moment, signal, since, after, dedicate, kept }),
-      info,
-    };
+    const isRestoredBucket = name === bucketName && historySinceMs !== undefined;
+    const contents = await readLiveContents(this.#api, info, {
+      ...this.#scanOptions(filter),
+      since: isRestoredBucket ? nanosecondsOf(new Date(historySinceMs)) : undefined,
+      writtenAfterNs,
+      dedicate,
+    });
+    return { contents, info };
+  }
+
+  #scanOptions(filter: KeptKeys | undefined): ContentsOptions {
+    const { kind, signal } = this.#options;
+    return { kind, signal, moment: this.#pointInTimeNs, kept: this.#memory.watching(filter) };
   }
 }

@@ -24,61 +24,75 @@ type Action = PlannedKey["action"] | Exclude<Skipped, "rewritten">;
 
 /** Decides what happens to one key. A change expects the key's current revision, so it cannot overwrite a later one. */
 export function decideKey(key: string, history: KeyHistory, situation: KeysSituation): KeyWrite | Skipped {
-  const live = situation.live.newest.get(key);
-  const old = valueToRestore(history.wanted.get(key), situation);
-  const action = chooseAction(key, old, history, situation);
+  const liveEntry = situation.live.newest.get(key);
+  const wantedValue = valueToRestore(history.wanted.get(key), situation);
+  const action = wantedValue
+    ? actionForValue(key, wantedValue, history, situation)
+    : actionForAbsence(key, history, situation);
   if (action === "absent" || action === "unchanged" || action === "newer") {
     return classifySkipped(key, action, history, situation);
   }
-  const value = old && { writtenAt: isoTime(old.entry.time), bytes: old.entry.bytes };
-  const write = { planned: { key, action, revision: live?.sequence ?? 0, value }, live, old };
+  const value = wantedValue && { writtenAt: isoTime(wantedValue.entry.time), bytes: wantedValue.entry.bytes };
+  const write = {
+    planned: { key, action, revision: liveEntry?.sequence ?? 0, value },
+    live: liveEntry,
+    old: wantedValue,
+  };
   const reason = findReasonAgainst(write, history, situation);
   return reason ? { ...write, planned: { ...write.planned, action: "impossible", reason } } : write;
 }
 
 /** Undefined if the key was deleted, or had expired by the point in time. */
-function valueToRestore(wanted: OldEntry | undefined, { to, live }: KeysSituation): OldEntry | undefined {
-  if (wanted?.entry.fingerprint === undefined) return undefined;
+function valueToRestore(
+  wanted: OldEntry | undefined,
+  { to: pointInTime, live: liveBucket }: KeysSituation,
+): OldEntry | undefined {
+  if (!wanted || !isValue(wanted.entry)) return undefined;
   const expiresAt = endOfLife(wanted.entry, wanted.from.origin.config.max_age);
-  if (!to || expiresAt === undefined) return wanted;
-  const hadExpired = expiresAt <= BigInt(to.getTime()) * 1_000_000n;
+  if (!pointInTime || expiresAt === undefined) return wanted;
+  const hadExpired = expiresAt <= BigInt(pointInTime.getTime()) * 1_000_000n;
   // The lifetime may have been raised since the backup.
-  const isStillStored = live.atMoment.get(wanted.entry.name)?.time === wanted.entry.time;
+  const isStillStored = liveBucket.atMoment.get(wanted.entry.name)?.time === wanted.entry.time;
   return hadExpired && !isStillStored ? undefined : wanted;
 }
 
-/**
- * `old` is the value that the key should have, if any. An entry without a fingerprint is a delete marker. `bring-back`
- * restores a key that has no value, and `change-back` overwrites a live value.
- */
-function chooseAction(key: string, old: OldEntry | undefined, history: KeyHistory, situation: KeysSituation): Action {
-  const current = situation.live.newest.get(key);
-  const hasValue = current?.fingerprint !== undefined;
-  const mayOverwrite = situation.to !== undefined || wasRolledBack(current, history.wanted.get(key)?.entry, situation);
-  if (!old) {
-    // The key was purged from the bucket, but a mirror serves it until it receives a delete marker.
-    if (history.onlyInMirrors.has(key)) return "delete";
-    if (!hasValue) return "absent";
-    return mayOverwrite ? "delete" : "newer";
-  }
-  if (!current) return restoreUnlessExpired(old, situation);
-  if (current.fingerprint === old.entry.fingerprint) {
+/** An entry without a fingerprint is a delete marker. */
+const isValue = (entry: BucketEntry | undefined): boolean => entry?.fingerprint !== undefined;
+
+/** For a key that should have no value. */
+function actionForAbsence(key: string, history: KeyHistory, situation: KeysSituation): Action {
+  // The key was purged from the bucket, but a mirror serves it until it receives a delete marker.
+  if (history.onlyInMirrors.has(key)) return "delete";
+  if (!isValue(situation.live.newest.get(key))) return "absent";
+  return mayOverwrite(key, history, situation) ? "delete" : "newer";
+}
+
+/** `bring-back` restores a key that has no value, and `change-back` overwrites a live value. */
+function actionForValue(key: string, wantedValue: OldEntry, history: KeyHistory, situation: KeysSituation): Action {
+  const liveEntry = situation.live.newest.get(key);
+  if (!liveEntry) return restoreUnlessExpired(wantedValue, situation);
+  if (liveEntry.fingerprint === wantedValue.entry.fingerprint) {
     // A purge can remove the chunks of an object and leave its metadata.
-    return situation.live.isWhole(current) ? "unchanged" : restoreUnlessExpired(old, situation);
+    return situation.live.isWhole(liveEntry) ? "unchanged" : restoreUnlessExpired(wantedValue, situation);
   }
-  const isDeletedByAccident = history.deleted.has(current);
-  if (!mayOverwrite && !isDeletedByAccident) return "newer";
-  return hasValue ? "change-back" : restoreUnlessExpired(old, situation);
+  const isDeletedByAccident = history.deleted.has(liveEntry);
+  if (!isDeletedByAccident && !mayOverwrite(key, history, situation)) return "newer";
+  return isValue(liveEntry) ? "change-back" : restoreUnlessExpired(wantedValue, situation);
+}
+
+function mayOverwrite(key: string, { wanted }: KeyHistory, situation: KeysSituation): boolean {
+  const { to: pointInTime, live: liveBucket } = situation;
+  return pointInTime !== undefined || wasRolledBack(liveBucket.newest.get(key), wanted.get(key)?.entry, situation);
 }
 
 /** Whether a backup has a later revision than the live one, as after a server has returned with an old disk. */
 function wasRolledBack(
-  current: BucketEntry | undefined,
+  liveEntry: BucketEntry | undefined,
   backedUp: BucketEntry | undefined,
   { isForeign }: KeysSituation,
 ): boolean {
-  if (isForeign || !current || !backedUp) return false;
-  return current.sequence < backedUp.sequence && current.time < backedUp.time;
+  if (isForeign || !liveEntry || !backedUp) return false;
+  return liveEntry.sequence < backedUp.sequence && liveEntry.time < backedUp.time;
 }
 
 function restoreUnlessExpired({ entry }: OldEntry, { info, now }: KeysSituation): Action {
@@ -87,13 +101,18 @@ function restoreUnlessExpired({ entry }: OldEntry, { info, now }: KeysSituation)
 }
 
 /** A key may match a backup from after the loss, so the report compares it with its value before the loss. */
-function classifySkipped(key: string, action: Skipped, history: KeyHistory, { live, to }: KeysSituation): Skipped {
+function classifySkipped(
+  key: string,
+  action: Skipped,
+  history: KeyHistory,
+  { to: pointInTime, live: liveBucket }: KeysSituation,
+): Skipped {
   const valueBeforeLoss = history.beforeLoss.get(key)?.entry.fingerprint;
-  if (valueBeforeLoss === undefined) return action === "unchanged" && !to ? "newer" : action;
-  const current = live.newest.get(key);
+  if (valueBeforeLoss === undefined) return action === "unchanged" && !pointInTime ? "newer" : action;
+  const liveEntry = liveBucket.newest.get(key);
   // After a compaction, only a backup shows that the application deleted the key.
-  const isStateKnown = current !== undefined || history.deleted.causeOf(key) === "unrelated";
-  return isStateKnown && current?.fingerprint !== valueBeforeLoss ? "rewritten" : action;
+  const isStateKnown = liveEntry !== undefined || history.deleted.causeOf(key) === "unrelated";
+  return isStateKnown && liveEntry?.fingerprint !== valueBeforeLoss ? "rewritten" : action;
 }
 
 /** Why a planned change must not or cannot be made. Undefined if it can go ahead. */
@@ -116,14 +135,17 @@ function findReasonAgainst(
 
 /** Why a write cannot be made. */
 function findWriteObstacle(
-  { planned, old }: KeyWrite,
+  { planned, old: wantedValue }: KeyWrite,
   { kind, info, now, maxPayload }: KeysSituation,
 ): string | undefined {
   if (!isWrite(planned)) return undefined;
   if (kind === "key-value" && !isText(planned.key)) return "the key name is not valid UTF-8";
-  if (!old) return undefined;
-  if (!old.from.isWhole(old.entry)) return "chunks are missing from the backup; try an earlier point in time";
-  const bytes = old.entry.messageBytes + conditionalHeaders(planned.revision, ttlField(old.entry, info, now)).length;
+  if (!wantedValue) return undefined;
+  if (!wantedValue.from.isWhole(wantedValue.entry))
+    return "chunks are missing from the backup; try an earlier point in time";
+  const bytes =
+    wantedValue.entry.messageBytes +
+    conditionalHeaders(planned.revision, ttlField(wantedValue.entry, info, now)).length;
   const maxBytes = Math.min(maxPayload, limitOf(info.config.max_msg_size));
   if (bytes <= maxBytes) return undefined;
   const limit = maxBytes === maxPayload ? "max_payload" : "max_msg_size";

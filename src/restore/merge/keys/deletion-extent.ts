@@ -10,6 +10,9 @@ export interface DetectedDeletion {
   readonly earliest?: number | undefined;
 }
 
+/** Only markers above this sequence can belong to the deletion. Pure. */
+export const sequenceBeforeDeletion = ({ after, earliest = after }: DetectedDeletion): number => earliest;
+
 /** The last delete marker of a key or an object. */
 export interface DeleteMarker {
   readonly name: string;
@@ -29,9 +32,9 @@ export type MarkerCause = "accident" | "uncertain" | "unrelated";
 const batchSize = 10;
 /** Deletions still count as bulk at a fifth of the accident's pace, or at a batch per second. */
 const maxSlowdown = 5;
-const minBatchMs = 1_000;
+const alwaysBulkBatchMs = 1_000;
 /** A script may stall for this long without having ended. */
-const minPauseMs = 5 * 60_000;
+const toleratedStallMs = 5 * 60_000;
 
 /**
  * Finds which keys a mass deletion took, by name and by the server's times of their markers. A backup only counts keys,
@@ -42,23 +45,44 @@ const minPauseMs = 5 * 60_000;
  */
 export function classifyMarkers(
   markers: readonly DeleteMarker[],
-  { after, upTo, earliest = after }: DetectedDeletion,
+  deletion: DetectedDeletion,
 ): ReadonlyMap<DeleteMarker, MarkerCause> {
-  const sorted = markers.filter(({ sequence }) => sequence > earliest).sort((a, b) => a.sequence - b.sequence);
-  const earlier = sorted.filter(({ sequence }) => sequence <= after);
-  const detected = sorted.filter(({ sequence }) => sequence > after && sequence <= upTo);
-  const later = sorted.filter(({ sequence }) => sequence > upTo);
+  const { earlier, detected, later } = groupMarkers(markers, deletion);
   if (detected.length === 0) {
     // If the deletion's markers were removed, nothing shows when it ended, so every later marker is suspect. After a
     // loss that left no markers, only deletions in bulk are.
-    const hadMarkers = upTo > after;
-    const suspects = hadMarkers ? later : inBatches(withValue(later), minBatchMs);
+    const hadMarkers = deletion.upTo > deletion.after;
+    const suspects = hadMarkers ? later : inBatches(withValue(later), alwaysBulkBatchMs);
     return new Map(suspects.map((marker) => [marker, "uncertain"]));
   }
 
+  const accident = measureAccident({ earlier, detected, later });
+  return new Map([
+    ...classifyDetected(detected, accident),
+    ...classifyLater(later, accident),
+    ...classifyEarlier(earlier, accident),
+  ]);
+}
+
+/** The markers before, within and after the detected range, each in sequence order. */
+type MarkerGroups = Readonly<Record<"earlier" | "detected" | "later", readonly DeleteMarker[]>>;
+
+function groupMarkers(markers: readonly DeleteMarker[], deletion: DetectedDeletion): MarkerGroups {
+  const { after: sequenceBeforeRange, upTo: lastSequenceInRange } = deletion;
+  const candidates = markers
+    .filter(({ sequence }) => sequence > sequenceBeforeDeletion(deletion))
+    .sort((a, b) => a.sequence - b.sequence);
+  return {
+    earlier: candidates.filter(({ sequence }) => sequence <= sequenceBeforeRange),
+    detected: candidates.filter(({ sequence }) => sequence > sequenceBeforeRange && sequence <= lastSequenceInRange),
+    later: candidates.filter(({ sequence }) => sequence > lastSequenceInRange),
+  };
+}
+
+function measureAccident({ earlier, detected, later }: MarkerGroups): Accident {
   const paceMs = medianBatchMs(withValue(detected));
-  const maxBulkBatchMs = Math.max(minBatchMs, maxSlowdown * paceMs);
-  const pauseMs = Math.max(minPauseMs, maxBulkBatchMs);
+  const maxBulkBatchMs = Math.max(alwaysBulkBatchMs, maxSlowdown * paceMs);
+  const maxStallMs = Math.max(toleratedStallMs, maxBulkBatchMs);
   const bulk = new Set(
     [earlier, withValue(detected), withValue(later)].flatMap((group) => inBatches(group, maxBulkBatchMs)),
   );
@@ -66,12 +90,7 @@ export function classifyMarkers(
   const run = detectedBulk.length > 0 ? largestRun(detectedBulk, Math.max(hourMs, maxBulkBatchMs)) : detected;
   const startMs = (run[0] as DeleteMarker).timeMs;
   const endMs = (run.at(-1) as DeleteMarker).timeMs;
-  const accident = { startMs, endMs, paceMs, pauseMs, bulk };
-  return new Map([
-    ...classifyDetected(detected, accident),
-    ...classifyLater(later, accident),
-    ...classifyEarlier(earlier, accident),
-  ]);
+  return { startMs, endMs, paceMs, maxStallMs, bulk };
 }
 
 /** The timing of the main run of deletions. */
@@ -81,15 +100,15 @@ interface Accident {
   /** How long a batch of deletions typically took. */
   readonly paceMs: number;
   /** The longest pause after which it may have continued. */
-  readonly pauseMs: number;
+  readonly maxStallMs: number;
   /** The markers that were written in quick batches, at any time. */
   readonly bulk: ReadonlySet<DeleteMarker>;
 }
 
 type Classified = Iterable<readonly [DeleteMarker, MarkerCause]>;
 
-function classifyDetected(markers: readonly DeleteMarker[], { endMs, pauseMs }: Accident): Classified {
-  const isStraggler = ({ timeMs }: DeleteMarker): boolean => timeMs > endMs + pauseMs;
+function classifyDetected(markers: readonly DeleteMarker[], { endMs, maxStallMs }: Accident): Classified {
+  const isStraggler = ({ timeMs }: DeleteMarker): boolean => timeMs > endMs + maxStallMs;
   // Many stragglers may be a slower accident that followed a routine cleanup.
   const stragglerCause = withValue(markers.filter(isStraggler)).length >= batchSize ? "uncertain" : "unrelated";
   return markers.map((marker) => [marker, isStraggler(marker) ? stragglerCause : "accident"]);
@@ -97,23 +116,23 @@ function classifyDetected(markers: readonly DeleteMarker[], { endMs, pauseMs }: 
 
 /** Extends the accident forward for as long as the deletions keep its pace. */
 function* classifyLater(markers: readonly DeleteMarker[], accident: Accident): Classified {
-  const { paceMs, pauseMs, bulk } = accident;
+  const { paceMs, maxStallMs, bulk } = accident;
   let { endMs } = accident;
   for (const marker of markers) {
     const gapMs = marker.timeMs - endMs;
-    const maxGapMs = bulk.has(marker) ? pauseMs : paceMs;
+    const maxGapMs = bulk.has(marker) ? maxStallMs : paceMs;
     if (marker.hadValue && gapMs <= maxGapMs) {
       endMs = marker.timeMs;
       yield [marker, "accident"];
     } else {
-      yield [marker, gapMs <= pauseMs || bulk.has(marker) ? "uncertain" : "unrelated"];
+      yield [marker, gapMs <= maxStallMs || bulk.has(marker) ? "uncertain" : "unrelated"];
     }
   }
 }
 
 /** The backup before the loss accepted these deletions, so only an uninterrupted run counts as the accident. */
 function* classifyEarlier(markers: readonly DeleteMarker[], accident: Accident): Classified {
-  const { paceMs, pauseMs, bulk } = accident;
+  const { paceMs, maxStallMs, bulk } = accident;
   let { startMs } = accident;
   // Bulk deletions before a pause may be an earlier part of the accident, so they extend the uncertain period.
   let bulkStartMs = startMs;
@@ -122,7 +141,7 @@ function* classifyEarlier(markers: readonly DeleteMarker[], accident: Accident):
       startMs = marker.timeMs;
       bulkStartMs = marker.timeMs;
       yield [marker, "accident"];
-    } else if (bulkStartMs - marker.timeMs <= pauseMs) {
+    } else if (bulkStartMs - marker.timeMs <= maxStallMs) {
       if (bulk.has(marker)) bulkStartMs = marker.timeMs;
       yield [marker, "uncertain"];
     } else {

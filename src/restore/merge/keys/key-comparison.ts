@@ -5,7 +5,7 @@ import { freeColumns, grown } from "../../../formats/subjects/columns.ts";
 import { SubjectTable } from "../../../formats/subjects/subject-table.ts";
 import type { KeptKeys } from "./bucket-contents.ts";
 import { keyStart } from "./bucket-entry.ts";
-import type { DeleteMarker } from "./deletion-extent.ts";
+import { type DeleteMarker, sequenceBeforeDeletion } from "./deletion-extent.ts";
 import { userHeaders } from "./entry-headers.ts";
 import type { KeysSituation } from "./keys-situation.ts";
 import { RewrittenKeys } from "./rewritten-keys.ts";
@@ -21,33 +21,23 @@ type EntrySource =
   | "mirror"
   | "live";
 
+// The comparison tracks three entries of each key. Each is a value or a delete marker, and has its own group of flags.
+// All groups share one 16-bit word per key.
+
 /**
- * The flags of a key. They describe three of its entries, each of which is a value or a delete marker:
- * - Wanted: the candidate for a restore, which is the newest entry in the backups and mirrors. With a point in time, it
- *   is the newest up to that time, and may also come from the live bucket's history.
- * - Before the loss: the newest entry in the sources of the type "backup".
- * - Live: the newest entry in the bucket.
+ * The candidate for a restore: the newest entry in the backups and mirrors. With a point in time, it is the newest up to
+ * that time, and may also come from the live bucket's history.
  */
-const Has = {
-  wantedEntry: 1,
-  wantedValue: 2,
-  liveEntry: 4,
-  liveValue: 8,
-  /** The live entry has the wanted checksum. For a point in time, it must also be the same revision. */
-  sameAsWanted: 16,
-  /** The live entry is older than the wanted one, as after a server has returned with an old disk. */
-  rolledBack: 32,
-  /** Only the full history can decide: a deletion may be undone, times are out of order, or a mirror is newer. */
-  doubt: 64,
-  /** The result of the first pass: the second pass must keep the key's entries. */
-  difference: 128,
-  /** The entry before the loss is a value. */
-  valueBeforeLoss: 256,
-  /** The live entry has that value. */
-  sameAsBeforeLoss: 512,
-  /** Any revision before the loss is a value, even if a delete marker followed it. */
-  anyValueBeforeLoss: 1024,
-} as const;
+const Wanted = { exists: 1, isValue: 2 } as const;
+
+/** The newest entry in the live bucket. */
+const Live = { exists: 4, isValue: 8, equalsWanted: 16, isRolledBack: 32, equalsBeforeLoss: 64 } as const;
+
+/** The newest entry in the sources of the type "backup". `wasEverValue` also covers their older entries. */
+const BeforeLoss = { isValue: 128, wasEverValue: 256 } as const;
+
+/** Whether the second pass keeps the key. `isForced`: the three entries are not enough to rule out a write. */
+const SecondPass = { isForced: 512, keepsKey: 1024 } as const;
 
 /** What the comparison needs of one message. */
 interface Revision extends Pick<PassingMessage, "sequence" | "time"> {
@@ -71,11 +61,16 @@ export interface ComparedKeys {
  * 2. `conclude` counts the keys that need no write, and flags the others.
  * 3. The second pass scans the sources through `differing`, which keeps the flagged keys' entries for `planKeys`.
  *
- * In the methods, `key` is a row number in typed arrays. A key takes about 50 bytes plus its name. `to` is the point in
- * time ("the moment") to revert to. Without it, only lost keys are restored.
+ * Each key has a row in several typed arrays, and takes about 50 bytes plus its name.
  */
 export class KeyComparison implements Disposable {
-  readonly #situation: Pick<KeysSituation, "to" | "deletions" | "isForeign" | "selection">;
+  readonly #selection: KeysSituation["selection"];
+  /** The bucket is reverted to a point in time. Otherwise only lost keys are restored. */
+  readonly #isPointInTime: boolean;
+  /** False for the backups of another installation. */
+  readonly #hasComparableRevisions: boolean;
+  /** Delete markers above this sequence may belong to a mass deletion. Infinity if there is none to undo. */
+  readonly #sequenceBeforeDeletions: number;
   readonly #keys = new SubjectTable();
   #flags = new Uint16Array(256);
   #wantedSequence = new Float64Array(256);
@@ -90,111 +85,139 @@ export class KeyComparison implements Disposable {
   /** The last delete marker of each key since the first mass deletion began. */
   readonly #lastMarkers = new Map<number, Pick<DeleteMarker, "sequence" | "timeMs">>();
 
-  constructor(situation: Pick<KeysSituation, "to" | "deletions" | "isForeign" | "selection">) {
-    this.#situation = situation;
+  constructor({
+    to,
+    deletions = [],
+    isForeign,
+    selection,
+  }: Pick<KeysSituation, "to" | "deletions" | "isForeign" | "selection">) {
+    this.#selection = selection;
+    this.#isPointInTime = to !== undefined;
+    this.#hasComparableRevisions = !isForeign;
+    this.#sequenceBeforeDeletions = Math.min(...deletions.map(sequenceBeforeDeletion));
   }
 
   /** The filter for the first pass over one source. It keeps no entry. */
   comparing(source: EntrySource): KeptKeys {
-    const { to, deletions = [] } = this.#situation;
-    // Without mass deletions this is Infinity, so no marker is recorded.
-    const deletionsStart = Math.min(...deletions.map(({ after, earliest = after }) => earliest));
-    // The live history supplies wanted entries only for a point in time.
-    const suppliesWanted = source !== "evidence" && (source !== "live" || to !== undefined);
-    return this.#startScan((key, scan, message, isAfterMoment) => {
+    return this.#startScan((row, scan, message, isAfterPointInTime) => {
       const revision = toRevision(message);
-      const { sequence, time, isMarker } = revision;
-      if (isMarker && sequence > (this.#lastMarkers.get(key)?.sequence ?? deletionsStart)) {
-        this.#lastMarkers.set(key, { sequence, timeMs: Number(time / 1_000_000n) });
-        this.#setFlag(key, Has.doubt);
+      if (revision.isMarker) this.#recordMarker(row, revision);
+      switch (source) {
+        case "backup":
+          if (!revision.isMarker) this.#setFlag(row, BeforeLoss.wasEverValue);
+          if (!isAfterPointInTime) this.#recordWanted(row, revision, scan, source);
+          break;
+        case "later backup":
+          if (!isAfterPointInTime) this.#recordWanted(row, revision, scan, source);
+          break;
+        case "mirror":
+          // A later write in a mirror may have to be reverted, even if the bucket does not have it.
+          if (isAfterPointInTime) this.#setFlag(row, SecondPass.isForced);
+          else this.#recordWanted(row, revision, scan, source);
+          break;
+        case "live":
+          if (this.#isPointInTime && !isAfterPointInTime) this.#recordWanted(row, revision, scan, source);
+          this.#recordLive(row, revision);
+          break;
+        case "evidence":
+          break;
       }
-      if (!isMarker && source === "backup") this.#setFlag(key, Has.anyValueBeforeLoss);
-      if (isAfterMoment && source === "mirror") this.#setFlag(key, Has.doubt);
-      if (!isAfterMoment && suppliesWanted) this.#recordWanted(key, revision, scan, source);
-      if (source === "live") this.#recordLive(key, revision);
       return false;
     });
   }
 
+  /** Remembers a delete marker that a mass deletion may have written, in which case the key will be restored. */
+  #recordMarker(row: number, { sequence, time }: Revision): void {
+    const previousSequence = this.#lastMarkers.get(row)?.sequence ?? this.#sequenceBeforeDeletions;
+    if (sequence <= previousSequence) return;
+    this.#lastMarkers.set(row, { sequence, timeMs: Number(time / 1_000_000n) });
+    this.#setFlag(row, SecondPass.isForced);
+  }
+
+  /** Makes the revision the wanted entry if it is the newest so far. */
   #recordWanted(
-    key: number,
+    row: number,
     { sequence, time, isMarker, checksum }: Revision,
     scan: number,
     source: EntrySource,
   ): void {
-    const wantedTime = this.#wantedTime[key] as bigint;
-    const isNewer = time > wantedTime || (time === wantedTime && sequence > (this.#wantedSequence[key] as number));
-    if (this.#hasFlag(key, Has.wantedEntry) && !isNewer) {
+    const wantedTime = this.#wantedTime[row] as bigint;
+    const isNewer = time > wantedTime || (time === wantedTime && sequence > (this.#wantedSequence[row] as number));
+    if (this.#hasFlag(row, Wanted.exists) && !isNewer) {
       // Within one source, this means that the timestamps are out of order.
-      if (this.#wantedScan[key] === scan) this.#setFlag(key, Has.doubt);
+      if (this.#wantedScan[row] === scan) this.#setFlag(row, SecondPass.isForced);
       return;
     }
-    this.#setFlag(key, Has.wantedEntry);
-    this.#setFlag(key, Has.wantedValue, !isMarker);
-    this.#wantedSequence[key] = sequence;
-    this.#wantedTime[key] = time;
-    this.#wantedChecksum[key] = checksum;
-    this.#wantedScan[key] = scan;
+    this.#setFlag(row, Wanted.exists);
+    this.#setFlag(row, Wanted.isValue, !isMarker);
+    this.#wantedSequence[row] = sequence;
+    this.#wantedTime[row] = time;
+    this.#wantedChecksum[row] = checksum;
+    this.#wantedScan[row] = scan;
     if (source === "backup") {
-      this.#setFlag(key, Has.valueBeforeLoss, !isMarker);
-      this.#checksumBeforeLoss[key] = checksum;
+      this.#setFlag(row, BeforeLoss.isValue, !isMarker);
+      this.#checksumBeforeLoss[row] = checksum;
     }
   }
 
-  #recordLive(key: number, { sequence, time, isMarker, checksum }: Revision): void {
-    const { to, isForeign } = this.#situation;
-    const wantedSequence = this.#wantedSequence[key] as number;
-    const wantedTime = this.#wantedTime[key] as bigint;
+  #recordLive(row: number, { sequence, time, isMarker, checksum }: Revision): void {
+    const wantedSequence = this.#wantedSequence[row] as number;
+    const wantedTime = this.#wantedTime[row] as bigint;
+    this.#setFlag(row, Live.exists);
+    this.#setFlag(row, Live.isValue, !isMarker);
+
+    // A checksum can collide, so a point in time also requires the same revision. Without one, the key is left alone
+    // either way, and a collision can only change a count.
+    const isSameChecksum = checksum === this.#wantedChecksum[row];
     const isSameRevision = sequence === wantedSequence && time === wantedTime;
-    this.#setFlag(key, Has.liveEntry);
-    this.#setFlag(key, Has.liveValue, !isMarker);
-    // Without a point in time the key is left alone either way, so a checksum collision can only change a count.
-    this.#setFlag(key, Has.sameAsWanted, checksum === this.#wantedChecksum[key] && (!to || isSameRevision));
-    // The revisions of backups from another installation cannot be compared with the live ones.
-    this.#setFlag(key, Has.rolledBack, !isForeign && sequence < wantedSequence && time < wantedTime);
-    this.#setFlag(key, Has.sameAsBeforeLoss, !isMarker && checksum === this.#checksumBeforeLoss[key]);
+    this.#setFlag(row, Live.equalsWanted, isSameChecksum && (isSameRevision || !this.#isPointInTime));
+
+    // This happens when a server returns with an old disk.
+    const isOlderThanWanted = sequence < wantedSequence && time < wantedTime;
+    this.#setFlag(row, Live.isRolledBack, this.#hasComparableRevisions && isOlderThanWanted);
+    this.#setFlag(row, Live.equalsBeforeLoss, !isMarker && checksum === this.#checksumBeforeLoss[row]);
   }
 
-  #hasFlag(key: number, anyOf: number): boolean {
-    return ((this.#flags[key] as number) & anyOf) > 0;
+  #hasFlag(row: number, anyOf: number): boolean {
+    return ((this.#flags[row] as number) & anyOf) > 0;
   }
 
-  #setFlag(key: number, flag: number, isSet = true): void {
-    const flags = this.#flags[key] as number;
-    this.#flags[key] = isSet ? flags | flag : flags & ~flag;
+  #setFlag(row: number, flag: number, isSet = true): void {
+    const flags = this.#flags[row] as number;
+    this.#flags[row] = isSet ? flags | flag : flags & ~flag;
   }
 
   /** Call it once, after the first pass. It tests every name against the selection, which tracks unmatched patterns. */
   conclude(): ComparedKeys {
-    const { selection, to } = this.#situation;
+    const selection = this.#selection;
     const settled = { unchanged: 0, newer: 0 };
     const differing = { all: 0, live: 0 };
     const rewritten = new RewrittenKeys();
-    for (let key = 0; key < this.#keys.size; key++) {
-      if (!this.#hasFlag(key, Has.wantedEntry | Has.liveEntry | Has.doubt)) continue;
-      if (!selection.isAll && !selection.has(this.#keys.text(key))) continue;
-      const outcome = classifyKey(this.#flags[key] as number, to !== undefined);
+    for (let row = 0; row < this.#keys.size; row++) {
+      if (!this.#hasFlag(row, Wanted.exists | Live.exists | SecondPass.isForced)) continue;
+      if (!selection.isAll && !selection.has(this.#keys.text(row))) continue;
+      const outcome = classifyKey(this.#flags[row] as number, this.#isPointInTime);
       if (outcome === "differs") {
-        this.#setFlag(key, Has.difference);
+        this.#setFlag(row, SecondPass.keepsKey);
         differing.all++;
-        if (this.#hasFlag(key, Has.liveEntry)) differing.live++;
+        if (this.#hasFlag(row, Live.exists)) differing.live++;
       } else if (outcome === "rewritten") {
-        rewritten.add(this.#keys.text(key));
+        rewritten.add(this.#keys.text(row));
         settled.newer++;
       } else if (outcome !== "absent") {
         settled[outcome]++;
       }
     }
-    const markers = Array.from(this.#lastMarkers, ([key, marker]) => {
-      const hadValue = this.#hasFlag(key, Has.anyValueBeforeLoss);
-      return { ...marker, name: this.#keys.text(key), hadValue };
+    const markers = Array.from(this.#lastMarkers, ([row, marker]) => {
+      const hadValue = this.#hasFlag(row, BeforeLoss.wasEverValue);
+      return { ...marker, name: this.#keys.text(row), hadValue };
     });
     return { settled: { ...settled, ...rewritten.field }, differing, markers };
   }
 
   /** The filter for the second pass. It ignores keys that were created since the first. */
   differing(): KeptKeys {
-    return this.#startScan((key) => this.#hasFlag(key, Has.difference));
+    return this.#startScan((row) => this.#hasFlag(row, SecondPass.keepsKey));
   }
 
   /** Frees the columns explicitly, because the contents that were read keep a reference to the comparison. */
@@ -208,24 +231,26 @@ export class KeyComparison implements Disposable {
       this.#wantedChecksum,
       this.#wantedScan,
       this.#lastScan,
+      this.#checksumBeforeLoss,
     );
-    freeColumns(this.#checksumBeforeLoss);
   }
 
   /** The filter for one scan of a source. `visit` gets each entry with its row, and returns whether to keep it. */
-  #startScan(visit: (key: number, scan: number, message: PassingMessage, isAfterMoment: boolean) => boolean): KeptKeys {
+  #startScan(
+    visit: (row: number, scan: number, message: PassingMessage, isAfterPointInTime: boolean) => boolean,
+  ): KeptKeys {
     const scan = ++this.#scanCount;
     const filter = {
       leftOut: 0,
-      keeps: (message: PassingMessage, isAfterMoment: boolean): boolean => {
+      keeps: (message: PassingMessage, isAfterPointInTime: boolean): boolean => {
         const { subject } = message;
         const start = keyStart(subject);
         if (start === undefined) return false;
-        const key = this.#keys.number(subject, start, subject.length - start);
-        if (key === this.#flags.length) this.#grow();
-        const isKept = visit(key, scan, message, isAfterMoment);
-        if (!isKept && this.#lastScan[key] !== scan) filter.leftOut++;
-        this.#lastScan[key] = scan;
+        const row = this.#keys.number(subject, start, subject.length - start);
+        if (row === this.#flags.length) this.#grow();
+        const isKept = visit(row, scan, message, isAfterPointInTime);
+        if (!isKept && this.#lastScan[row] !== scan) filter.leftOut++;
+        this.#lastScan[row] = scan;
         return isKept;
       },
     };
@@ -265,19 +290,19 @@ type Outcome =
 function classifyKey(flags: number, isPointInTime: boolean): Outcome {
   const has = (flag: number): boolean => (flags & flag) > 0;
   // In these cases even a key with a live entry may need a write, which the rules below would miss.
-  if (has(Has.doubt) || has(Has.rolledBack)) return "differs";
+  if (has(SecondPass.isForced) || has(Live.isRolledBack)) return "differs";
 
-  const isAbsent = !has(Has.wantedValue) && !has(Has.liveValue);
-  const hasWantedValue = has(Has.wantedValue) && has(Has.liveValue) && has(Has.sameAsWanted);
+  const isAbsent = !has(Wanted.isValue) && !has(Live.isValue);
+  const hasWantedValue = has(Wanted.isValue) && has(Live.isValue) && has(Live.equalsWanted);
   if (isPointInTime) {
     if (isAbsent) return "absent";
     return hasWantedValue ? "unchanged" : "differs";
   }
 
   // Only lost keys are restored, so a key with a live entry needs no write. It remains to decide how it is counted.
-  if (!has(Has.liveEntry)) return isAbsent ? "absent" : "differs";
+  if (!has(Live.exists)) return isAbsent ? "absent" : "differs";
   // This rule comes first: if a backup after the loss has the rewrite, the key would look absent or unchanged.
-  if (has(Has.valueBeforeLoss) && !has(Has.sameAsBeforeLoss)) return "rewritten";
+  if (has(BeforeLoss.isValue) && !has(Live.equalsBeforeLoss)) return "rewritten";
   if (isAbsent) return "absent";
-  return hasWantedValue && has(Has.valueBeforeLoss) ? "unchanged" : "newer";
+  return hasWantedValue && has(BeforeLoss.isValue) ? "unchanged" : "newer";
 }

@@ -41,13 +41,13 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   const { deletions, backups: evidenceBackups } = await findDeletionEvidence(options.backups, deletionsToUndo(options));
   // The chunks and the metadata of objects depend on each other, so an object store is read in one pass and kept whole.
   using comparison = kind === "key-value" ? new KeyComparison({ isForeign, deletions, to, selection }) : undefined;
-  const reader = new BucketReader(api, { ...options, stream, kind, evidenceBackups, moment: to && nanosecondsOf(to) });
-  const { sources, evidence, mirrors, live, info, settled, markers, ignoredCopies } = await reader.read(comparison);
+  const reader = new BucketReader(api, { ...options, stream, kind, evidenceBackups });
+  const { backups, evidence, mirrors, live, info, settled, markers, ignoredCopies } = await reader.read(comparison);
 
   const planned = planKeys({
     kind,
     live,
-    backups: [...sources.keys()],
+    backups: [...backups.keys()],
     mirrors: [...mirrors.keys()],
     to,
     deletions,
@@ -68,7 +68,7 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     ...mirroredValueWarnings([...mirrors.keys()], planned.writes),
     ...overwrittenCopyWarnings(ignoredCopies, planned.writes),
   ];
-  return { ...planned, warnings, refusals, info, live, sources: new Map([...sources, ...evidence]), mirrors };
+  return { ...planned, warnings, refusals, info, live, sources: new Map([...backups, ...evidence]), mirrors };
 }
 
 function deletionsToUndo({ deletions = [], to, backups }: KeysOptions): NonNullable<KeysOptions["deletions"]> {

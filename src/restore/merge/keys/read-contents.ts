@@ -48,7 +48,7 @@ export const backupFeed =
   };
 
 /** How far to read past the initial end. A key that is overwritten during the read moves to the end of the stream. */
-const maxFurther = 100_000;
+const maxSequencesPastEnd = 100_000;
 const concurrency = 64;
 
 type LiveReading = Pick<CaptureOptions, "signal" | "further">;
@@ -76,7 +76,8 @@ const capturedFeed =
 
 /**
  * Reads an object store without downloading its chunks: it scans the headers, and fetches the payload of only the
- * metadata messages. Returns the nuids of objects that were replaced during the scan, whose chunks it may have missed.
+ * metadata messages. Returns the nuids (chunk ids) of objects that were replaced during the scan, whose chunks it may
+ * have missed.
  */
 async function readObjectMetadata(
   api: JetStreamApi,
@@ -93,19 +94,31 @@ async function readObjectMetadata(
     if (!stored) overwritten.add(message.subject);
     return stored ? [{ ...message, payload: Buffer.from(stored.data ?? "", "base64") }] : [];
   };
-  let lastScanned = 0;
+  let lastScannedSequence = 0;
   const scanHeaders = capturedFeed((sink) => captureHeaders(api, info, { ...options, sink }));
   await scanHeaders(async (messages) => {
     const completed = await Array.fromAsync(readAhead(messages, concurrency, withPayload));
     for (const message of completed.flat()) add({ ...message, subject: subjectBytes(message.subject) });
-    lastScanned = messages.at(-1)?.sequence ?? lastScanned;
+    lastScannedSequence = messages.at(-1)?.sequence ?? lastScannedSequence;
   });
+  return await addReplacedMetadata(api, name, [...overwritten], lastScannedSequence, add);
+}
 
-  // An object whose metadata was replaced between the scan and the fetch would look absent, so fetch the new metadata.
-  const lastOf = (subject: string) => getMessage(api, name, { last_by_subj: subject });
-  const newest = await Array.fromAsync(readAhead([...overwritten], concurrency, lastOf));
-  const later = newest
-    .flatMap((message) => (message && message.seq > lastScanned ? message : []))
+/**
+ * An object whose metadata was replaced between the scan and the fetch would look absent. This adds the new metadata,
+ * unless the scan has reached it, and returns its nuids.
+ */
+async function addReplacedMetadata(
+  api: JetStreamApi,
+  stream: string,
+  subjects: readonly string[],
+  lastScannedSequence: number,
+  add: (message: PassingMessage) => void,
+): Promise<readonly string[]> {
+  const lastOf = (subject: string) => getMessage(api, stream, { last_by_subj: subject });
+  const newest = await Array.fromAsync(readAhead(subjects, concurrency, lastOf));
+  const unscanned = newest
+    .flatMap((message) => (message && message.seq > lastScannedSequence ? message : []))
     .sort((a, b) => a.seq - b.seq);
   const nuids: string[] = [];
   const sink: Pick<CaptureSink, "take"> = {
@@ -114,13 +127,13 @@ async function readObjectMetadata(
       nuids.push(objectDescription({ payload })?.nuid ?? "");
     },
   };
-  for (const message of later) takeStored({ sink }, message);
+  for (const message of unscanned) takeStored({ sink }, message);
   return nuids.filter(isPlainNuid);
 }
 
 export interface ContentsOptions extends Pick<ReadOptions, "select" | "signal" | "onRead"> {
   readonly kind: BucketKind;
-  /** Nanoseconds since 1970. */
+  /** The point in time of an undo, in nanoseconds since 1970. */
   readonly moment?: bigint | undefined;
   /** Default: all keys. */
   readonly kept?: KeptKeys | undefined;
@@ -128,7 +141,7 @@ export interface ContentsOptions extends Pick<ReadOptions, "select" | "signal" |
 
 export interface LiveOptions extends ContentsOptions, Pick<CaptureOptions, "dedicate"> {
   /** Only the writes after this time, in nanoseconds since 1970. */
-  readonly after?: bigint;
+  readonly writtenAfterNs?: bigint;
   readonly since?: BucketOrigin["since"];
 }
 
@@ -136,7 +149,7 @@ export interface LiveOptions extends ContentsOptions, Pick<CaptureOptions, "dedi
 export async function readLiveContents(
   api: JetStreamApi,
   info: StreamInfo,
-  { kind, moment, kept, signal, dedicate, since, after = -1n }: LiveOptions,
+  { kind, moment, kept, signal, dedicate, since, writtenAfterNs = -1n }: LiveOptions,
 ): Promise<BucketContents> {
   const { config, created, state, ts: takenAt } = info;
   const contents = new BucketContents(
@@ -146,9 +159,9 @@ export async function readLiveContents(
     kept,
   );
   const add = (message: PassingMessage): void => {
-    if (message.time > after) contents.add(message);
+    if (message.time > writtenAfterNs) contents.add(message);
   };
-  const reading = { signal, further: maxFurther };
+  const reading = { signal, further: maxSequencesPastEnd };
   const methods = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
   if (kind === "objects" && methods.includes("consumer")) {
     // Only a consumer can read headers without payloads. The server counts the chunks that such a scan may have missed.
@@ -186,8 +199,9 @@ export async function readBackupContents(
   const { facts } = (await described.archive?.verify({ signal })) ?? described;
   const origin = { config: described.config, created: described.created, lastSequence: facts.streamLastSequence };
   // A point in time that names this backup includes all of it, even if the server's clock is ahead of the store's.
-  const until = backupFacts.takenAt !== undefined && parseRfc3339(backupFacts.takenAt) === moment ? undefined : moment;
-  const contents = new BucketContents(kind, { ...origin, takenAt: undefined, ...backupFacts }, until, kept);
+  const cutoffNs =
+    backupFacts.takenAt !== undefined && parseRfc3339(backupFacts.takenAt) === moment ? undefined : moment;
+  const contents = new BucketContents(kind, { ...origin, takenAt: undefined, ...backupFacts }, cutoffNs, kept);
   using borrowed = borrowKernels();
   await drain(
     source.read((batch) => takeRows(batch, (message) => contents.add(message)), {
