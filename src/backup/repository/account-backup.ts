@@ -62,6 +62,7 @@ export const newTurns = (): AccountOptions["turns"] => ({
 export class AccountBackup {
   readonly account: string;
   readonly present: AccountStreams["present"];
+  /** A warning, if the account's streams could not be listed. */
   readonly unlisted: AccountStreams["unlisted"];
   /** Streams that were created after the first listing. */
   readonly newStreams: AccountStreams["present"][number][] = [];
@@ -72,7 +73,7 @@ export class AccountBackup {
   readonly #results: StreamInRun[] = [];
   /** Streams whose consumers an unfinished restore has paused. */
   readonly #withHeldConsumers: AccountInRun["blocked"][number][] = [];
-  #isRelisted = false;
+  #hasCheckedForNewStreams = false;
 
   private constructor(account: string, listing: AccountStreams, options: AccountOptions) {
     this.account = account;
@@ -106,11 +107,12 @@ export class AccountBackup {
    * the positions or phases that the run has already read. Throws CANCELLED.
    */
   async store(context: StoreContext, phase: ReadPhase, isListOutdated: boolean): Promise<void> {
-    const current = isListOutdated ? await this.#refresh(context, phase) : undefined;
+    const refreshedStates = isListOutdated ? await this.#refresh(context, phase) : undefined;
     const currentState = async (info: StreamInfo): Promise<SeenStream> => {
-      if (!current) return { info, takenAt: context.started };
+      if (!refreshedStates) return { info, takenAt: context.started };
       return (
-        current.get(info.config.name) ?? (await seeStream(context.session, info.config.name, context.now, context))
+        refreshedStates.get(info.config.name) ??
+        (await seeStream(context.session, info.config.name, context.now, context))
       );
     };
     const storeOne = (info: StreamInfo): Promise<void> =>
@@ -147,24 +149,28 @@ export class AccountBackup {
     };
   }
 
+  get #isSafetyBackup(): boolean {
+    return this.#options.listed !== undefined;
+  }
+
   #streamsOf(phase: ReadPhase): StreamInfo[] {
     return [...this.#remaining.values()].filter((stream) => stream.phase === phase).map(({ info }) => info);
   }
 
   /** The current states of the streams. One that is missing from the result has to be requested by itself. */
   async #refresh(context: StoreContext, phase: ReadPhase): Promise<ReadonlyMap<string, SeenStream>> {
-    const { listed, shard } = this.#options;
-    // A safety backup is given its streams (`listed`), and an account that failed to list is not asked again.
-    const mayList = listed === undefined && this.unlisted === undefined;
+    const { shard } = this.#options;
+    // A safety backup is given its streams, and an account that failed to list is not asked again.
+    const mayList = !this.#isSafetyBackup && this.unlisted === undefined;
     if (!mayList) return new Map();
     const isListCheaper = this.#streamsOf(phase).length > maxShareByName * this.present.length;
     // The first refresh lists regardless of cost, to find streams that were created while the consumers were read.
-    if (this.#isRelisted && !isListCheaper) return new Map();
+    if (this.#hasCheckedForNewStreams && !isListCheaper) return new Map();
     const takenAt = context.now();
     const list = await context.session.api.streams(inShard(this.account, shard)).catch(ignoring());
     if (list === undefined) return new Map();
-    if (!this.#isRelisted) this.#addNewStreams(list, phase);
-    this.#isRelisted = true;
+    if (!this.#hasCheckedForNewStreams) this.#addNewStreams(list, phase);
+    this.#hasCheckedForNewStreams = true;
     for (const stream of list.missing.filter((name) => this.#remaining.get(name)?.phase === phase))
       await this.#attempt(context, stream, () => Promise.reject(silentStream(stream, list.offline[stream])));
     return new Map(list.streams.map((info) => [info.config.name, { info, takenAt }]));
@@ -181,23 +187,28 @@ export class AccountBackup {
     }
   }
 
-  async #storeStream(context: StoreContext, listed: SeenStream): Promise<void> {
+  async #storeStream(context: StoreContext, state: SeenStream): Promise<void> {
     const { account } = this;
-    const { info } = listed;
+    const { info } = state;
     const stream = info.config.name;
-    const isSafety = this.#options.listed !== undefined;
     const entry = context.run.known.get(keyOf({ account, stream }));
-    const last = entry && (await this.#options.followed.lastBackup(context, isSafety ? undefined : info, entry));
-    const stored = await storeStream(context, listed, last);
+    // The baseline may come from a continuous backup. A safety backup's `info` predates the run, so it could be older
+    // than that baseline and look like a rollback.
+    const infoFromThisRun = this.#isSafetyBackup ? undefined : info;
+    const baseline = entry && (await this.#options.followed.lastBackup(context, infoFromThisRun, entry));
+    const stored = await storeStream(context, state, baseline);
     this.#remaining.delete(stream);
     if (stored) this.#addResult({ account, stream, status: "stored", ...stored });
 
     // A killed restore may have left consumers paused. A postponed stream has no result that tells, so ask the server.
     const isPostponed = stored === undefined;
-    const mayBeHeld = !isSafety && (isPostponed || stored.isHeld);
-    const unfinished = mayBeHeld && (await unfinishedWithConsumers(context.session.api, info));
-    if (unfinished && unfinished.kind === "held")
-      this.#withHeldConsumers.push({ account, stream, run: unfinished.run });
+    if (!this.#isSafetyBackup && (isPostponed || stored.isHeld)) await this.#recordHeldConsumers(context, info);
+  }
+
+  async #recordHeldConsumers({ session }: StoreContext, info: StreamInfo): Promise<void> {
+    const restore = await unfinishedWithConsumers(session.api, info);
+    if (restore?.kind === "held")
+      this.#withHeldConsumers.push({ account: this.account, stream: info.config.name, run: restore.run });
   }
 
   /** If the work fails, the stream is failed or postponed, and the others continue. Throws CANCELLED. */

@@ -20,7 +20,7 @@ export interface LastBackup {
   readonly record: StreamRecord;
 }
 
-/** What the server says about the last backup of a stream. */
+/** The verdict on a stream's last backup. `compared`: how far the rolling comparison has got, for the new entry. */
 export type CheckedBackup =
   /** Nothing was due. */
   | { readonly kind: "unread"; readonly compared: Compared }
@@ -37,6 +37,12 @@ export type CheckedBackup =
 
 type Range = Pick<Slice, "first" | "last">;
 
+/** The record of the last backup, and the live stream. */
+interface BackupAndStream {
+  readonly record: StreamRecord;
+  readonly info: StreamInfo;
+}
+
 /** A store's clock has whole seconds, and a backup notes its time before it asks the server. */
 const marginMs = 1_000;
 
@@ -48,46 +54,71 @@ const marginMs = 1_000;
  */
 export async function checkBackup(
   context: StoreContext,
-  last: LastBackup,
+  backup: LastBackup,
   { info, isInDoubt }: { readonly info: StreamInfo; readonly isInDoubt: boolean },
 ): Promise<CheckedBackup> {
-  const { entry, record } = last;
-  const now = context.started;
-  const whole = wholeSlice(record, now);
-  const slice = isInDoubt ? whole : dueSlice(record, entry, { now, withinMs: context.compareWithinMs });
-  const { compared } = slice;
+  return isInDoubt ? await checkWholeBackup(context, backup, info) : await checkDueSlice(context, backup, info);
+}
+
+async function checkDueSlice(context: StoreContext, backup: LastBackup, info: StreamInfo): Promise<CheckedBackup> {
+  const { entry, record } = backup;
+  const slice = dueSlice(record, entry, { now: context.started, withinMs: context.compareWithinMs });
   const dueRanges = slice.first <= slice.last ? [slice] : [];
   const ranges = [...dueRanges, ...rangesToRepack(context, record, slice)];
-  if (ranges.length === 0) return { kind: "unread", compared };
+  if (ranges.length === 0) return { kind: "unread", compared: slice.compared };
+
   try {
-    const { other: divergence } = isInDoubt ? await compareEnd(context, record, info) : {};
+    const { comparison, repaired } = await compareRanges(context, { record, info }, ranges);
+    if (matchesServer(record, comparison)) return { kind: "confirmed", compared: slice.compared, record: repaired };
+  } catch (error) {
+    if (!needsServerSnapshot(error)) throw error;
+    const isLastSlice = slice.last === record.through;
+    const isRepack = context.leaving !== undefined;
+    if (isLastSlice || isRepack) return { kind: "unconfirmed" };
+    // Defer the comparison until the whole stream is due. Resetting the cursor `next` keeps this slice due.
+    return { kind: "unread", compared: { ...slice.compared, next: slice.first } };
+  }
+  return await checkWholeBackup(context, backup, info);
+}
+
+async function checkWholeBackup(context: StoreContext, backup: LastBackup, info: StreamInfo): Promise<CheckedBackup> {
+  const { record } = backup;
+  const slice = wholeSlice(record, context.started);
+  const ranges = [slice, ...rangesToRepack(context, record, slice)];
+  try {
+    const { other: divergence } = await compareEnd(context, record, info);
     if (divergence !== undefined) return { kind: "diverged", reason: divergence };
 
     const { comparison, repaired } = await compareRanges(context, { record, info }, ranges);
-    const lacking = lackingIn(record, comparison.arrived);
-    if (comparison.changed.count + lacking.count === 0) return { kind: "confirmed", compared, record: repaired };
-    if (!isInDoubt) return await checkBackup(context, last, { info, isInDoubt: true });
-
-    const missed = wereMissed(last, info) ? lacking : new SequenceRanges();
-    if (comparison.changed.count + missed.count === 0) return { kind: "unconfirmed" };
-    const difference = differenceOf(last, comparison, missed);
-    return { kind: "differed", difference, hasOtherMessages: comparison.changed.count > 0 };
+    if (matchesServer(record, comparison)) return { kind: "confirmed", compared: slice.compared, record: repaired };
+    return classifyMismatch(backup, info, comparison);
   } catch (error) {
-    if (!isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
-    // This stream can only be read through a server snapshot, so defer the comparison until all of it is due.
-    const isDue = slice.last === record.through || context.leaving !== undefined;
-    // Resetting the cursor `next` keeps the skipped slice due.
-    return isDue ? { kind: "unconfirmed" } : { kind: "unread", compared: { ...compared, next: slice.first } };
+    if (!needsServerSnapshot(error)) throw error;
+    return { kind: "unconfirmed" };
   }
 }
 
-/** The runs of adjacent segments outside the slice that are in `leaving.packs`, the packs being repacked. Pure. */
-function rangesToRepack({ leaving }: StoreContext, { segments }: StreamRecord, slice: Range): readonly Range[] {
-  if (!leaving) return [];
+/** The stream cannot be read by sequence, but only as a whole, through a server snapshot. */
+const needsServerSnapshot = (error: unknown): boolean => isRelightError(error, "SNAPSHOT_UNSUPPORTED");
+
+const matchesServer = (record: StreamRecord, { changed, arrived }: SegmentComparison): boolean =>
+  changed.count === 0 && lackingIn(record, arrived).count === 0;
+
+/** The backup is at fault, unless the only mismatch is that deleted messages have reappeared on the server. */
+function classifyMismatch(backup: LastBackup, info: StreamInfo, comparison: SegmentComparison): CheckedBackup {
+  const hasOtherMessages = comparison.changed.count > 0;
+  const missed = hasMissedMessages(backup, info) ? lackingIn(backup.record, comparison.arrived) : new SequenceRanges();
+  if (!hasOtherMessages && missed.count === 0) return { kind: "unconfirmed" };
+  return { kind: "differed", difference: describeDifference(backup, comparison, missed), hasOtherMessages };
+}
+
+/** A repack copies live messages out of some packs. Returns their ranges, except for those in the slice. Pure. */
+function rangesToRepack({ leaving: repack }: StoreContext, { segments }: StreamRecord, slice: Range): readonly Range[] {
+  if (!repack) return [];
   const ranges: { first: number; last: number }[] = [];
   for (const [index, { pack, first, last }] of segments.entries()) {
     const overlapsSlice = Math.max(first, slice.first) <= Math.min(last, slice.last);
-    if (!leaving.packs.has(pack) || overlapsSlice) continue;
+    if (!repack.packs.has(pack) || overlapsSlice) continue;
     const currentRange = ranges.at(-1);
     if (currentRange && currentRange.last === segments[index - 1]?.last) currentRange.last = last;
     else ranges.push({ first, last });
@@ -98,21 +129,21 @@ function rangesToRepack({ leaving }: StoreContext, { segments }: StreamRecord, s
 /** Also returns the record with new segments in place of those that were unreadable or are being repacked. */
 async function compareRanges(
   context: StoreContext,
-  { record, info }: { readonly record: StreamRecord; readonly info: StreamInfo },
+  { record, info }: BackupAndStream,
   ranges: readonly Range[],
 ): Promise<{ readonly comparison: SegmentComparison; readonly repaired: StreamRecord }> {
-  const { leaving, run } = context;
-  const replaced = new Map<Segment, Segment[]>();
-  const replace = async (stored: Segment, current: readonly CutSegment[]): Promise<void> => {
+  const { leaving: repack, run } = context;
+  const replacements = new Map<Segment, Segment[]>();
+  const replace = async (stored: Segment, fromServer: readonly CutSegment[]): Promise<void> => {
     // `run.survivors` keeps rewritten old messages in separate packs from new ones.
-    const writer = leaving?.packs.has(stored.pack) ? leaving.writer : run.survivors;
-    replaced.set(stored, []);
-    for (const { content, marks: _marks, ...metadata } of current) {
-      replaced.get(stored)?.push({ ...metadata, ...(await writer.add(content)) });
+    const writer = repack?.packs.has(stored.pack) ? repack.writer : run.survivors;
+    replacements.set(stored, []);
+    for (const { content, marks: _marks, ...metadata } of fromServer) {
+      replacements.get(stored)?.push({ ...metadata, ...(await writer.add(content)) });
     }
   };
-  const onCompared = async (stored: Segment, current: readonly CutSegment[]): Promise<void> => {
-    if (leaving?.packs.has(stored.pack)) await replace(stored, current);
+  const onCompared = async (stored: Segment, fromServer: readonly CutSegment[]): Promise<void> => {
+    if (repack?.packs.has(stored.pack)) await replace(stored, fromServer);
   };
   let comparison: SegmentComparison = {
     arrived: new SequenceRanges(),
@@ -132,13 +163,22 @@ async function compareRanges(
       sinceMs: Math.min(comparison.sinceMs, rangeResult.sinceMs),
     };
   }
-  if (replaced.size === 0) return { comparison, repaired: record };
+  return { comparison, repaired: replaceSegments(record, replacements, comparison.arrived) };
+}
+
+/** The new segments hold only the messages that `arrived` from the server, so the others leave the record. */
+function replaceSegments(
+  record: StreamRecord,
+  replacements: ReadonlyMap<Segment, readonly Segment[]>,
+  arrived: SequenceRanges,
+): StreamRecord {
+  if (replacements.size === 0) return record;
   const spans = record.segments
-    .filter((segment) => replaced.has(segment))
+    .filter((segment) => replacements.has(segment))
     .map((segment) => [segment.first, segment.last] as const);
-  const gone = SequenceRanges.from(spans).difference(comparison.arrived);
-  const segments = record.segments.flatMap((segment) => replaced.get(segment) ?? segment);
-  return { comparison, repaired: { ...record, segments, live: record.live.difference(gone) } };
+  const gone = SequenceRanges.from(spans).difference(arrived);
+  const segments = record.segments.flatMap((segment) => replacements.get(segment) ?? segment);
+  return { ...record, segments, live: record.live.difference(gone) };
 }
 
 /**
@@ -146,25 +186,33 @@ async function compareRanges(
  * deleted and then resurrected by a restore or a crash. Only a backup that was never fully compared can have missed
  * any: it may have read a lagging replica, or taken equal counts for equal sequences.
  */
-function wereMissed({ entry, record }: LastBackup, { state }: StreamInfo): boolean {
-  if (entry.compared?.at) return false;
-  const storedFewerThanReported = record.live.countUpTo(record.exactThrough ?? record.through) < record.state.messages;
-  const retained = record.live.count - record.live.countUpTo(state.first_seq - 1);
-  const countsHideDifference = retained + state.last_seq - record.through === state.messages;
+function hasMissedMessages({ entry, record }: LastBackup, { state: liveState }: StreamInfo): boolean {
+  const wasFullyCompared = Boolean(entry.compared?.at);
+  if (wasFullyCompared) return false;
+
+  const { live: storedSequences, through: lastStoredSequence } = record;
+  // A backup of a busy stream may read past its planned end, but `record.state` does not count those messages.
+  const plannedEndSequence = record.exactThrough ?? lastStoredSequence;
+  const storedFewerThanReported = storedSequences.countUpTo(plannedEndSequence) < record.state.messages;
+
+  const retainedCount = storedSequences.count - storedSequences.countUpTo(liveState.first_seq - 1);
+  const publishedSinceCount = liveState.last_seq - lastStoredSequence;
+  const countsHideDifference = retainedCount + publishedSinceCount === liveState.messages;
   return storedFewerThanReported || countsHideDifference;
 }
 
-function differenceOf(
+/** Says what differs, and that the backups taken between `from` and `until` are affected. */
+function describeDifference(
   { entry, record }: LastBackup,
   comparison: SegmentComparison,
   missed: SequenceRanges,
 ): Difference {
   const { account, stream, takenAt: until } = entry;
-  const { changed, sinceMs } = comparison;
+  const { changed, sinceMs: oldestMismatchMs } = comparison;
   // Backups from before the server got these messages, or from before another stream took the name, were right.
-  const lastBreak = record.before.find(({ isContinued }) => !isContinued);
-  const historyStartMs = lastBreak ? Date.parse(lastBreak.takenAt) + 1 : 0;
-  const firstAffectedMs = Math.max(sinceMs - marginMs, historyStartMs);
+  const previousStreamBackup = record.before.find(({ isContinued }) => !isContinued);
+  const historyStartMs = previousStreamBackup ? Date.parse(previousStreamBackup.takenAt) + 1 : 0;
+  const firstAffectedMs = Math.max(oldestMismatchMs - marginMs, historyStartMs);
   const from = new Date(Math.min(firstAffectedMs, Date.parse(until))).toISOString();
   const parts = [...sequenceDifference(changed, "different"), ...sequenceDifference(missed, "missing")];
   return { account, stream, from, until, first: changed.union(missed).first, text: parts.join("; ") };

@@ -2,7 +2,8 @@
 // all jobs, so no comparison with a backup finds that loss.
 //
 // Any client can forge an event, so one counts only if the stream's counters confirm it. The last state before the
-// purge is then pinned, which protects it from prunes.
+// purge is then pinned, which protects it from prunes. An event has two times: `at` is when the server purged, and
+// `receivedAt` is when Relight received the event.
 
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { readAuditEvents } from "../../repository/reports/audit-events.ts";
@@ -38,9 +39,11 @@ export interface CheckedPurges {
   readonly loss?: { readonly note: Loss & { readonly backupAt: string }; readonly pinned: EarlierStream } | undefined;
 }
 
-interface ReadStream {
+interface StreamComparison {
   readonly last: LastBackup;
+  /** What the ordinary loss detection has found. */
   readonly history: History;
+  /** The stream as this run has just read it. */
   readonly stored: StoredMessages;
   /** The stream has been replaced or rolled back since the last backup, so their counters cannot be compared. */
   readonly hasDiverged: boolean;
@@ -71,7 +74,7 @@ export function pendingPurges(
  * reported a purge, and this run's newer entry would hide that loss. Purges after the stream was read are left to the
  * next run.
  */
-async function purgesBeforeReading(context: StoreContext, stream: ReadStream): Promise<readonly AuditEvent[]> {
+async function purgesBeforeReading(context: StoreContext, stream: StreamComparison): Promise<readonly AuditEvent[]> {
   const { repository, restores, auditEvents } = context;
   const { entry } = stream.last;
   if (context.isSafety || !mayHidePurge(stream)) return pendingPurges(context, entry.stream);
@@ -89,7 +92,7 @@ async function purgesBeforeReading(context: StoreContext, stream: ReadStream): P
  * Checks the recorded purges against the stream, and pins the last state before them. That state may be older than the
  * last backup, because a backup can run between a purge and the storing of its event. Throws the store's errors.
  */
-export async function checkPurges(context: StoreContext, stream: ReadStream): Promise<CheckedPurges> {
+export async function checkPurges(context: StoreContext, stream: StreamComparison): Promise<CheckedPurges> {
   const { last } = stream;
   const pending = await purgesBeforeReading(context, stream);
   if (pending.length === 0) return { auditedUntil: last.entry.auditedUntil };
@@ -106,40 +109,47 @@ export async function checkPurges(context: StoreContext, stream: ReadStream): Pr
 }
 
 function describeLoss(
-  stream: ReadStream,
+  stream: StreamComparison,
   stateBefore: StateBefore,
   { backupAt, ...pin }: BackupPin,
 ): CheckedPurges["loss"] {
-  const { stored } = stream;
-  const summary = summarizeEvents(stateBefore.purges);
-  // Set if the state before the purge is only in the log, and an older backup is pinned instead.
-  const followedAt = stateBefore.entry.takenAt > backupAt ? stateBefore.entry.takenAt : undefined;
+  const { entry, record, purges } = stateBefore;
+  // The state before the purge may be only in the log of a continuous backup, with an older backup pinned instead.
+  const isOnlyInLog = entry.takenAt > backupAt;
   const isComparable = isComparableQueue(stateBefore, stream);
-  const isCountable = isComparable && !summary.isRepeated && followedAt === undefined;
-  const audit = isCountable ? { ...summary, jobs: countPurgedJobs(summary, stateBefore.record, stored) } : summary;
 
-  // An undo must not restore the jobs that survived the purge, even if workers have finished them by then.
-  const survivors = stored.live.upTo(stateBefore.record.through);
-  const lastPurgeAt = stateBefore.purges.at(-1)?.at ?? audit.at;
+  const summary = summarizeEvents(purges);
+  const canCountJobs = isComparable && !summary.isRepeated && !isOnlyInLog;
+  const audit = canCountJobs ? { ...summary, jobs: countPurgedJobs(summary, record, stream.stored) } : summary;
+
+  const lastPurgeTime = purges.at(-1)?.at ?? audit.at;
   const purge = {
-    at: [...new Set([audit.at, lastPurgeAt])],
-    survivors: isComparable && survivors.count > 0 ? Buffer.from(survivors.toBytes()).toString("base64") : undefined,
+    at: [...new Set([audit.at, lastPurgeTime])],
+    survivors: isComparable ? encodeSurvivingJobs(record, stream.stored) : undefined,
     subjects: audit.subjects,
-    followedAt,
+    followedAt: isOnlyInLog ? entry.takenAt : undefined,
   };
   const text = `the stream ${auditText(audit)}`;
   const pinned = { ...pin, isContinued: true, reason: text, purge };
   return { note: { code: "messages-lost", text, backupAt, audit }, pinned };
 }
 
+/** An undo must not restore the jobs that survived the purge, even if workers have finished them by then. */
+function encodeSurvivingJobs(beforePurge: StreamRecord, afterPurge: StoredMessages): string | undefined {
+  const sequences = afterPurge.live.upTo(beforePurge.through);
+  return sequences.count > 0 ? Buffer.from(sequences.toBytes()).toString("base64") : undefined;
+}
+
 /** Whether a queue has shrunk so much that a purge could explain it as well as acknowledgements. */
-function mayHidePurge({ last: { record }, stored: { info } }: ReadStream): boolean {
-  const total = record.state.messages + (info.state.last_seq - record.state.last_seq);
-  return removesAcknowledged(info.config) && isLargeLoss(total - info.state.messages, total);
+function mayHidePurge({ last: { record }, stored: { info } }: StreamComparison): boolean {
+  const countWithoutRemovals = record.state.messages + (info.state.last_seq - record.state.last_seq);
+  return (
+    removesAcknowledged(info.config) && isLargeLoss(countWithoutRemovals - info.state.messages, countWithoutRemovals)
+  );
 }
 
 /** Whether the purge is already reported as an ordinary loss. The commit attaches the event to that loss. */
-function isFoundByComparison(purge: AuditEvent, { last, history, stored }: ReadStream): boolean {
+function isFoundByComparison(purge: AuditEvent, { last, history, stored }: StreamComparison): boolean {
   if (removesAcknowledged(last.record.config)) return false;
   if (history.notes.some(({ code }) => code === "messages-lost")) return true;
   const wasRecreated = stored.info.created !== last.record.created;
@@ -151,30 +161,34 @@ function isFoundByComparison(purge: AuditEvent, { last, history, stored }: ReadS
 /** Finds the oldest purge that the stream's counters confirm, and the last stored state before it. */
 async function findStateBefore(
   context: StoreContext,
-  stream: ReadStream,
+  stream: StreamComparison,
   purges: readonly AuditEvent[],
 ): Promise<StateBefore | undefined> {
-  const { last, stored, hasDiverged } = stream;
-  const current: Counts = { messages: stored.info.state.messages, lastSequence: stored.info.state.last_seq };
+  const { last: lastBackup, hasDiverged } = stream;
+  // The counters of a replaced stream say nothing about the purged one, so its last backup stands in.
+  const countsAfter = countsOf(hasDiverged ? lastBackup.record : stream.stored.info);
   for (const [index, purge] of purges.slice(0, maxSearches).entries()) {
     // Damage to an earlier state must not hide the purge.
-    const state = (await readStateBefore(context, last, purge.at).catch(unlessUnreadable)) ?? last;
+    const earlierState = await readStateBefore(context, lastBackup, purge.at).catch(unlessUnreadable);
+    const stateBefore = earlierState ?? lastBackup;
     // The loss of the whole stream pins the last backup anyway.
-    if (hasDiverged && state.entry.takenAt >= last.entry.takenAt) return undefined;
-    const restore = context.restores.records.findLast(
-      (record) =>
-        keyOf(record) === keyOf(last.entry) && record.at > state.entry.takenAt && record.at <= purge.receivedAt,
-    );
-    const countsBefore = restore?.after ?? countsOf(state.record);
-    const countsAfter = hasDiverged ? countsOf(last.record) : current;
+    if (hasDiverged && stateBefore.entry.takenAt >= lastBackup.entry.takenAt) return undefined;
+
+    const restores = context.restores.records.filter((restore) => keyOf(restore) === keyOf(lastBackup.entry));
+    const restore = restores.findLast(({ at }) => at > stateBefore.entry.takenAt && at <= purge.receivedAt);
+    const countsBefore = restore?.after ?? countsOf(stateBefore.record);
     const [oldestConfirmed, ...later] = confirmedPurges(purges.slice(index), countsBefore, countsAfter);
     // If only later purges are confirmed, a later iteration finds the state before those.
-    if (oldestConfirmed === purge) return { ...state, purges: [purge, ...later], wasRestored: restore !== undefined };
+    if (oldestConfirmed === purge)
+      return { ...stateBefore, purges: [purge, ...later], wasRestored: restore !== undefined };
   }
   return undefined;
 }
 
-const countsOf = ({ state }: StreamRecord): Counts => ({ messages: state.messages, lastSequence: state.last_seq });
+const countsOf = ({ state }: Pick<StreamRecord, "state">): Counts => ({
+  messages: state.messages,
+  lastSequence: state.last_seq,
+});
 
 async function readStateBefore(
   { repository }: StoreContext,
@@ -185,24 +199,32 @@ async function readStateBefore(
   return entry && { entry, record: await repository.readRecord(entry.record) };
 }
 
+/** `takenAt` is the record's time, and `backupAt` the entry's. They differ if an unchanged stream reused its record. */
 type BackupPin = Pick<EarlierStream, "record" | "packs" | "takenAt"> & { readonly backupAt: string };
 
-/**
- * Chooses the backup to pin. The log of a continuous backup expires, so a state from it is first stored as an
- * ordinary backup. A write-only key cannot do that, and pins the backup that the state builds on. If retention has
- * just deleted that one, the last backup is the fallback.
- */
-async function chooseBackupToPin(context: StoreContext, { entry }: StateBefore, last: LastBackup): Promise<BackupPin> {
+/** A state is a base backup, plus any changes from the log of a continuous backup. Only a backup can be pinned. */
+async function chooseBackupToPin(
+  context: StoreContext,
+  { entry }: StateBefore,
+  lastBackup: LastBackup,
+): Promise<BackupPin> {
   const { repository, run } = context;
-  const { followed, ...location } = entry.record;
-  const base = { ...entry, record: location, takenAt: followed?.since ?? entry.takenAt };
-  const baseRecord = await repository.readRecord(location);
-  const pin = pinFor(base, baseRecord, last);
-  if (!(await run.canReuse({ ...base, packs: pin.packs }))) return pinFor(last.entry, last.record, last);
-  if (!followed || !repository.readsMessages) return pin;
-  const state = { entry, base: { ...base, lastSequence: baseRecord.through }, isGone: false };
-  const stored = await storeFollowedState(context, state).catch(unlessUnreadable);
-  return stored ? pinFor(stored, await repository.readRecord(stored.record), last) : pin;
+  const { followed: logPosition, ...baseLocation } = entry.record;
+  const baseEntry = { ...entry, record: baseLocation, takenAt: logPosition?.since ?? entry.takenAt };
+  const baseRecord = await repository.readRecord(baseLocation);
+  const basePin = pinFor(baseEntry, baseRecord, lastBackup);
+
+  // Retention may have just deleted the base backup.
+  const isBaseAvailable = await run.canReuse({ ...baseEntry, packs: basePin.packs });
+  if (!isBaseAvailable) return pinFor(lastBackup.entry, lastBackup.record, lastBackup);
+  if (!logPosition) return basePin;
+
+  // The log expires, so save its state as an ordinary backup. A write-only key cannot do that.
+  if (!repository.readsMessages) return basePin;
+  const logState = { entry, base: { ...baseEntry, lastSequence: baseRecord.through }, isGone: false };
+  const savedEntry = await storeFollowedState(context, logState).catch(unlessUnreadable);
+  if (!savedEntry) return basePin;
+  return pinFor(savedEntry, await repository.readRecord(savedEntry.record), lastBackup);
 }
 
 const pinFor = (entry: StreamEntry, record: StreamRecord, last: LastBackup): BackupPin => ({
@@ -215,7 +237,7 @@ const pinFor = (entry: StreamEntry, record: StreamRecord, last: LastBackup): Bac
 /** Whether both states list a queue's jobs exactly, and under the same sequences. */
 function isComparableQueue(
   { record, wasRestored }: StateBefore,
-  { stored, history, hasDiverged }: ReadStream,
+  { stored, history, hasDiverged }: StreamComparison,
 ): boolean {
   const mayBeRenumbered = wasRestored || hasDiverged || history.pinned?.restoredAt !== undefined;
   return removesAcknowledged(record.config) && !mayBeRenumbered && stored.exactThrough === undefined;

@@ -38,54 +38,79 @@ export interface SeenAfterRestore extends CurrentStream {
 
 type Context = Pick<StoreContext, "session" | "signal" | "expectPurges" | "now" | "restores">;
 
-/** Compares a stream with what the last restore left. A record alone proves nothing. Throws what reading throws. */
+/** Compares a stream with what the last restore left. Throws what reading throws. */
 export async function checkRestores(
   context: Context,
-  { entry, record }: LastBackup,
+  backup: LastBackup,
   current: SeenAfterRestore,
 ): Promise<CheckedRestores> {
-  const { info, live, isContinued } = current;
-  const recorded = context.restores.since(entry);
-  const onThisSite = recorded.filter(({ site }) => !isOtherSite(site, siteOf(context.session.api)));
-  // Servers can be renamed, so restores under another name count too, unless the stream was evidently not restored.
-  const isUninterrupted = isContinued && entry.vanishedAt === null && info.created === record.created;
-  const mayBeRenamed = onThisSite.length === 0 && !isUninterrupted;
-  const restores = inEffect(mayBeRenamed ? recorded : onThisSite);
+  const { restores, areOnThisSite } = selectRestores(context, backup, current);
   const lastRestore = restores.at(-1);
-  if (lastRestore === undefined) return { kind: "none" };
+  if (lastRestore === undefined || isUntouchedBy(lastRestore, backup, current)) return { kind: "none" };
 
-  // If the restore had gone to this stream, it would have removed these messages.
-  const hasOldMessagesBeyondRestore = isContinued && live.upTo(record.through).last > lastRestore.after.lastSequence;
-  if (hasOldMessagesBeyondRestore) return { kind: "none" };
-
-  const verdict = await evaluateStream(withMessageTimes(context, current), expectRestored(lastRestore.after));
-  // "back": the stream matches the restore. "unproven": no restored message is left to compare, for example because all
-  // were acknowledged, so the creation time decides.
-  const isRestoredStream =
-    verdict === "back" || (verdict === "unproven" && isMadeBy(lastRestore, info.created, record.created));
-  const isIntact =
-    isRestoredStream && !findLoss(estimateRestoredRecord(lastRestore.after, record, current), current, context);
-  if (isIntact) {
-    // The server has confirmed these restores, even those that were recorded as going to other servers.
-    const all = restores.map((restore) => ({ ...restore, isElsewhere: false }));
-    // A restore that has rewritten the stream explains more than a later one that has only published to it.
-    return { kind: "confirmed", last: all.findLast((restore) => !onlyPublishes(restore)) ?? lastRestore, all };
+  if (await isResultOf(context, lastRestore, backup, current)) {
+    const restoredRecord = estimateRestoredRecord(lastRestore.after, backup.record, current);
+    if (!findLoss(restoredRecord, current, context)) return confirmRestores(restores, lastRestore);
+  } else if (!undoesOpenLoss(restores, backup.entry)) {
+    // The restore did not produce this stream. That matters only if the restore would otherwise close a loss.
+    return { kind: "none" };
   }
 
-  // The stream is not as the restore left it. That is a loss only if the restore put messages on this site, and either
-  // this is the restored stream or the restore would otherwise close an open loss.
-  if (onThisSite.length === 0 || lastRestore.after.messages === 0) return { kind: "none" };
-  if (!isRestoredStream && !undoesOpenLoss(restores, entry)) return { kind: "none" };
+  const hasRestoredMessagesHere = areOnThisSite && lastRestore.after.messages > 0;
+  if (!hasRestoredMessagesHere) return { kind: "none" };
   const text = `the stream has lost messages since it was restored on ${timeText(lastRestore.at)}`;
   return { kind: "lost", loss: { code: "messages-lost", text } };
 }
 
-const undoesOpenLoss = (restores: readonly RestoreRecord[], { beforeLosses = [] }: StreamEntry): boolean =>
-  restores.flatMap(({ undoes }) => undoes).some((time) => beforeLosses.includes(time));
+/** The restores since the last backup that may have gone to this stream, oldest first. */
+function selectRestores(
+  context: Context,
+  { entry, record }: LastBackup,
+  { info, isContinued }: SeenAfterRestore,
+): { readonly restores: readonly RestoreRecord[]; readonly areOnThisSite: boolean } {
+  const onAnySite = context.restores.since(entry);
+  const onThisSite = onAnySite.filter(({ site }) => !isOtherSite(site, siteOf(context.session.api)));
+  if (onThisSite.length > 0) return { restores: inEffect(onThisSite), areOnThisSite: true };
+  // Servers can be renamed, so restores under another name count too, unless the stream was evidently not restored.
+  const isUninterrupted = isContinued && entry.vanishedAt === null && info.created === record.created;
+  return { restores: isUninterrupted ? [] : inEffect(onAnySite), areOnThisSite: false };
+}
 
-function expectRestored(after: RestoredState): ExpectedStream {
-  const { lastSequence, firstSequence = 0, firstTime, lastTime, created } = after;
-  if (after.messages === 0) return expectEnds({ lastSequence, isEmpty: true });
+/** Whether the stream still has backed-up messages that the restore would have removed. */
+function isUntouchedBy(restore: RestoreRecord, { record }: LastBackup, current: SeenAfterRestore): boolean {
+  const lastSurvivingSequence = current.live.upTo(record.through).last;
+  return current.isContinued && lastSurvivingSequence > restore.after.lastSequence;
+}
+
+/** Whether the restore produced the live stream, even if that has lost messages since. */
+async function isResultOf(
+  context: Context,
+  restore: RestoreRecord,
+  backup: LastBackup,
+  current: CurrentStream,
+): Promise<boolean> {
+  const verdict = await evaluateStream(withMessageTimes(context, current), expectRestored(restore.after));
+  // No restored message is left to compare, for example because all were acknowledged, so the creation time decides.
+  if (verdict === "unproven") return isMadeBy(restore, current.info.created, backup.record.created);
+  return verdict === "back";
+}
+
+function confirmRestores(restores: readonly RestoreRecord[], lastRestore: RestoreRecord): CheckedRestores {
+  // The server has confirmed these restores, even those that were recorded as going to other servers.
+  const all = restores.map((restore) => ({ ...restore, isElsewhere: false }));
+  // A restore that has rewritten the stream explains more than a later one that has only published to it.
+  const lastRewrite = all.findLast((restore) => !onlyPublishes(restore));
+  return { kind: "confirmed", last: lastRewrite ?? lastRestore, all };
+}
+
+const undoesOpenLoss = (
+  restores: readonly RestoreRecord[],
+  { beforeLosses: openLossTimes = [] }: StreamEntry,
+): boolean => restores.flatMap(({ undoes }) => undoes).some((time) => openLossTimes.includes(time));
+
+function expectRestored(restored: RestoredState): ExpectedStream {
+  const { lastSequence, firstSequence = 0, firstTime, lastTime, created } = restored;
+  if (restored.messages === 0) return expectEnds({ lastSequence, isEmpty: true });
   return expectEnds({
     lastSequence,
     created: [created],
@@ -115,36 +140,42 @@ function withMessageTimes({ session, signal }: Context, { info, live }: CurrentS
   return { info, timeOf };
 }
 
-/**
- * Builds an approximate record of the stream right after the restore, for the ordinary loss detection. A restore
- * records only counters, so this assumes that the oldest messages are the ones that have gone since.
- */
+/** A restore records only counters, so this assumes that the oldest messages are the ones that have gone since. */
+function estimateRestoredSequences(
+  { messages, firstSequence = 1, lastSequence }: RestoredState,
+  liveSequences: SequenceRanges,
+): SequenceRanges {
+  const restoredSpan = SequenceRanges.from(messages > 0 ? [[firstSequence, lastSequence]] : []);
+  const remaining = liveSequences.upTo(lastSequence);
+  const gone = new SequenceRanges();
+  for (const [gapFirst, gapLast] of restoredSpan.difference(remaining)) {
+    const unaccountedCount = messages - remaining.count - gone.count;
+    if (unaccountedCount <= 0) break;
+    gone.appendRun(gapFirst, Math.min(gapLast, gapFirst + unaccountedCount - 1));
+  }
+  return remaining.union(gone);
+}
+
+/** Approximates a backup from right after the restore, so that the ordinary loss detection can compare with it. */
 function estimateRestoredRecord(
-  after: RestoredState,
-  lastRecord: StreamRecord,
+  restored: RestoredState,
+  backupRecord: StreamRecord,
   { info, live }: CurrentStream,
 ): StreamRecord {
-  const { messages, lastSequence: last, firstSequence: first = 1, firstTime = lastRecord.state.first_ts } = after;
-  const { bytes = lastRecord.state.bytes } = after;
-  const remaining = live.upTo(last);
-  const gone = new SequenceRanges();
-  for (const [from, to] of SequenceRanges.from(messages > 0 ? [[first, last]] : []).difference(remaining)) {
-    const stillMissing = messages - remaining.count - gone.count;
-    if (stillMissing <= 0) break;
-    gone.appendRun(from, Math.min(to, from + stillMissing - 1));
-  }
-  const counts = { messages, bytes, first_seq: first, first_ts: firstTime, last_seq: last, last_ts: after.lastTime };
-  const { num_subjects: _subjects, ...state } = lastRecord.state;
+  const { messages, lastSequence: last, firstSequence: first = 1, firstTime = backupRecord.state.first_ts } = restored;
+  const { bytes = backupRecord.state.bytes } = restored;
+  const counts = { messages, bytes, first_seq: first, first_ts: firstTime, last_seq: last, last_ts: restored.lastTime };
+  const { num_subjects: _subjects, ...state } = backupRecord.state;
   // Message sizes are unknown. Overestimating them lets `max_bytes` explain more, and raises no false alarm.
   const sizes = { messages, bytes, largest: (4 * bytes) / Math.max(1, messages) };
   const noLocation = { pack: "", offset: 0, length: 0, name: "" };
   return {
-    ...lastRecord,
+    ...backupRecord,
     config: info.config,
-    live: remaining.union(gone),
+    live: estimateRestoredSequences(restored, live),
     through: last,
     exactThrough: undefined,
-    state: { ...state, ...counts, ...(after.subjects !== undefined && { num_subjects: after.subjects }) },
+    state: { ...state, ...counts, ...(restored.subjects !== undefined && { num_subjects: restored.subjects }) },
     segments: messages > 0 ? [{ ...noLocation, ...sizes, first, last, firstTime: Date.parse(firstTime) / 1_000 }] : [],
   };
 }

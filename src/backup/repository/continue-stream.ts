@@ -15,89 +15,110 @@ import type { StoreContext } from "./store-context.ts";
 /** Where to continue a stream that was stored before. */
 export interface Continuation {
   /** Segments that stay as they are. */
-  readonly kept: readonly Segment[];
+  readonly keptSegments: readonly Segment[];
   /** Where to start reading. The first messages were stored before, and show whether this is the same stream. */
-  readonly from: number;
+  readonly firstReadSequence: number;
   /** Messages up to this sequence are only compared, not stored. */
-  readonly keptThrough: number;
+  readonly lastKeptSequence: number;
   /** The sequence of the newest marked message that the stream still has, or 0. It vouches for the kept segments. */
-  readonly anchor: number;
+  readonly anchorSequence: number;
 }
 
 /** A smaller last segment is written again with the new messages, so that a small stream stays in one piece. */
 const tinySegmentBytes = 32 * 1024;
 
 /** Keeps nothing. */
-export const fromTheStart: Continuation = { kept: [], from: 0, keptThrough: 0, anchor: 0 };
+export const fromTheStart: Continuation = {
+  keptSegments: [],
+  firstReadSequence: 0,
+  lastKeptSequence: 0,
+  anchorSequence: 0,
+};
 
 /**
- * Decides where to continue. `live`: the messages that the stream has now. Pure.
+ * Decides where to continue. Pure.
  *
  * A rollback replaces the end of a stream, so a marked message that is unchanged vouches for all before it. Nothing
  * vouches for the messages after the last such mark. They are stored again, and so are those that the backup lacks.
  */
-export function continuationOf(lastRecord: StreamRecord, live: SequenceRanges): Continuation {
-  const survivors = live.upTo(lastRecord.through);
-  const anchor = lastRecord.marks.findLast(({ sequence }) => live.has(sequence))?.sequence;
-  const unverified = survivors.above(anchor ?? 0).union(survivors.difference(lastRecord.live));
-  let rewriteFrom = unverified.count > 0 ? unverified.first : lastRecord.through + 1;
-  const lastSegment = lastRecord.segments.at(-1);
-  if (lastSegment && lastSegment.bytes < tinySegmentBytes) rewriteFrom = Math.min(rewriteFrom, lastSegment.first);
+export function continuationOf(backup: StreamRecord, onServer: SequenceRanges): Continuation {
+  const anchorSequence = backup.marks.findLast(({ sequence }) => onServer.has(sequence))?.sequence ?? 0;
+  const firstNeededSequence = firstSequenceToStore(backup, onServer, anchorSequence);
 
-  // A segment is kept or rewritten as a whole.
-  const kept = lastRecord.segments.filter((segment) => segment.last < rewriteFrom);
-  const firstRewritten = lastRecord.segments[kept.length];
-  const storeFrom = Math.min(rewriteFrom, firstRewritten?.first ?? rewriteFrom);
-  return { kept, keptThrough: storeFrom - 1, anchor: anchor ?? 0, from: Math.min(storeFrom, anchor ?? storeFrom) };
+  // A segment is kept or rewritten as a whole, so storing may have to start earlier.
+  const keptSegments = backup.segments.filter((segment) => segment.last < firstNeededSequence);
+  const firstRewrittenSegment = backup.segments[keptSegments.length];
+  const boundarySequence = Math.min(firstNeededSequence, firstRewrittenSegment?.first ?? Infinity);
+
+  // The anchor is read again for comparison, even if its segment is kept.
+  const firstReadSequence = anchorSequence > 0 ? Math.min(boundarySequence, anchorSequence) : boundarySequence;
+  return { keptSegments, lastKeptSequence: boundarySequence - 1, anchorSequence, firstReadSequence };
+}
+
+function firstSequenceToStore(backup: StreamRecord, onServer: SequenceRanges, anchorSequence: number): number {
+  const { live: inBackup, through: lastBackupSequence, segments } = backup;
+  const oldOnServer = onServer.upTo(lastBackupSequence);
+  const unverified = oldOnServer.above(anchorSequence).union(oldOnServer.difference(inBackup));
+  const sequence = unverified.count > 0 ? unverified.first : lastBackupSequence + 1;
+  const lastSegment = segments.at(-1);
+  return lastSegment && lastSegment.bytes < tinySegmentBytes ? Math.min(sequence, lastSegment.first) : sequence;
+}
+
+/** An upper bound for the timestamps of a backup's messages. In effect infinite, if the last one is unknown. */
+function maxMessageTimeNs({ state, takenAt }: StreamRecord): bigint {
+  // Take the later of the server's and the store's time, because either clock can be wrong.
+  const lastMessageMs = Date.parse(state.last_ts);
+  const maxMs = lastMessageMs > 0 ? Math.max(lastMessageMs, Date.parse(takenAt)) : Number.MAX_SAFE_INTEGER;
+  return BigInt(maxMs + 1) * 1_000_000n;
 }
 
 /** Compares what arrives from the server with the end of the last backup. */
 export class ContinuityCheck {
-  readonly #lastRecord: StreamRecord;
+  readonly #backup: StreamRecord;
   readonly #marks: ReadonlyMap<number, string>;
-  readonly #lastToCheck: number;
+  readonly #lastSequenceToCheck: number;
   readonly #hash: KeyedHash;
   /** No message of the backup was published after this time, in ns. */
   readonly #backupTimeNs: bigint;
   /** The last sequence of the backup under which the stream has a message from after the backup. */
-  #lastReplaced = 0;
+  #lastReplacedSequence = 0;
   /** The last marked message that is unchanged, or 0. */
-  confirmed = 0;
+  confirmedSequence = 0;
 
-  constructor(lastRecord: StreamRecord, hash: KeyedHash) {
-    this.#lastRecord = lastRecord;
-    this.#marks = new Map(lastRecord.marks.map(({ sequence, mark }) => [sequence, mark]));
-    this.#lastToCheck = Math.max(lastRecord.through, ...this.#marks.keys());
+  constructor(backup: StreamRecord, hash: KeyedHash) {
+    this.#backup = backup;
+    this.#marks = new Map(backup.marks.map(({ sequence, mark }) => [sequence, mark]));
+    this.#lastSequenceToCheck = Math.max(backup.through, ...this.#marks.keys());
     this.#hash = hash;
-    // Take the later of the server's and the store's time, because either clock can be wrong.
-    const lastMs = Date.parse(lastRecord.state.last_ts);
-    const ms = lastMs > 0 ? Math.max(lastMs, Date.parse(lastRecord.takenAt)) : Number.MAX_SAFE_INTEGER;
-    // Without a time for the last message, the maximum disables the check by time.
-    this.#backupTimeNs = BigInt(ms + 1) * 1_000_000n;
+    this.#backupTimeNs = maxMessageTimeNs(backup);
   }
 
   /** Throws HISTORY_DIVERGED. */
   messages(batch: EntryBatch): void {
     const { sequence: sequences, timestamp } = batch.rows;
-    const { live, state, stream } = this.#lastRecord;
-    for (let row = 0; row < batch.count && (sequences[row] as number) <= this.#lastToCheck; row++) {
+    const { live: inBackup, state, stream } = this.#backup;
+    for (let row = 0; row < batch.count && (sequences[row] as number) <= this.#lastSequenceToCheck; row++) {
       const sequence = sequences[row] as number;
       const mark = this.#marks.get(sequence);
       if (mark !== undefined && hashMessage(batch, row, this.#hash) !== mark) {
-        throw new RelightError("HISTORY_DIVERGED", rewritten(stream, sequence), { context: { stream, sequence } });
+        throw new RelightError("HISTORY_DIVERGED", changedMessageText(stream, sequence), {
+          context: { stream, sequence },
+        });
       }
-      if (mark !== undefined) this.confirmed = Math.max(this.confirmed, sequence);
+      if (mark !== undefined) this.confirmedSequence = Math.max(this.confirmedSequence, sequence);
       const isNewerThanBackup = (timestamp[row] as bigint) > this.#backupTimeNs && sequence <= state.last_seq;
-      if (isNewerThanBackup && live.has(sequence)) this.#lastReplaced = sequence;
+      if (isNewerThanBackup && inBackup.has(sequence)) this.#lastReplacedSequence = sequence;
     }
   }
 
   /** After the reading: why the stream is not the stored one; undefined if it can be. */
   verdict(info: StreamInfo): string | undefined {
-    const { stream, takenAt } = this.#lastRecord;
-    if (this.#lastReplaced > this.confirmed) return rewritten(stream, this.#lastReplaced);
+    const { stream, takenAt } = this.#backup;
+    // A timestamp is weaker evidence than a mark, so it counts only after the last confirmed one.
+    if (this.#lastReplacedSequence > this.confirmedSequence)
+      return changedMessageText(stream, this.#lastReplacedSequence);
     // An empty stream has no messages to recognise it by, and nothing to lose.
-    if (hasSameCreation(this.#lastRecord, info) || this.confirmed > 0 || this.#lastRecord.live.count === 0)
+    if (hasSameCreation(this.#backup, info) || this.confirmedSequence > 0 || this.#backup.live.count === 0)
       return undefined;
     return `the stream was recreated at ${timeText(info.created)}. It has none of the newest messages from the backup of ${timeText(takenAt)}`;
   }
@@ -111,16 +132,16 @@ export function hasSameCreation({ created, serverTime, state }: StreamRecord, in
   return Date.parse(created) < reportedMs && reportedMs < Date.parse(serverTime ?? state.last_ts);
 }
 
-const rewritten = (stream: string, sequence: number): string =>
+const changedMessageText = (stream: string, sequence: number): string =>
   `the message at sequence ${sequence} of "${stream}" has changed since the last backup`;
 
 /** Why the stream with this name cannot be the stored one; undefined if it can be. Pure. */
-export function otherStream(before: StreamRecord, { created, state }: StreamInfo): string | undefined {
+export function otherStream(backup: StreamRecord, { created, state }: StreamInfo): string | undefined {
   // A backup may have read on after the state that it saw.
-  const storedLastSequence = Math.max(before.state.last_seq, before.live.last);
+  const storedLastSequence = Math.max(backup.state.last_seq, backup.live.last);
   if (state.last_seq >= storedLastSequence) return undefined;
-  const recreation = created === before.created ? "" : `. The stream was recreated at ${timeText(created)}`;
-  return `the last sequence dropped from ${storedLastSequence} to ${state.last_seq} since the backup of ${timeText(before.takenAt)}${recreation}`;
+  const recreation = created === backup.created ? "" : `. The stream was recreated at ${timeText(created)}`;
+  return `the last sequence dropped from ${storedLastSequence} to ${state.last_seq} since the backup of ${timeText(backup.takenAt)}${recreation}`;
 }
 
 export interface StreamEnd {
@@ -160,7 +181,7 @@ export async function compareEnd(
       throw error;
     }
     live = record.live.upTo(from - 1).union(arrived);
-    if (check.confirmed > 0) break;
+    if (check.confirmedSequence > 0) break;
   }
   return { other: check.verdict(info), live };
 }

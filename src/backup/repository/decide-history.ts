@@ -19,6 +19,12 @@ import type { CheckedRestores, SeenAfterRestore } from "./check-restores.ts";
 import type { KeyFindings } from "./classify-keys.ts";
 import { divergenceLoss, type Loss } from "./find-loss.ts";
 
+/**
+ * Why a backup is pinned. `isContinued`: a reader may join it with later backups. `deletion`: a mass deletion of keys
+ * followed it. `isRestart`: a server restart has emptied the memory stream since.
+ */
+type Pin = Pick<EarlierStream, "isContinued" | "reason" | "restoredAt" | "deletion" | "isRestart">;
+
 /** What has happened to a stream since its last backup, and what follows for that backup. */
 export interface History {
   /** What the run reports. */
@@ -26,7 +32,7 @@ export interface History {
   /** The backups that the server contradicts. */
   readonly difference?: Difference | undefined;
   /** Set if the last backup is kept until it is released. */
-  readonly pinned?: Pick<EarlierStream, "isContinued" | "reason" | "restoredAt" | "deletion" | "isRestart"> | undefined;
+  readonly pinned?: Pin | undefined;
   /** Set if an earlier backup is pinned instead, because a mass deletion began before the last one. */
   readonly start?: KeyFindings["start"];
   /** The stream was deleted as expected and created again, so the new backup inherits nothing. */
@@ -36,8 +42,9 @@ export interface History {
 }
 
 export interface ObservedStream extends SeenAfterRestore {
+  /** The result of comparing the last backup's messages with the server. */
   readonly checked: CheckedBackup | undefined;
-  /** A loss of messages that a follower has stored after the last backup. */
+  /** A loss of messages that a continuous backup has stored after the last backup. */
   readonly followedLoss?: Loss | undefined;
   readonly keys: KeyFindings;
 }
@@ -58,50 +65,54 @@ export interface HistoryFacts extends ObservedStream {
  * Whether to reload the restore records first. This guards against a race: a restore may have begun after this run,
  * and later runs ignore restores that are older than the last backup. Pure.
  */
-export const needsRefresh = (last: LastBackup, facts: HistoryFacts): boolean =>
-  hasAnomaly(withoutRestores(last, facts), facts) || hasOpenLoss(last.entry);
+export const needsRefresh = (backup: LastBackup, facts: HistoryFacts): boolean =>
+  hasAnomaly(withoutRestores(backup, facts), facts) || hasOpenLoss(backup.entry);
 
 const hasAnomaly = ({ notes }: History, { isContinued }: HistoryFacts): boolean => notes.length > 0 || !isContinued;
 
 /** What a run reports of a stream, whether its last backup is pinned, and which losses stay open. Pure. */
-export function decideHistory(last: LastBackup, facts: HistoryFacts, restores: CheckedRestores): History {
-  const unexplained = withoutRestores(last, facts);
-  if (restores.kind === "none") return unexplained;
+export function decideHistory(backup: LastBackup, facts: HistoryFacts, restoreCheck: CheckedRestores): History {
+  const unexplained = withoutRestores(backup, facts);
+  if (restoreCheck.kind === "none") return unexplained;
   // The restored messages are gone again. Report that, unless the comparison has already pinned the last backup.
-  if (restores.kind === "lost") return unexplained.pinned ? unexplained : { ...unexplained, notes: [restores.loss] };
+  if (restoreCheck.kind === "lost")
+    return unexplained.pinned ? unexplained : { ...unexplained, notes: [restoreCheck.loss] };
 
-  return withConfirmedRestores(last, facts, restores, unexplained);
+  const isUndone = (lossTime: string): boolean => restoreCheck.all.some(({ undoes }) => undoes.includes(lossTime));
+  const explainsChanges = isUndone(backup.entry.takenAt) || isDeliberateRewrite(restoreCheck.last, backup);
+  if (explainsChanges) return historyAfterRestore(backup, facts, restoreCheck, unexplained);
+  // This run's findings stand, but the restores may have undone earlier losses.
+  return { ...unexplained, beforeLosses: unexplained.beforeLosses.filter((lossTime) => !isUndone(lossTime)) };
 }
 
-/** Removes from `unexplained` what the restores account for. */
-function withConfirmedRestores(
-  last: LastBackup,
-  facts: HistoryFacts,
-  { last: restore, all }: Extract<CheckedRestores, { kind: "confirmed" }>,
-  unexplained: History,
-): History {
-  const { entry, record } = last;
-  const isUndone = (time: string): boolean => all.some(({ undoes }) => undoes.includes(time));
+function isDeliberateRewrite(restore: RestoreRecord, { entry, record }: LastBackup): boolean {
+  // An append or a revert of keys only publishes, so it cannot explain missing or changed messages.
+  if (onlyPublishes(restore)) return false;
   // A restore of "latest" from a lagging copy of the repository may have used an outdated backup. That is a loss.
   const missedLastBackup =
     restore.isOfLatest && !entry.isSafety && restore.backups.some((time) => time < record.takenAt);
-  // An append or a revert of keys only publishes, so it cannot explain missing or changed messages.
-  const isDeliberateRewrite = !onlyPublishes(restore) && !missedLastBackup;
-  const explainsChanges = isUndone(entry.takenAt) || isDeliberateRewrite;
-  if (!explainsChanges)
-    return { ...unexplained, beforeLosses: unexplained.beforeLosses.filter((time) => !isUndone(time)) };
+  return !missedLastBackup;
+}
 
+/** A restore explains the stream's changes, so nothing is reported. The last backup may still have to be pinned. */
+function historyAfterRestore(
+  backup: LastBackup,
+  facts: HistoryFacts,
+  { last: restore, all: confirmedRestores }: Extract<CheckedRestores, { kind: "confirmed" }>,
+  unexplained: History,
+): History {
+  const { entry } = backup;
   // A vanished stream counts as recovered if this run finds nothing missing, unless the restore recorded otherwise.
-  const currentEntry = unexplained.pinned ? entry : { ...entry, vanishedAt: null };
-  const beforeLosses = openLosses(currentEntry, all);
-  const isStillOpen = beforeLosses.includes(entry.takenAt);
-  const isPinned = hasAnomaly(unexplained, facts) || restore.action === "merge" || isStillOpen;
-  if (!isPinned) return { notes: [], beforeLosses };
+  const isNothingMissing = unexplained.pinned === undefined;
+  const beforeLosses = openLosses(isNothingMissing ? { ...entry, vanishedAt: null } : entry, confirmedRestores);
+  const isLossStillOpen = beforeLosses.includes(entry.takenAt);
+  const needsPin = hasAnomaly(unexplained, facts) || restore.action === "merge" || isLossStillOpen;
+  if (!needsPin) return { notes: [], beforeLosses };
 
   // A tail restore leaves out the older messages on purpose, and its reason says so.
-  const tail = isStillOpen && tailOf(facts.tails, entry.takenAt);
+  const tail = isLossStillOpen ? tailOf(facts.tails, entry.takenAt) : undefined;
   const reason = tail ? tailText(tail) : `the stream was restored on ${timeText(restore.at)}`;
-  const pinned = { isContinued: continuesAfter(restore, last, facts), reason, restoredAt: restore.at };
+  const pinned = { isContinued: continuesAfter(restore, backup, facts), reason, restoredAt: restore.at };
   return { notes: [], pinned, beforeLosses };
 }
 
@@ -116,38 +127,60 @@ function continuesAfter(restore: RestoreRecord, { record }: LastBackup, { checke
 }
 
 /** The history if no restore explains anything. */
-function withoutRestores({ entry, record }: LastBackup, facts: HistoryFacts): History {
-  const { checked, info, keys, serverId, now } = facts;
-  const earlierLosses = entry.beforeLosses ?? [];
-  const messageLoss =
-    checked?.kind === "diverged" ? divergenceLoss(record, info, checked.reason) : (facts.lost ?? facts.followedLoss);
+function withoutRestores(backup: LastBackup, facts: HistoryFacts): History {
+  const messageLoss = findMessageLoss(backup, facts);
+  const restartHistory = messageLoss && explainByRestart(backup, facts, messageLoss);
+  return restartHistory ?? reportFindings(backup, facts, messageLoss);
+}
 
-  // A memory stream is expected to lose its messages when its server restarts, so that opens no loss.
-  const wasDeleted = entry.vanishedAt !== null && !entry.isRestart;
-  const mayBeRestart = messageLoss && !wasDeleted && facts.restores.length === 0;
-  const restartNotes = mayBeRestart && lostAtRestart(record, { serverId, now, kind: messageLoss.code as LossKind });
-  if (restartNotes) {
-    const pinned = { isContinued: false, reason: "a server restart emptied the stream", isRestart: true } as const;
-    // If the entry is marked already, an earlier run has reported this restart.
-    return { notes: entry.isRestart ? [] : restartNotes, pinned, beforeLosses: earlierLosses };
+function findMessageLoss({ record }: LastBackup, facts: HistoryFacts): Loss | undefined {
+  const { checked, info, lost: lostFromLastBackup, followedLoss: lostFromContinuousBackup } = facts;
+  if (checked?.kind === "diverged") return divergenceLoss(record, info, checked.reason);
+  return lostFromLastBackup ?? lostFromContinuousBackup;
+}
+
+/** A memory stream is expected to lose its messages when its server restarts, so that opens no loss. */
+function explainByRestart(
+  { entry, record }: LastBackup,
+  { restores, serverId, now }: HistoryFacts,
+  messageLoss: Loss,
+): History | undefined {
+  const { isRestart: isRestartReported, beforeLosses } = entry;
+  const wasDeleted = entry.vanishedAt !== null && !isRestartReported;
+  if (wasDeleted || restores.length > 0) return undefined;
+  const notes = lostAtRestart(record, { serverId, now, kind: messageLoss.code as LossKind });
+  if (!notes) return undefined;
+  const pinned: Pin = { isContinued: false, reason: "a server restart emptied the stream", isRestart: true };
+  return { notes: isRestartReported ? [] : notes, pinned, beforeLosses: beforeLosses ?? [] };
+}
+
+/** Reports lost messages or keys, and backups that do not match the server. A new pin opens a loss. */
+function reportFindings(
+  { entry }: LastBackup,
+  { checked, keys }: HistoryFacts,
+  messageLoss: Loss | undefined,
+): History {
+  const notes: Loss[] = [];
+  let pinned: Pin | undefined;
+
+  const loss = messageLoss ?? keys.loss;
+  if (loss) {
+    notes.push(loss);
+    // A purge of the stream and deleted keys can come together, and an undo has to know of both.
+    pinned = { isContinued: loss.code === "messages-lost", reason: loss.text, deletion: keys.deletion };
   }
 
-  // A purge of the stream and deleted keys can come together, and an undo has to know of both.
-  const loss = messageLoss ?? keys.loss;
-  const start = messageLoss ? undefined : keys.start;
-  const notes: Loss[] = loss ? [loss] : [];
-  let pinned: History["pinned"] = loss && {
-    isContinued: loss.code === "messages-lost",
-    reason: loss.text,
-    deletion: keys.deletion,
-  };
-  const differed = checked?.kind === "differed" ? checked : undefined;
-  if (differed) {
-    const text = `earlier backups do not match the server, so the stream was backed up again. Difference: ${differed.difference.text}`;
+  const mismatch = checked?.kind === "differed" ? checked : undefined;
+  if (mismatch) {
+    const text = `earlier backups do not match the server, so the stream was backed up again. Difference: ${mismatch.difference.text}`;
     notes.push({ code: "differed", text });
     // The server's copy may be the corrupt one, so keep the backup.
-    if (differed.hasOtherMessages) pinned = { isContinued: false, reason: text };
+    if (mismatch.hasOtherMessages) pinned = { isContinued: false, reason: text };
   }
-  const beforeLosses = pinned ? [start?.lastSeenAt ?? entry.takenAt, ...earlierLosses] : earlierLosses;
-  return { notes, difference: differed?.difference, pinned, start, beforeLosses };
+
+  const backupBeforeKeyDeletion = messageLoss ? undefined : keys.start;
+  const lossTime = backupBeforeKeyDeletion?.lastSeenAt ?? entry.takenAt;
+  const earlierLossTimes = entry.beforeLosses ?? [];
+  const beforeLosses = pinned ? [lossTime, ...earlierLossTimes] : earlierLossTimes;
+  return { notes, difference: mismatch?.difference, pinned, start: backupBeforeKeyDeletion, beforeLosses };
 }

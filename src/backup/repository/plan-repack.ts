@@ -1,8 +1,7 @@
 // Plans a repack. Packs are immutable, so a message that was deleted on the server stays in the repository as long as
 // its pack also holds live messages. A repack copies those to new packs, after which a prune can erase the old one.
 //
-// The work is spread over the runs of a period, and `turn` is this run's share. With retention per stream, a prune also
-// trims unused segments out of packs, so only the packs with partly deleted segments need a repack.
+// The work is spread over the runs of a period (`turn.withinMs`), and `turn` is this run's share.
 
 import { lookUpPacks } from "../../repository/packs/pack-objects.ts";
 import { isTrimmed, packIdOf } from "../../repository/packs/trimmed-pack.ts";
@@ -44,18 +43,19 @@ interface PackUse {
   readonly object: StoredObject;
   /** The size of the segments that have only live messages. */
   liveBytes: number;
-  /** The size of all segments of each stream. */
+  /** The streams that this run would move out of the pack, each with the size of its segments. */
   readonly streams: Map<StreamEntry, number>;
 }
+
+type UsageByPack = ReadonlyMap<string, PackUse>;
 
 const concurrency = 8;
 /** To look up more packs than this costs as much as to list them all. */
 const maxLookedUp = 500;
 
 /**
- * Finds the packs that are due and may hold deleted messages. `entries`: those of the new snapshot. A pack has no
- * index, so any byte outside its header and its fully live segments is assumed to be a deleted message. Throws the
- * store's errors.
+ * Finds the packs that are due and may hold deleted messages. `entries`: those of the new snapshot. Throws the store's
+ * errors.
  */
 export async function planRepack(
   context: RepackContext,
@@ -63,32 +63,57 @@ export async function planRepack(
   turn: RepackTurn,
 ): Promise<RepackPlan> {
   const { repository, run } = context;
-  const due = await duePacks(context, entries, turn);
-  const isFullRepack = turn.withinMs === 0;
-  const kept = isFullRepack ? entries.filter((entry) => !isOnServer(entry)) : [];
-  if (due.size === 0) return { packs: new Set(), moves: [], unread: [], late: [], kept };
+  const usage = await findDuePacks(context, entries, turn);
+  const vanished = entries.filter((entry) => !isOnServer(entry));
+  if (usage.size === 0)
+    return { packs: new Set(), moves: [], unread: [], late: [], kept: isFullRepack(turn) ? vanished : [] };
 
   await run.flush();
-  const headBytes = await repository.packHeadBytes();
-  const mayHoldDeleted = ({ object, liveBytes, streams }: PackUse): boolean =>
-    streams.size > 0 && (run.hasPerStreamRetention || headBytes + liveBytes < object.bytes);
-  const unread: StreamEntry[] = [];
-  await forEachRecordUsing(context, entries, due, (entry, record) => {
+  const headerBytes = await repository.packHeadBytes();
+  const { unreadable, withPinnedBackups } = await addOwnUsage(context, entries, usage);
+  let candidates = [...usage].filter(([, { streams }]) => streams.size > 0);
+  // With retention per stream, only partly deleted segments were counted, so every candidate has deleted messages.
+  if (!run.hasPerStreamRetention) {
+    // A pack has no index, so any byte outside its header and its fully live segments is assumed to be deleted.
+    const mayHoldDeleted = ({ object, liveBytes }: PackUse): boolean => headerBytes + liveBytes < object.bytes;
+    if (candidates.some(([, use]) => mayHoldDeleted(use))) await addOtherShardsUsage(context, entries, usage);
+    candidates = candidates.filter(([, use]) => mayHoldDeleted(use));
+  }
+
+  const kept = isFullRepack(turn) ? [...vanished, ...withPinnedBackups] : [];
+  return { ...selectWithinBudget(candidates, turn), unread: unreadable, kept };
+}
+
+const isFullRepack = ({ withinMs }: RepackTurn): boolean => withinMs === 0;
+
+/** Adds this run's streams to `usage`. Returns those that cannot be counted, and those that pin earlier backups. */
+async function addOwnUsage(context: RepackContext, entries: readonly StreamEntry[], usage: UsageByPack) {
+  const unreadable: StreamEntry[] = [];
+  const withPinnedBackups: StreamEntry[] = [];
+  await forEachRecordUsing(context, entries, usage, (entry, record) => {
     if (record === undefined) {
-      unread.push(entry);
+      unreadable.push(entry);
       return;
     }
-    if (isFullRepack && record.before.length > 0) kept.push(entry);
-    addUses(due, run.hasPerStreamRetention ? onlyPartlyDeletedSegments(record) : record, entry);
+    if (record.before.length > 0) withPinnedBackups.push(entry);
+    // With retention per stream, a prune trims unused segments out of packs. Only partly deleted ones need a repack.
+    addUses(usage, context.run.hasPerStreamRetention ? onlyPartlyDeletedSegments(record) : record, entry);
   });
-  if (!run.hasPerStreamRetention && [...due.values()].some(mayHoldDeleted)) {
-    // After the number of shards was changed, packs also have the streams of other shards.
-    const ownKeys = new Set([...entries.map(keyOf), ...(run.shard ? run.known.keys() : [])]);
-    const others = [...(await latestEntries(repository)).values()].filter((entry) => !ownKeys.has(keyOf(entry)));
-    await forEachRecordUsing(context, others, due, (_entry, record) => record && addUses(due, record));
-  }
-  const candidates = [...due].filter(([, use]) => mayHoldDeleted(use));
-  return { ...selectWithinBudget(candidates, turn), unread, kept };
+  return { unreadable, withPinnedBackups };
+}
+
+/** After the number of shards was changed, packs also hold the live messages of other shards. */
+async function addOtherShardsUsage(
+  context: RepackContext,
+  ownEntries: readonly StreamEntry[],
+  usage: UsageByPack,
+): Promise<void> {
+  const { repository, run } = context;
+  const ownKeys = new Set([...ownEntries.map(keyOf), ...(run.shard ? run.known.keys() : [])]);
+  const otherEntries = [...(await latestEntries(repository)).values()].filter((entry) => !ownKeys.has(keyOf(entry)));
+  await forEachRecordUsing(context, otherEntries, usage, (_entry, record) => {
+    if (record) addUses(usage, record);
+  });
 }
 
 /** Takes the oldest packs first, until the run's budget is spent. */
@@ -116,14 +141,15 @@ function selectWithinBudget(
   return { packs, moves: [...bytesByStream].map(([entry, bytes]) => ({ entry, bytes })), late: [...late] };
 }
 
-async function duePacks(
+/** Returns the packs that are due, each with a usage of zero. */
+async function findDuePacks(
   context: RepackContext,
   entries: readonly StreamEntry[],
   turn: RepackTurn,
-): Promise<ReadonlyMap<string, PackUse>> {
+): Promise<UsageByPack> {
   // A full repack includes this run's own packs. They hold deleted messages if the run has saved a continuous backup's
   // state from before a purge.
-  if (turn.withinMs === 0) await context.run.flush();
+  if (isFullRepack(turn)) await context.run.flush();
   const isRequestedByOperator = (pack: string): boolean => turn.asked?.has(pack) ?? false;
   const referenced = [...new Set(entries.filter(isOnServer).flatMap(({ packs }) => packs))];
   const objects = await findPackObjects(
@@ -148,6 +174,7 @@ async function findPackObjects(
   const { store } = repository;
   const objects = packs.flatMap((pack) => run.packs.get(pack) ?? []);
   const unresolved = new Set(packs.filter((pack) => !run.packs.get(pack)).sort());
+  // One lookup may cover only some of the requested packs.
   while (unresolved.size > 0) {
     if (store.lookUp === undefined || unresolved.size > maxLookedUp)
       return [...objects, ...(await repository.packs()).filter(({ id }) => unresolved.has(id))];
@@ -163,7 +190,7 @@ async function findPackObjects(
 async function forEachRecordUsing(
   { repository, signal }: RepackContext,
   entries: readonly StreamEntry[],
-  packs: ReadonlyMap<string, PackUse>,
+  packs: UsageByPack,
   take: (entry: StreamEntry, record: StreamRecord | undefined) => void,
 ): Promise<void> {
   const users = entries.filter((entry) => isOnServer(entry) && entry.packs.some((pack) => packs.has(pack)));
@@ -179,7 +206,7 @@ const onlyPartlyDeletedSegments = (record: StreamRecord): StreamRecord => ({
 });
 
 /** Adds a record's segments to the usage of their packs. Omit `entry` for a stream that this run cannot move. */
-function addUses(packs: ReadonlyMap<string, PackUse>, { segments, live }: StreamRecord, entry?: StreamEntry): void {
+function addUses(packs: UsageByPack, { segments, live }: StreamRecord, entry?: StreamEntry): void {
   for (const segment of segments) {
     const use = packs.get(segment.pack);
     if (use === undefined) continue;

@@ -15,6 +15,11 @@ import type { StoreContext } from "./store-context.ts";
 import type { StreamSink } from "./stream-sink.ts";
 import { placeInBatch } from "./unfinished-writes.ts";
 
+/**
+ * A stream whose messages were read into `sink`, up to the sequence `through`. If reading went past the planned end,
+ * `exactThrough` is that end. `sink.taken` has the stored sequences, and `sink.writes.last` describes the last message:
+ * `isOpen` means that it is in an atomic batch whose commit has not arrived.
+ */
 export interface ReadStream extends ExactState, Pick<StreamRecord, "through" | "exactThrough"> {
   readonly sink: StreamSink;
   /** What the result may lack, because the publishers were faster than the link. */
@@ -38,29 +43,35 @@ const overtimeMs = 2_000;
  */
 export async function readTrailingWrites(
   context: StoreContext,
-  read: ReadStream,
+  stream: ReadStream,
   { hasMissed }: { readonly hasMissed: boolean },
 ): Promise<ReadStream> {
-  const { sink, through, info } = read;
+  const { sink, through: plannedEndSequence, info } = stream;
   const { objects } = sink.writes;
-  const isBehind = hasMissed && overwritesMessages(info.config);
-  const endsInsideBatch = sink.writes.last.isOpen && sink.writes.last.sequence >= through;
-  if (!isBehind && !endsInsideBatch) return read;
+  const lacksValues = hasMissed && overwritesMessages(info.config);
+  const endsInsideBatch = sink.writes.last.isOpen && sink.writes.last.sequence >= plannedEndSequence;
+  if (!lacksValues && !endsInsideBatch) return stream;
 
   sink.cut();
-  const readRest = async (): Promise<Pick<ReadStream, "incomplete">> => {
-    const readNewValues = objects ? readObjects : readKeys;
-    const valueWarning = isBehind ? await readNewValues(context, read) : undefined;
-    const batchWarning = await finishBatch(context, read);
-    return { incomplete: batchWarning ?? valueWarning };
-  };
-  const { incomplete } = (await unlessTooLarge(readRest())) ?? {
+  const { incomplete } = (await unlessTooLarge(finishWrites(context, stream, { lacksValues }))) ?? {
     incomplete: "messages published during the backup may be missing (possibly too large for the leaf node connection)",
   };
-  const later = sink.taken.above(through);
-  if (later.count === 0) return { ...read, incomplete };
-  const live = objects?.withWholeObjects(read.live, through) ?? read.live.union(later);
-  return { ...read, live, incomplete, through: later.last, exactThrough: through };
+  const trailingSequences = sink.taken.above(plannedEndSequence);
+  if (trailingSequences.count === 0) return { ...stream, incomplete };
+  const live = objects?.withWholeObjects(stream.live, plannedEndSequence) ?? stream.live.union(trailingSequences);
+  return { ...stream, live, incomplete, through: trailingSequences.last, exactThrough: plannedEndSequence };
+}
+
+/** The atomic batch comes last, because reading the new values may stop inside another one. */
+async function finishWrites(
+  context: StoreContext,
+  stream: ReadStream,
+  { lacksValues }: { readonly lacksValues: boolean },
+): Promise<Pick<ReadStream, "incomplete">> {
+  const readNewValues = stream.sink.writes.objects ? readObjects : readKeys;
+  const valueWarning = lacksValues ? await readNewValues(context, stream) : undefined;
+  const batchWarning = await finishAtomicBatch(context, stream);
+  return { incomplete: batchWarning ?? valueWarning };
 }
 
 /**
@@ -69,13 +80,13 @@ export async function readTrailingWrites(
  */
 async function readPass(
   context: StoreContext,
-  { sink, through, info: { config } }: ReadStream,
+  { sink, through: plannedEndSequence, info: { config } }: ReadStream,
   stoppingSink?: MessageSink & { readonly isDone: boolean },
 ): Promise<boolean> {
   const { session, signal, now } = context;
   const clock = clockOf(context);
   const { info } = await seeStream(session, config.name, now, context);
-  const last = Math.max(through, sink.taken.last);
+  const previousEndSequence = Math.max(plannedEndSequence, sink.taken.last);
   let deadline: number | undefined;
   const isEnough = (sequence: number): boolean => {
     if (sequence >= info.state.last_seq) deadline ??= clock.monotonic() + overtimeMs;
@@ -83,30 +94,30 @@ async function readPass(
   };
   // How many messages past the end may be read. To catch up with overwritten keys, only the deadline limits that.
   const further = overwritesMessages(config) ? 2 ** 32 : 0;
-  const hasReachedEnd = await readFromSequence(session, info, last + 1, {
+  const hasReachedEnd = await readFromSequence(session, info, previousEndSequence + 1, {
     sink: stoppingSink ?? sink,
     signal,
     further,
     isEnough,
   });
-  const read = sink.taken.above(last);
-  const published = Math.max(info.state.last_seq, read.last) - last;
-  return hasReachedEnd || read.count >= published;
+  const received = sink.taken.above(previousEndSequence);
+  const publishedCount = Math.max(info.state.last_seq, received.last) - previousEndSequence;
+  return hasReachedEnd || received.count >= publishedCount;
 }
 
 /** Gets a value of every key. Returns a warning if that fails. */
-async function readKeys(context: StoreContext, read: ReadStream): Promise<string | undefined> {
+async function readKeys(context: StoreContext, stream: ReadStream): Promise<string | undefined> {
   const { session, signal } = context;
-  const { sink, info, through } = read;
+  const { sink, info, through: plannedEndSequence } = stream;
   // The sink adds each subject that arrives from here on.
   const receivedSubjects = new Set<string>();
   sink.writes.subjects = receivedSubjects;
-  const hasCaughtUp = await readPass(context, read);
+  const hasCaughtUp = await readPass(context, stream);
   if (hasCaughtUp) return undefined;
 
   // The publishers are faster than a sequential read, so fetch the remaining keys by subject.
-  const batcher = new EntryBatcher(Kernels.create(), (batch) => sink.messages(batch));
-  const after = Math.max(through, sink.taken.last);
+  const batcher = new EntryBatcher(Kernels.create(), (entries) => sink.messages(entries));
+  const after = Math.max(plannedEndSequence, sink.taken.last);
   const hasAll = await readBySubject(session.api, info, {
     except: receivedSubjects,
     after,
@@ -123,12 +134,12 @@ async function readKeys(context: StoreContext, read: ReadStream): Promise<string
 }
 
 /** Gets a whole version of every object. Returns a warning if that fails. */
-async function readObjects(context: StoreContext, read: ReadStream): Promise<string | undefined> {
-  const { sink, info, through } = read;
+async function readObjects(context: StoreContext, stream: ReadStream): Promise<string | undefined> {
+  const { sink, info, through: plannedEndSequence } = stream;
   let names: readonly string[] = [];
   for (let pass = 0; pass < maxObjectPasses; pass++) {
-    const hasCaughtUp = await readPass(context, read);
-    names = (await sink.writes.objects?.unfinished(context.session.api, info.config.name, through)) ?? [];
+    const hasCaughtUp = await readPass(context, stream);
+    names = (await sink.writes.objects?.unfinished(context.session.api, info.config.name, plannedEndSequence)) ?? [];
     if (names.length === 0 && hasCaughtUp) return undefined;
   }
   const which = names.length > 0 ? `: ${shortNameList(names)}` : "";
@@ -136,21 +147,22 @@ async function readObjects(context: StoreContext, read: ReadStream): Promise<str
 }
 
 /** Reads up to the commit of an atomic batch. Returns a warning if that fails. */
-async function finishBatch(context: StoreContext, read: ReadStream): Promise<string | undefined> {
-  const { sink, info, through } = read;
+async function finishAtomicBatch(context: StoreContext, stream: ReadStream): Promise<string | undefined> {
+  const { sink, info, through: plannedEndSequence } = stream;
   const overwrites = overwritesMessages(info.config);
   const isPartial = (): boolean => {
     const { sequence, isOpen } = sink.writes.last;
     // The next batch may have overwritten a part of this one before it was read.
-    return isOpen || (overwrites && sequence > through && lastBatchHasGap(sink));
+    return isOpen || (overwrites && sequence > plannedEndSequence && lastBatchHasGap(sink));
   };
-  let idle = 0;
+  let idlePasses = 0;
   for (let pass = 0; pass < maxBatchPasses && isPartial(); pass++) {
-    const { sequence: last, isOpen } = sink.writes.last;
-    await readPass(context, read, isOpen ? upToCommit(sink, overwrites) : undefined);
-    if (sink.writes.last.sequence > last) continue;
+    const { sequence: sequenceBeforePass, isOpen } = sink.writes.last;
+    await readPass(context, stream, isOpen ? upToCommit(sink, overwrites) : undefined);
+    if (sink.writes.last.sequence > sequenceBeforePass) continue;
+    idlePasses++;
     // The stream itself ends here, for example because its last message was deleted.
-    if (++idle === maxIdlePasses) return undefined;
+    if (idlePasses === maxIdlePasses) return undefined;
     await pause(context, 100);
   }
   return sink.writes.last.isOpen
@@ -168,17 +180,18 @@ function lastBatchHasGap({ writes, taken }: StreamSink): boolean {
 function upToCommit(sink: StreamSink, overwrites: boolean): MessageSink & { readonly isDone: boolean } {
   const { sequence } = sink.writes.last;
   let hasGap = overwrites && lastBatchHasGap(sink);
-  let next = sequence + 1;
+  let expectedSequence = sequence + 1;
   const stoppingSink = {
     isDone: false,
     room: () => sink.room(),
-    messages: (batch: EntryBatch): void => {
+    messages: (entries: EntryBatch): void => {
       let count = 0;
-      for (; count < batch.count && !stoppingSink.isDone; count++) {
-        hasGap ||= overwrites && batch.rows.sequence[count] !== next++;
-        stoppingSink.isDone = !hasGap && !placeInBatch(batch, count).isOpen;
+      for (; count < entries.count && !stoppingSink.isDone; count++) {
+        hasGap ||= overwrites && entries.rows.sequence[count] !== expectedSequence;
+        expectedSequence++;
+        stoppingSink.isDone = !hasGap && !placeInBatch(entries, count).isOpen;
       }
-      sink.messages({ ...batch, count });
+      sink.messages({ ...entries, count });
     },
   };
   return stoppingSink;

@@ -28,8 +28,8 @@ const cutOffHint = (domain: string): string =>
 
 /**
  * The accounts of an all-accounts backup. A survey through the system account discovers them and their streams, and
- * also cross-checks what each account lists. An account is identified as "ACCOUNT" or "ACCOUNT@domain", and is
- * connected only while its streams are read.
+ * also cross-checks what each account lists. An account has an id, and one identity for each JetStream domain: "ID" or
+ * "ID@domain". Backups are keyed by identity. An account is connected only while its streams are read.
  */
 export class SiteAccounts implements AccountsOfRun {
   readonly #source: SiteSource;
@@ -38,9 +38,10 @@ export class SiteAccounts implements AccountsOfRun {
   /** Stream names by account, from the survey. */
   readonly #surveyedStreams: ReadonlyMap<string, readonly string[]>;
   /** The survey, with what the last record knows of the parts that do not answer. */
-  readonly #site: RecordedSite;
+  readonly #recordedSite: RecordedSite;
   /** The ids of the accounts that the site no longer has. */
   readonly #deletedIds: ReadonlySet<string>;
+  readonly #existingIds: ReadonlySet<string>;
   /** Stream names by account, including those last seen on servers that do not respond. */
   readonly #recordedStreams: ReadonlyMap<string, readonly string[]>;
   readonly names: AccountNames;
@@ -50,8 +51,10 @@ export class SiteAccounts implements AccountsOfRun {
     this.#survey = survey;
     this.#signal = signal;
     this.#deletedIds = new Set(site.accounts.filter(({ vanishedAt }) => vanishedAt).map(({ id }) => id));
-    this.#surveyedStreams = streamsOfSite({ accounts: survey.accounts.filter(({ id }) => !this.#deletedIds.has(id)) });
-    this.#site = site;
+    const existingAccounts = survey.accounts.filter(({ id }) => !this.#deletedIds.has(id));
+    this.#existingIds = new Set(existingAccounts.map(({ id }) => id));
+    this.#surveyedStreams = streamsOfSite({ accounts: existingAccounts });
+    this.#recordedSite = site;
     this.#recordedStreams = streamsOfSite(site);
     this.names = new AccountNames(site.accounts);
   }
@@ -81,6 +84,7 @@ export class SiteAccounts implements AccountsOfRun {
     return (await writeSiteRecord(repository, this.#survey, now)).id;
   }
 
+  /** Runs `work` in each account that needs a backup, and reconciles the results with the survey. */
   async visit<Result extends AccountWork>(
     lastEntries: ReadonlyMap<string, StreamEntry>,
     selection: BackupSelection,
@@ -88,18 +92,10 @@ export class SiteAccounts implements AccountsOfRun {
     { concurrency = accountConcurrency } = {},
   ): Promise<Visited<Result>> {
     const listedAccounts = new Set<string>();
-    const vanished: StreamEntry[] = [];
-    const existingIds = new Set(this.#survey.accounts.map(({ id }) => id).filter((id) => !this.#deletedIds.has(id)));
-    // A gap is a part of the site that the survey could not see, such as a server that did not respond.
-    const failedAccounts: FailedAccount[] = this.#survey.gaps.map(({ about, text }) => {
-      return { account: about, error: new RelightError("SITE_INCOMPLETE", text) };
-    });
-    failedAccounts.push(...this.#findMisnamedAccounts(existingIds, selection));
-
     const backupsByAccount = Map.groupBy(lastEntries.values(), ({ account }) => account);
-    const wanted = this.#accountsToOpen(backupsByAccount, selection);
-    const accounts = [...wanted.keys()];
-    const { done, failed } = await inEachAccount(
+    const selectedStreams = this.#accountsToOpen(backupsByAccount, selection);
+    const accounts = [...selectedStreams.keys()];
+    const { done, failed: accountErrors } = await inEachAccount(
       { signal: this.#signal },
       { accounts, concurrency },
       async (account) => {
@@ -110,31 +106,34 @@ export class SiteAccounts implements AccountsOfRun {
       },
     );
 
-    for (const { account, error } of failed) {
-      // A deleted account rejects every login, so only the survey can show that its streams are gone.
-      // Servers without a meta leader may not have loaded the account's streams, so they prove nothing.
-      if (this.#isEmpty(account) && error.code !== "STREAM_OFFLINE") {
+    const failedAccounts = [...this.#surveyGaps(), ...this.#findMisnamedAccounts(selection)];
+    const vanished: StreamEntry[] = [];
+    for (const { account, error } of accountErrors) {
+      if (this.#hasLostAllStreams(account, error)) {
         vanished.push(...(backupsByAccount.get(account) ?? []).filter((stream) => isInShard(stream, selection.shard)));
-      } else failedAccounts.push({ account, error: this.#describeFailure(account, wanted.get(account) ?? [], error) });
+      } else {
+        failedAccounts.push({
+          account,
+          error: this.#describeFailure(account, selectedStreams.get(account) ?? [], error),
+        });
+      }
     }
-
-    const present = done.flatMap((result) => result.present);
-    const hidden = await this.#findHiddenStreams(listedAccounts, present, selection);
     failedAccounts.sort((a, b) => (this.names.nameOf(a.account) < this.names.nameOf(b.account) ? -1 : 1));
+    const emptiedAccounts = [...new Set(vanished.map(({ account }) => account))];
+
+    const listedStreams = done.flatMap((result) => result.present);
+    const hiddenStreams = await this.#findHiddenStreams(listedAccounts, listedStreams, selection);
+    const streamsOfOtherAccounts = streamsIn(this.#recordedStreams).filter(
+      ({ account }) => !listedAccounts.has(account),
+    );
     return {
       done,
       failedAccounts,
       vanished,
-      accounts: [...wanted.keys(), ...backupsByAccount.keys()].map((account) => ({ account })),
-      goneAccounts: [...new Set(vanished.map(({ account }) => account))].filter(
-        (identity) => !existingIds.has(splitIdentity(identity).account),
-      ),
-      present: [
-        ...present,
-        ...hidden,
-        ...streamsIn(this.#recordedStreams).filter((stream) => !listedAccounts.has(stream.account)),
-      ],
-      failed: hidden.map((stream) => ({ ...stream, status: "failed", error: hiddenStreamError() })),
+      accounts: [...accounts, ...backupsByAccount.keys()].map((account) => ({ account })),
+      goneAccounts: emptiedAccounts.filter((identity) => !this.#exists(identity)),
+      present: [...listedStreams, ...hiddenStreams, ...streamsOfOtherAccounts],
+      failed: hiddenStreams.map((stream) => ({ ...stream, status: "failed", error: hiddenStreamError() })),
     };
   }
 
@@ -157,14 +156,26 @@ export class SiteAccounts implements AccountsOfRun {
     return this.#source.open(identity, { purpose: "backup", signal: this.#signal });
   }
 
+  #exists(identity: string): boolean {
+    return this.#existingIds.has(splitIdentity(identity).account);
+  }
+
+  /** The parts of the site that the survey could not see, such as a server that did not respond. */
+  #surveyGaps(): FailedAccount[] {
+    return this.#survey.gaps.map(({ about, text }) => ({
+      account: about,
+      error: new RelightError("SITE_INCOMPLETE", text),
+    }));
+  }
+
   /** A configuration file may name an account "A@B". Without a domain, that reads as the account A in the domain B. */
-  #findMisnamedAccounts(ids: ReadonlySet<string>, selection: BackupSelection): FailedAccount[] {
+  #findMisnamedAccounts(selection: BackupSelection): FailedAccount[] {
     return [...this.#surveyedStreams].flatMap(([account, all]) => {
-      if (ids.has(splitIdentity(account).account)) return [];
+      if (this.#exists(account)) return [];
       const streams = all.filter((stream) => isSelected({ account, stream }, selection));
       const error = new RelightError(
         "SITE_INCOMPLETE",
-        'the account name contains "@", which an all-accounts backup treats as a domain separator',
+        'the account name contains "@", prefix an all-accounts backup treats as a domain separator',
         {
           hint: `Back up this account separately with its own credentials and without ${Flag.allAccounts}. Skip it in this backup with ${Flag.exclude}.`,
         },
@@ -178,29 +189,27 @@ export class SiteAccounts implements AccountsOfRun {
     backupsByAccount: ReadonlyMap<string, readonly StreamEntry[]>,
     selection: BackupSelection,
   ): Map<string, string[]> {
-    const ids = new Set(this.#site.accounts.map(({ id }) => id));
-    const served = this.#site.accounts.flatMap(({ id, domains, vanishedAt }) =>
+    const recordedIds = new Set(this.#recordedSite.accounts.map(({ id }) => id));
+    const activeIdentities = this.#recordedSite.accounts.flatMap(({ id, domains, vanishedAt }) =>
       vanishedAt ? [] : domains.map(({ domain }) => accountIdentity(id, domain)),
     );
-    const wanted = new Map<string, string[]>();
-    for (const account of new Set([...served, ...backupsByAccount.keys()])) {
-      if (!ids.has(splitIdentity(account).account)) continue;
+    const selectedStreams = new Map<string, string[]>();
+    for (const account of new Set([...activeIdentities, ...backupsByAccount.keys()])) {
+      if (!recordedIds.has(splitIdentity(account).account)) continue;
       const backedUp = (backupsByAccount.get(account) ?? [])
         .filter((stream) => !stream.vanishedAt)
         .map(({ stream }) => stream);
-      const surveyed = new Set(this.#surveyedStreams.get(account));
       const streams = [...new Set([...this.streamsOf(account), ...backedUp])].filter((stream) =>
         isSelected({ account, stream }, selection),
       );
       const isExcluded = !isSelected({ account, stream: "*" }, { exclude: selection.exclude });
-      const mayHaveUnseenStreams = !this.#isFullySurveyed(account) && served.includes(account) && !isExcluded;
+      const mayHaveUnseenStreams = !this.#isFullySurveyed(account) && activeIdentities.includes(account) && !isExcluded;
       // Every run notices the streams that are gone, selected or not.
-      const hasMissingStreams =
-        this.#isFullySurveyed(account) &&
-        backedUp.some((stream) => !surveyed.has(stream) && isInShard({ account, stream }, selection.shard));
-      if (streams.length > 0 || mayHaveUnseenStreams || hasMissingStreams) wanted.set(account, streams.sort());
+      const backedUpInShard = backedUp.filter((stream) => isInShard({ account, stream }, selection.shard));
+      const hasMissingStreams = this.#isAnyStreamGone(account, backedUpInShard);
+      if (streams.length > 0 || mayHaveUnseenStreams || hasMissingStreams) selectedStreams.set(account, streams.sort());
     }
-    return wanted;
+    return selectedStreams;
   }
 
   /** Whether all servers that may hold streams of the account have answered. */
@@ -212,7 +221,15 @@ export class SiteAccounts implements AccountsOfRun {
     return gaps.length === 0 && servers.some((server) => server.jetstream !== null && server.domain === domain);
   }
 
-  #isEmpty(identity: string): boolean {
+  #isAnyStreamGone(identity: string, streams: readonly string[]): boolean {
+    const surveyed = new Set(this.#surveyedStreams.get(identity));
+    return this.#isFullySurveyed(identity) && streams.some((stream) => !surveyed.has(stream));
+  }
+
+  /** A deleted account rejects every login, so only the survey can show that its streams are gone. */
+  #hasLostAllStreams(identity: string, accountError: RelightError): boolean {
+    // Servers without a meta leader may not have loaded the account's streams, so they prove nothing.
+    if (accountError.code === "STREAM_OFFLINE") return false;
     return this.#isFullySurveyed(identity) && !this.#surveyedStreams.has(identity);
   }
 
@@ -222,12 +239,12 @@ export class SiteAccounts implements AccountsOfRun {
       isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT") &&
       !this.#surveyedStreams.has(identity) &&
       domain !== null;
-    const why = isCutOff ? `JetStream domain ${domain} did not respond` : error.message;
-    const which = `failed to back up ${countText(streams.length, "stream")} (${shortNameList(streams)}). Cause: `;
-    return new RelightError(error.code, `${streams.length > 0 ? which : ""}${why}`, {
+    const reason = isCutOff ? `JetStream domain ${domain} did not respond` : error.message;
+    const prefix = `failed to back up ${countText(streams.length, "stream")} (${shortNameList(streams)}). Cause: `;
+    return new RelightError(error.code, `${streams.length > 0 ? prefix : ""}${reason}`, {
       cause: error,
       hint: isCutOff ? cutOffHint(domain) : error.hint,
-      context: { ...error.context, streams, reason: why },
+      context: { ...error.context, streams, reason },
     });
   }
 

@@ -1,6 +1,6 @@
 // Reads a stream's messages into segments, either incrementally or in full. It normally reads by sequence, and falls
 // back to a server snapshot. `live` is the set of sequences that the stream has, and `sink.taken` the set that is
-// stored.
+// stored. `through` is the last sequence that a backup covers.
 
 import { isRelightError, RelightError } from "../../errors.ts";
 import { sequenceDifference } from "../../formats/compare-outlines.ts";
@@ -34,35 +34,35 @@ export type NewMessages =
 export async function storeNewMessages(
   context: StoreContext,
   startState: SeenStream,
-  known: StreamRecord,
+  lastBackup: StreamRecord,
   spare?: readonly Segment[],
 ): Promise<NewMessages> {
-  const divergence = otherStream(known, startState.info);
+  const divergence = otherStream(lastBackup, startState.info);
   if (divergence !== undefined) return { kind: "diverged", reason: divergence };
   try {
-    const exact = await exactState(context.session, startState, { known, now: context.now });
-    const live = exact?.live ?? (await probeSurvivors(context, startState, known));
-    const plan = continuationOf(known, live);
-    const check = new ContinuityCheck(known, context.repository.hash);
-    const openSink = (): StreamSink => new StreamSink(context, startState.info, { known, plan, check, spare });
-    const { sink, ...read } = await readIntoSegments(context, exact ?? startState, {
-      from: plan.from,
-      known,
+    const exact = await exactState(context.session, startState, { known: lastBackup, now: context.now });
+    const live = exact?.live ?? (await probeSurvivors(context, startState, lastBackup));
+    const plan = continuationOf(lastBackup, live);
+    const check = new ContinuityCheck(lastBackup, context.repository.hash);
+    const openSink = (): StreamSink => new StreamSink(context, startState.info, { lastBackup, plan, check, spare });
+    const { sink, ...result } = await readIntoSegments(context, exact ?? startState, {
+      from: plan.firstReadSequence,
+      lastBackup,
       openSink,
     });
 
-    const lateDivergence = otherStream(known, read.info) ?? check.verdict(read.info);
+    const lateDivergence = otherStream(lastBackup, result.info) ?? check.verdict(result.info);
     if (lateDivergence !== undefined) return { kind: "diverged", reason: lateDivergence };
-    const kept = read.live.upTo(plan.keptThrough);
-    const keepsUnverifiedMessages = kept.last > check.confirmed;
-    const lacksMessages = read.live.difference(sink.taken).count > 0;
+    const keptSequences = result.live.upTo(plan.lastKeptSequence);
+    const keepsUnverifiedMessages = keptSequences.last > check.confirmedSequence;
+    const lacksMessages = result.live.difference(sink.taken).count > 0;
     if (keepsUnverifiedMessages || lacksMessages) return { kind: "unconfirmed" };
 
-    const through = Math.max(known.through, read.through);
-    const finished = await sink.finish(read.live);
+    const through = Math.max(lastBackup.through, result.through);
+    const finished = await sink.finish(result.live);
     return {
       kind: "stored",
-      stored: { ...read, ...finished, through, isAllRead: kept.count === 0, added: sink.added },
+      stored: { ...result, ...finished, through, isAllRead: keptSequences.count === 0, added: sink.added },
     };
   } catch (error) {
     if (isRelightError(error, "HISTORY_DIVERGED")) return { kind: "diverged", reason: error.message };
@@ -74,36 +74,36 @@ export async function storeNewMessages(
 async function probeSurvivors(
   context: StoreContext,
   { info }: SeenStream,
-  known: StreamRecord,
+  lastBackup: StreamRecord,
 ): Promise<StreamRecord["live"]> {
   try {
-    return (await compareEnd(context, known, info)).live;
+    return (await compareEnd(context, lastBackup, info)).live;
   } catch (error) {
     // The check after the reading notices a wrong guess.
-    if (isRelightError(error, "SNAPSHOT_UNSUPPORTED")) return known.live;
+    if (isRelightError(error, "SNAPSHOT_UNSUPPORTED")) return lastBackup.live;
     throw error;
   }
 }
 
-/** Reads all messages. `known`: the last backup, whose segments are not stored again. */
+/** Reads all messages. The segments of `lastBackup` are not stored again. */
 export async function storeAllMessages(
   context: StoreContext,
   startState: SeenStream,
-  known: StreamRecord | undefined,
+  lastBackup: StreamRecord | undefined,
 ): Promise<StoredMessages> {
-  const openSink = (): StreamSink => new StreamSink(context, startState.info, { known, plan: fromTheStart });
-  const { sink, ...read } = await readIntoSegments(context, startState, { from: 0, openSink });
-  const live = read.live.intersection(sink.taken);
-  return { ...read, ...(await sink.finish(live)), live, isAllRead: true, added: sink.added };
+  const openSink = (): StreamSink => new StreamSink(context, startState.info, { lastBackup, plan: fromTheStart });
+  const { sink, ...result } = await readIntoSegments(context, startState, { from: 0, openSink });
+  const live = result.live.intersection(sink.taken);
+  return { ...result, ...(await sink.finish(live)), live, isAllRead: true, added: sink.added };
 }
 
 /** Up to this size, reading message by message is as fast as a snapshot. */
 const smallBytes = 4 * 1024 * 1024;
 
-interface Reading {
+interface ReadRequest {
   /** The first sequence that is needed. A snapshot gives the sink earlier ones, too. */
   readonly from: number;
-  readonly known?: StreamRecord;
+  readonly lastBackup?: StreamRecord;
   /** Opens a sink for each attempt. */
   readonly openSink: () => StreamSink;
 }
@@ -115,30 +115,34 @@ interface Reading {
 export async function readIntoSegments(
   context: StoreContext,
   startState: SeenStream,
-  reading: Reading,
+  request: ReadRequest,
 ): Promise<ReadStream> {
-  if (!isSnapshotFaster(context, startState.info, reading.from)) {
-    const read = await unlessTooLarge(readBySequence(context, startState, reading));
-    if (read) return read;
+  if (!isSnapshotFaster(context, startState.info, request.from)) {
+    const result = await unlessTooLarge(readBySequence(context, startState, request));
+    if (result) return result;
   }
-  return await readFromSnapshot(context, startState, reading);
+  return await readFromSnapshot(context, startState, request);
 }
 
-async function readFromSnapshot(context: StoreContext, startState: SeenStream, reading: Reading): Promise<ReadStream> {
+async function readFromSnapshot(
+  context: StoreContext,
+  startState: SeenStream,
+  request: ReadRequest,
+): Promise<ReadStream> {
   const { session, signal, scratch, now } = context;
   const { info } = startState;
   const takenAt = now();
-  const { sink, live, lastSequence } = await readBySnapshot(session, info, { ...reading, signal, scratch });
+  const { sink, live, lastSequence } = await readBySnapshot(session, info, { ...request, signal, scratch });
   // Extrapolate the server's clock to the start of the snapshot.
   const elapsedMs = Date.parse(takenAt) - Date.parse(startState.takenAt);
   const ts = info.ts && new Date(Date.parse(info.ts) + elapsedMs).toISOString();
-  const taken = { info: { ...info, ...(ts && { ts }) }, takenAt, live, sink, through: lastSequence };
-  const read = await readTrailingWrites(context, taken, { hasMissed: true });
-  const missing = await undelivered(context, info, { arrived: live, through: lastSequence });
-  if (!missing?.count) return read;
-  const [lacking] = sequenceDifference(missing, "missing");
+  const snapshot = { info: { ...info, ...(ts && { ts }) }, takenAt, live, sink, through: lastSequence };
+  const result = await readTrailingWrites(context, snapshot, { hasMissed: true });
+  const withheld = await undelivered(context, info, { arrived: live, through: lastSequence });
+  if (withheld === undefined || withheld.count === 0) return result;
+  const [sequencesText] = sequenceDifference(withheld, "missing");
   const stream = info.config.name;
-  const message = `the leader of "${stream}" reports messages that it did not deliver; ${lacking}`;
+  const message = `the leader of "${stream}" reports messages that it did not deliver; ${sequencesText}`;
   throw new RelightError("SNAPSHOT_INCOMPLETE", message, { context: { stream } });
 }
 
@@ -146,23 +150,30 @@ async function readFromSnapshot(context: StoreContext, startState: SeenStream, r
 async function readBySequence(
   context: StoreContext,
   startState: SeenStream,
-  { from, known, openSink }: Reading,
+  { from, lastBackup, openSink }: ReadRequest,
 ): Promise<ReadStream | undefined> {
   const { session, signal, now } = context;
   const sink = openSink();
-  const exact = await readExactly(session, startState, { from, known, sink, signal, now, stored: () => sink.taken });
+  const exact = await readExactly(session, startState, {
+    from,
+    known: lastBackup,
+    sink,
+    signal,
+    now,
+    stored: () => sink.taken,
+  });
   if (exact === undefined) return undefined;
   const missing = exact.live.difference(sink.taken);
   const through = exact.info.state.last_seq;
-  const read = { ...exact, sink, through, live: exact.live.difference(missing) };
-  if (missing.count === 0) return await readTrailingWrites(context, read, { hasMissed: false });
+  const result = { ...exact, sink, through, live: exact.live.difference(missing) };
+  if (missing.count === 0) return await readTrailingWrites(context, result, { hasMissed: false });
   // Some messages did not arrive. Reading on helps only if they were requested, and newer values can have replaced
   // them.
   if (!overwritesMessages(exact.info.config) || missing.first < from) return undefined;
   // A message that did not arrive was overwritten only if the leader no longer has it.
-  const stillOnLeader = await undelivered(context, exact.info, { arrived: read.live, through });
+  const stillOnLeader = await undelivered(context, exact.info, { arrived: result.live, through });
   if (stillOnLeader === undefined || stillOnLeader.count > 0) return undefined;
-  return await readTrailingWrites(context, read, { hasMissed: true });
+  return await readTrailingWrites(context, result, { hasMissed: true });
 }
 
 /** A snapshot is faster if no consumer may read the stream, and most of it is new. */

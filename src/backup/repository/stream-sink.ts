@@ -12,57 +12,57 @@ import { SegmentStore } from "./segment-store.ts";
 import type { StoreContext } from "./store-context.ts";
 import { UnfinishedWrites } from "./unfinished-writes.ts";
 
-export interface SinkBase {
+export interface SinkOptions {
   readonly plan: Continuation;
   /** The last backup, whose segments are not stored again. */
-  readonly known: StreamRecord | undefined;
+  readonly lastBackup: StreamRecord | undefined;
   /** Further segments that are not stored again. */
   readonly spare?: readonly Segment[] | undefined;
-  /** Set if the stream is expected to continue `known`. */
+  /** Set if the stream is expected to continue `lastBackup`. */
   readonly check?: ContinuityCheck | undefined;
 }
 
 /**
- * Receives the messages of one stream during a backup. Those up to `plan.keptThrough` are only verified, and the rest
- * are stored. It also chooses the marks: the message hashes by which the next backup recognizes the stream.
+ * Receives the messages of one stream during a backup. Those up to `plan.lastKeptSequence` are only verified, and the
+ * rest are stored. It also chooses the marks: the message hashes by which the next backup recognizes the stream.
  */
 export class StreamSink implements MessageSink {
-  readonly #base: SinkBase;
+  readonly #options: SinkOptions;
   readonly #info: StreamInfo;
   readonly #store: SegmentStore;
-  readonly #keptLive: SequenceRanges | undefined;
+  /** The last backup if this one is incremental. In a full read, every message counts as new. */
+  readonly #continuedBackup: StreamRecord | undefined;
+  readonly #keptSequences: SequenceRanges | undefined;
   /** Marks of the last messages that have outlived the last backup; undefined until a newer message arrives. */
   #survivorMarks: readonly MessageMark[] | undefined;
+  /** Tracks atomic batches and objects, so that the backup does not end in the middle of one. */
   readonly writes: UnfinishedWrites;
   /** The messages after the last backup, with their size as the server counts it. */
   readonly added = { messages: 0, bytes: 0 };
 
-  constructor(context: StoreContext, info: StreamInfo, base: SinkBase) {
-    const { account, progress, repository, run } = context;
-    const { known, plan, spare = [] } = base;
+  constructor(context: StoreContext, info: StreamInfo, options: SinkOptions) {
+    const { account, progress, repository, run, lasting: appendOnlyWriter } = context;
+    const { lastBackup, plan, check } = options;
     const stream = info.config.name;
-    this.#base = base;
+    this.#options = options;
     this.#info = info;
-    this.#keptLive = known?.live.upTo(plan.keptThrough);
-    // Segments are content-addressed, so those of a checkpoint are reusable even if it cannot be resumed.
-    const checkpoints = [run.findPart(account, stream), progress.partOf({ account, stream })];
-    const checkpointed = checkpoints.flatMap((checkpoint) => checkpoint?.segments ?? []);
-    const existing = [...checkpointed, ...spare, ...(known?.segments ?? [])];
-    const reusable = existing.filter((segment) => isSegmentReusable(context, segment));
-    const writer = isLargeAppendOnly(info, known) ? context.lasting : run.messages;
-    this.#store = new SegmentStore(writer, repository.hash, { known: reusable, progress });
+    this.#keptSequences = lastBackup?.live.upTo(plan.lastKeptSequence);
+    this.#continuedBackup = check ? lastBackup : undefined;
+    const writer = isLargeAppendOnly(info, lastBackup) ? appendOnlyWriter : run.messages;
+    const known = reusableSegments(context, stream, options);
+    this.#store = new SegmentStore(writer, repository.hash, { known, progress });
     this.writes = new UnfinishedWrites(info.config);
     progress.begin({ account, stream }, () => this.#checkpoint(context));
   }
 
   /** A record of what is stored so far, from which another run can resume. */
   #checkpoint({ account, session, started }: StoreContext): StreamRecord | undefined {
-    const { check, plan } = this.#base;
+    const { check, plan } = this.#options;
     const info = this.#info;
     const { segments, marks } = this.#store.placed;
     const through = segments.at(-1)?.last;
     // The next run checks only the end of a checkpoint, so new messages must not follow old ones that are unconfirmed.
-    const areKeptSegmentsConfirmed = (check?.confirmed ?? 0) >= plan.anchor;
+    const areKeptSegmentsConfirmed = (check?.confirmedSequence ?? 0) >= plan.anchorSequence;
     if (through === undefined || !areKeptSegmentsConfirmed) return undefined;
     return {
       account,
@@ -77,31 +77,36 @@ export class StreamSink implements MessageSink {
       before: [],
       serverTime: info.ts,
       state: { ...info.state, deleted: undefined, last_seq: through },
-      segments: [...plan.kept, ...segments],
+      segments: [...plan.keptSegments, ...segments],
       live: this.taken.upTo(through),
     };
   }
 
   /** Throws HISTORY_DIVERGED. */
   messages(batch: EntryBatch): void {
-    const { check, known, plan } = this.#base;
+    const { check, plan } = this.#options;
     check?.messages(batch);
     this.writes.messages(batch);
     // A batch has up to three parts: old messages that are only verified, old ones that are stored again, and new ones.
-    const firstStoredRow = firstRowAfter(batch, plan.keptThrough);
-    const firstNewRow = Math.max(firstStoredRow, check && known ? firstRowAfter(batch, known.through) : 0);
+    const firstStoredRow = firstRowAfter(batch, plan.lastKeptSequence);
+    const firstRowAfterBackup = this.#continuedBackup ? firstRowAfter(batch, this.#continuedBackup.through) : 0;
+    const firstNewRow = Math.max(firstStoredRow, firstRowAfterBackup);
     this.#store.messages(rowsOf(batch, firstStoredRow, firstNewRow));
-    if (firstNewRow === batch.count) return;
-    if (this.#survivorMarks === undefined) {
+    if (firstNewRow < batch.count) this.#storeNewMessages(rowsOf(batch, firstNewRow, batch.count));
+  }
+
+  #storeNewMessages(batch: EntryBatch): void {
+    const isFirstNewBatch = this.#survivorMarks === undefined;
+    if (isFirstNewBatch) {
       this.#survivorMarks = this.#store.marks.slice(-endMarkCount);
       this.cut();
     }
-    const added = rowsOf(batch, firstNewRow, batch.count);
-    if (check) {
-      for (let row = 0; row < added.count; row++) this.added.bytes += storedBytes(added, row, this.#info.config);
+    // Only an incremental backup checks the byte count against the server's.
+    if (this.#options.check) {
+      for (let row = 0; row < batch.count; row++) this.added.bytes += storedBytes(batch, row, this.#info.config);
     }
-    this.added.messages += added.count;
-    this.#store.messages(added);
+    this.added.messages += batch.count;
+    this.#store.messages(batch);
   }
 
   room(): Promise<void> {
@@ -115,32 +120,41 @@ export class StreamSink implements MessageSink {
 
   /** All messages that are stored, by this run or earlier ones. */
   get taken(): SequenceRanges {
-    return this.#keptLive?.union(this.#store.taken) ?? this.#store.taken;
+    return this.#keptSequences?.union(this.#store.taken) ?? this.#store.taken;
   }
 
   /** Resolves when all segments are stored. `live`: the messages of the new record. */
   async finish(live: SequenceRanges): Promise<Pick<StreamRecord, "segments" | "marks">> {
-    const { check, known, plan } = this.#base;
-    const segments = [...plan.kept, ...(await this.#store.finish())];
+    const { plan } = this.#options;
+    const segments = [...plan.keptSegments, ...(await this.#store.finish())];
     // Busy keys overwrite the newest messages. Those that have lasted since the last backup are likely to last longer.
-    const inherited = check && known ? known.marks : [];
+    const inherited = this.#continuedBackup?.marks ?? [];
     const older = lastLiveMarks([...inherited, ...(this.#survivorMarks ?? [])], live);
     return { segments, marks: inOrder([...older, ...lastLiveMarks(this.#store.marks, live)]) };
   }
 }
 
+/** Segments are content-addressed, so those of a checkpoint are reusable even if it cannot be resumed. */
+function reusableSegments(context: StoreContext, stream: string, { lastBackup, spare = [] }: SinkOptions): Segment[] {
+  const { account, progress, run } = context;
+  const checkpoints = [run.findPart(account, stream), progress.partOf({ account, stream })];
+  const checkpointed = checkpoints.flatMap((checkpoint) => checkpoint?.segments ?? []);
+  const existing = [...checkpointed, ...spare, ...(lastBackup?.segments ?? [])];
+  return existing.filter((segment) => isSegmentReusable(context, segment));
+}
+
 /** Whether a new record may name a segment that is stored already. */
-export const isSegmentReusable = ({ damaged, leaving }: StoreContext, { pack }: Segment): boolean =>
-  !damaged.has(pack) && !leaving?.packs.has(pack);
+export const isSegmentReusable = ({ damaged, leaving: repack }: StoreContext, { pack }: Segment): boolean =>
+  !damaged.has(pack) && !repack?.packs.has(pack);
 
 /** Less than this is merged later, and so written again anyway. */
-const lastingBytes = 4 * 1024 * 1024;
+const minSeparatePackBytes = 4 * 1024 * 1024;
 
 /** Large append-only streams get separate packs, so that deletions in buckets and queues do not repack them. */
-const isLargeAppendOnly = (info: StreamInfo, known: StreamRecord | undefined): boolean =>
+const isLargeAppendOnly = (info: StreamInfo, lastBackup: StreamRecord | undefined): boolean =>
   !overwritesMessages(info.config) &&
   !removesAcknowledged(info.config) &&
-  bytesAbove(info, known?.through ?? 0) >= lastingBytes;
+  bytesAbove(info, lastBackup?.through ?? 0) >= minSeparatePackBytes;
 
 const lastLiveMarks = (marks: readonly MessageMark[], live: SequenceRanges): readonly MessageMark[] =>
   inOrder(marks.filter(({ sequence }) => live.has(sequence))).slice(-2 * endMarkCount);

@@ -3,6 +3,9 @@
 // `placeServers` chooses the site. This file then updates that site's note: its stays (the server processes that it has
 // run on), and any question that the operator has to answer. The main question is a claim: servers that may or may not
 // be an existing site are backed up separately until the operator decides.
+//
+// In a `Placement`, `assigned` is the existing site that gets the backups, if there is one. `replaced` is a site that
+// the servers had until they were restored from the assigned one, and `lookalike` is a site that they only resemble.
 
 import { isRelightError, RelightError } from "../../errors.ts";
 import { type SeenServer, shareAddress } from "../../jetstream/seen-server.ts";
@@ -92,40 +95,53 @@ async function applyPlacement(
   request: SiteRequest,
   wrongName?: string,
 ): Promise<FoundSite> {
-  const { repository, sites, servers, matcher } = search;
-  const { assigned, claim, replaced } = placement;
+  const { repository, matcher } = search;
+  const { assigned, claim } = placement;
   const isRestore = search.purpose === "restore";
   // A new site or a claim needs the streams as evidence. But a restore must not wait for unhealthy servers.
   const listFailure = isRestore ? undefined : matcher.failure;
   if (listFailure && (!assigned || claim)) throw listFailure;
 
-  const before = assigned?.site;
-  const resultFor = (site: KnownSite): FoundSite => {
-    const others = sites.filter(({ number }) => number !== site.number && number !== replaced?.number);
-    const allSites = [...others, site].sort((a, b) => a.number - b.number);
-    return { site, servers, sites: allSites, refuted: matcher.refuted, before };
-  };
   let site = await siteWithServers(search, placement, request);
   // A restore onto new servers claims nothing, but one onto the site's displaced servers has found a conflict.
   if (!isRestore || claim?.displacedAt) {
-    site = { ...site, question: await decideQuestion(repository, resultFor(site), placement, request, wrongName) };
+    const identified = buildResult(search, placement, site);
+    site = { ...site, question: await decideQuestion(repository, identified, placement, request, wrongName) };
   }
-  const hasNoNote = site.version === 0;
-  const hasChanged = JSON.stringify(site) !== JSON.stringify(before) || hasNoNote;
-  if (!hasChanged || request.dryRun || listFailure) return resultFor(site);
 
-  const save = async (): Promise<void> => {
+  const hasNoNote = site.version === 0;
+  const hasChanged = hasNoNote || JSON.stringify(site) !== JSON.stringify(assigned?.site);
+  if (hasChanged && !request.dryRun && !listFailure) site = await saveSite(search, placement, site);
+  return buildResult(search, placement, site);
+}
+
+function buildResult(
+  { sites, servers, matcher }: Search,
+  { assigned, replaced }: Placement,
+  site: KnownSite,
+): FoundSite {
+  const others = sites.filter(({ number }) => number !== site.number && number !== replaced?.number);
+  const allSites = [...others, site].sort((a, b) => a.number - b.number);
+  return { site, servers, sites: allSites, refuted: matcher.refuted, before: assigned?.site };
+}
+
+/** Returns the site as it was written, or unchanged if its note is optional and the repository is not writable. */
+async function saveSite(search: Search, { assigned, replaced }: Placement, site: KnownSite): Promise<KnownSite> {
+  const { repository, sites } = search;
+  const isNewSite = assigned === undefined;
+  let savedSite = site;
+  const writeNotes = async (): Promise<void> => {
     // Sites of earlier releases are known only from their snapshots. Write their notes first.
     await noteGuessedSites(repository, sites, site);
     if (replaced) await takeServers(repository, site, replaced);
-    site = await writeSite(repository, site);
-    await removePlaceholders(search, site);
-    if (before === undefined) await dropIdleSites(repository, sites);
+    savedSite = await writeSite(repository, site);
+    await removePlaceholders(search, savedSite);
+    if (isNewSite) await dropIdleSites(repository, sites);
   };
   // An additional site exists only through its note. Any other can be backed up even if the note cannot be written.
-  const isAdditionalSite = before === undefined && site.number > 1;
-  await (isAdditionalSite ? save() : ifWritable(save()));
-  return resultFor(site);
+  const isNoteRequired = isNewSite && site.number > 1;
+  await (isNoteRequired ? writeNotes() : ifWritable(writeNotes()));
+  return savedSite;
 }
 
 /** The assigned site or a new one, with the connected servers as its latest stay. */
@@ -147,6 +163,7 @@ async function siteWithServers(
     ...base,
     name: name ?? base.name,
     isNamed: name === undefined ? base.isNamed : true,
+    // A site is dormant from the dismissal of its claim until its next backup.
     isDormant: isRestore ? base.isDormant : undefined,
     stays: withStay(base.stays, stay, assigned?.kinship),
     restoredFrom: isCopy ? [...new Set([...(base.restoredFrom ?? []), restoredFrom])] : base.restoredFrom,
@@ -169,19 +186,27 @@ async function decideQuestion(
     return { kind: "claim", since, site: claim.site.id, displacedAt, hasRunAllAlong };
   }
 
-  const { question } = identified.site;
-  // By giving the servers a new name, the operator confirms that they are a separate site. That is not enough if they
-  // were the other site until its current servers displaced them.
-  const isAnswered = name !== undefined && name !== identified.before?.name && !question?.displacedAt;
-  if (question?.kind === "claim" && !isAnswered) return question;
-  if (wrongName !== undefined)
-    return question?.name === wrongName ? question : { kind: "name", since, name: wrongName };
-  const isNameCorrected = question?.kind === "name" && purpose === "agent";
-  if (question && !isAnswered && !isNameCorrected) return question;
+  const openQuestion = findOpenQuestion(identified, name);
+  if (openQuestion?.kind === "claim") return openQuestion;
 
-  return purpose === "agent"
-    ? await askAboutNewSite(repository, identified, placement, { preferred, since })
-    : undefined;
+  if (wrongName !== undefined) {
+    // Reusing the stored question keeps the time at which it was first asked.
+    const storedQuestion = identified.site.question;
+    return storedQuestion?.name === wrongName ? storedQuestion : { kind: "name", since, name: wrongName };
+  }
+  if (purpose !== "agent") return openQuestion;
+
+  // The agent's site name was not rejected this time, which settles a question about it.
+  if (openQuestion && openQuestion.kind !== "name") return openQuestion;
+  return await askAboutNewSite(repository, identified, placement, { preferred, since });
+}
+
+/** The stored question, unless the operator has confirmed a separate site by giving the servers a new name. */
+function findOpenQuestion({ site, before: storedSite }: FoundSite, name: string | undefined): Question | undefined {
+  // A name is not enough if the servers were the other site until its current servers displaced them.
+  if (site.question?.displacedAt) return site.question;
+  const isRenamed = name !== undefined && name !== storedSite?.name;
+  return isRenamed ? undefined : site.question;
 }
 
 /** An agent has no terminal for a notice, so it records a question if it unexpectedly backs up a different site. */
@@ -213,9 +238,12 @@ function findPreviousSite(
     .find((other) => other.number === preferred || (isNewAddress && shareAddress(currentServers(other), servers)));
 }
 
-/** Builds the site for new servers. It reuses the placeholder of an agent that started while they were down. */
+/** An agent creates a placeholder site if its servers are down when it starts. Only their addresses are known. */
+const isPlaceholder = (site: KnownSite): boolean => isUnseen(site) && !site.ended;
+
+/** Builds the site for new servers. It reuses their placeholder, if they have one. */
 async function blankSite({ repository, sites, servers }: Search, name: string | undefined): Promise<KnownSite> {
-  const placeholders = sites.filter((site) => isUnseen(site) && !site.ended && (!site.isNamed || site.name === name));
+  const placeholders = sites.filter((site) => isPlaceholder(site) && (!site.isNamed || site.name === name));
   const placeholder =
     sites.length === 1
       ? placeholders[0]
@@ -228,9 +256,8 @@ async function blankSite({ repository, sites, servers }: Search, name: string | 
 
 /** Removes the placeholders that an agent has created for these servers while they were down. */
 async function removePlaceholders({ repository, sites, servers }: Search, site: KnownSite): Promise<void> {
-  for (const other of sites.filter(
-    (candidate) => isUnseen(candidate) && !candidate.ended && candidate.number !== site.number,
-  )) {
+  for (const other of sites.filter(isPlaceholder)) {
+    if (other.number === site.number) continue;
     const isForTheseServers = other.isNamed ? other.name === site.name : shareAddress(serversOf(other), servers);
     if (isForTheseServers) await writeSite(repository, { ...other, ended: "removed" });
   }
