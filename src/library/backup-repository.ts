@@ -34,7 +34,7 @@ import { chooseSites, newerSiteText, newerText } from "../restore/choose/choose-
 import { lossReportOf } from "../restore/job/restore-result.ts";
 import { type PlainLossReport, plainReport } from "../restore/plan/loss-report.ts";
 import { restoreStreams } from "../restore/restore-streams.ts";
-import { statesOf } from "../source/choose-state.ts";
+import { readChosenStates } from "../source/choose-state.ts";
 import { streamSource } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
 import { checkOptions } from "../system/check-options.ts";
@@ -175,7 +175,7 @@ export class BackupRepository {
 
   /** Lists the streams at a moment, including those that had vanished by then. Throws SNAPSHOT_NOT_FOUND. */
   async streams(at: Moment = "latest"): Promise<readonly StreamBackup[]> {
-    const states = await statesOf(await this.#oneSite(at), momentOf(at));
+    const states = await readChosenStates(await this.#oneSite(at), momentOf(at));
     return [...states.values()].map(
       ({
         entry: {

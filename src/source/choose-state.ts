@@ -47,12 +47,8 @@ export interface MomentStates {
   readonly expired: readonly ExpiredEntry[];
 }
 
-/** {@link readStatesAt} for callers that need no account of expired backups. */
-export const statesOf = async (repository: Repository, moment: Moment): Promise<MomentStates["states"]> =>
-  (await readStatesAt(repository, moment)).states;
-
 /** Resolves "latest", a snapshot or a time to the state of each stream, by "ACCOUNT/STREAM". Throws SNAPSHOT_NOT_FOUND. */
-export async function readStatesAt(repository: Repository, moment: Moment): Promise<MomentStates> {
+export async function resolveChoice(repository: Repository, moment: Moment): Promise<MomentStates> {
   const { snapshot, at = timeIn(snapshot), withSafety } = moment;
   const chosen = await (at ? resolveTime(repository, at, moment) : resolveSnapshot(repository, moment));
   const reports = await listReports(repository);
@@ -72,6 +68,10 @@ export async function readStatesAt(repository: Repository, moment: Moment): Prom
   };
   return { states: new Map(states.map(([key, state]) => [key, annotate(state)])), expired: chosen.expired };
 }
+
+/** Shorthand for the `states` of {@link resolveChoice}. */
+export const readChosenStates = async (repository: Repository, moment: Moment): Promise<MomentStates["states"]> =>
+  (await resolveChoice(repository, moment)).states;
 
 function withOperatorChoice(state: StreamState, { snapshot, at, withAllAcks }: Moment): StreamState {
   const snapshotTime = snapshot === "latest" ? undefined : state.entry.takenAt;
@@ -139,6 +139,8 @@ function withExpiryWarning(state: StreamState): StreamState {
 /**
  * Finds the state of each stream at a given time. Between two backups or followed states, new messages are exact,
  * because the later one has them. Deletions are those that the earlier one knows.
+ *
+ * This is the plain lookup for internal searches. Unlike {@link resolveChoice}, it ignores recorded restores and mismatches.
  */
 export async function statesAt(
   repository: Repository,
@@ -154,11 +156,16 @@ async function resolveTime(
   { withSafety = false }: Pick<Moment, "withSafety">,
 ): Promise<MomentStates> {
   const backups = await backupsAt(repository, at, withSafety);
-  const proposeBackups = async (time: Date): Promise<MomentStates["states"]> =>
-    (+time === +at ? backups : await backupsAt(repository, time, withSafety)).states;
-  const states = new Map(await withRecreated(repository, await followedAt(repository, at, proposeBackups)));
+  // `at` is on the server's clock and snapshots are on the store's. To correct for skew, `followedAt` also looks up
+  // the snapshots at other times.
+  const lookUpSnapshots = async (storeTime: Date): Promise<MomentStates["states"]> => {
+    if (storeTime.getTime() === at.getTime()) return backups.states;
+    return (await backupsAt(repository, storeTime, withSafety)).states;
+  };
+  const refinedByLog = await followedAt(repository, at, lookUpSnapshots);
+  const states = new Map(await withRecreated(repository, refinedByLog));
   for (const [key, state] of states) {
-    // The search for the server's time may have found a later backup, which must not stand in for an expired one.
+    // The skew correction may have found a later backup, which must not stand in for an expired one.
     const hasOnlyLaterBackup = state.seenUntil !== undefined;
     const hasOnlyExpiredBase = backups.expired.has(key) && !backups.states.has(key);
     if (hasOnlyLaterBackup && hasOnlyExpiredBase) states.delete(key);
@@ -171,9 +178,9 @@ async function resolveTime(
 function hasCloserBackupExpired(backups: BackupsAround, key: string, { entry, next, until }: StreamState): boolean {
   const expiredBase = backups.expired.get(key);
   if (expiredBase && expiredBase.takenAt > entry.takenAt) return true;
-  const isExact = until === undefined;
+  const needsNextBackup = until !== undefined;
   const isNextFromLog = next?.record.followed !== undefined;
-  return backups.withExpiredNext.has(key) && !isExact && !isNextFromLog;
+  return backups.withExpiredNext.has(key) && needsNextBackup && !isNextFromLog;
 }
 
 /** `snapshotArgument`: "latest", or the id of a snapshot or a part of it. Throws SNAPSHOT_NOT_FOUND. */
@@ -192,27 +199,27 @@ interface ListedEntries {
   readonly expired: readonly ExpiredEntry[];
 }
 
-async function readEntries(
-  repository: Repository,
-  { snapshot: snapshotArgument, latestAt: until, withSafety }: Moment,
-): Promise<ListedEntries> {
+/** The last backup of each stream, across snapshots. Undefined if there is none, not even an expired one. */
+async function readLatestEntries(repository: Repository, moment: Moment): Promise<ListedEntries | undefined> {
+  const { latestAt: until, withSafety } = moment;
+  // `isExact` makes a damaged snapshot an error, so that an older backup is never used silently.
+  const lastBackups = await readLastBackups(repository, { until, withSafety, isExact: true });
+  const { entries, expired, saved: skippedSafetyBackups, holders: olderSnapshotsUsed } = lastBackups;
+  if (entries.size + expired.size === 0) return undefined;
+
+  const areLast = until === undefined && skippedSafetyBackups.size === 0 && olderSnapshotsUsed.size === 0;
+  // If a safety backup was skipped for an older backup, the expired entries were only repeats.
+  const lastExpired = [...expired].flatMap(([key, entry]) =>
+    skippedSafetyBackups.has(key) && entries.has(key) ? [] : entry,
+  );
+  return { entries, areLast, expired: lastExpired };
+}
+
+async function readEntries(repository: Repository, moment: Moment): Promise<ListedEntries> {
+  const { snapshot: snapshotArgument, latestAt: until } = moment;
   if (snapshotArgument === "latest") {
-    const {
-      entries,
-      saved: safetyBackups,
-      holders,
-      expired,
-    } = await readLastBackups(repository, {
-      until,
-      isExact: true,
-      withSafety,
-    });
-    const areLast = until === undefined && safetyBackups.size === 0 && holders.size === 0;
-    // If a safety backup was skipped for an older backup, the expired entries were only repeats.
-    const lastExpired = [...expired].flatMap(([key, entry]) =>
-      safetyBackups.has(key) && entries.has(key) ? [] : entry,
-    );
-    if (entries.size + expired.size > 0) return { entries, areLast, expired: lastExpired };
+    const latest = await readLatestEntries(repository, moment);
+    if (latest) return latest;
     // There is no regular backup. Fall through: `findSnapshot` throws the right error, or finds a snapshot without any.
   }
   const snapshot = await repository.readSnapshot(await findSnapshot(repository, snapshotArgument));

@@ -19,7 +19,7 @@ import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { takeSafetySnapshot } from "../restore/journal/safety/safety-snapshot.ts";
 import { selectSite } from "../restore/site/select-site.ts";
 import { StreamHistories } from "../web/server/stream-histories.ts";
-import { readStatesAt } from "./choose-state.ts";
+import { resolveChoice } from "./choose-state.ts";
 import { findStreams, type StreamSelection, selectStreams } from "./select-streams.ts";
 import { StreamReader } from "./stream-reader.ts";
 
@@ -238,7 +238,7 @@ describe("reading snapshots with expired backups", () => {
     assert.deepEqual(await restore("LOGS", {}), { messages: 0, base: 0, next: undefined, isWarned: true });
     assert.match((await findInRepository(repository)).refused.join(), /LOGS.*has expired$/);
     await expire("LOGS", steps);
-    assert.deepEqual((await readStatesAt(repository, { snapshot: "latest" })).expired.map(keyOf), ["$G/LOGS"]);
+    assert.deepEqual((await resolveChoice(repository, { snapshot: "latest" })).expired.map(keyOf), ["$G/LOGS"]);
   });
 
   it("RT-46: a running process stops offering backups that have expired", async () => {

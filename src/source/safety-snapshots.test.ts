@@ -12,7 +12,7 @@ import { idsToHold } from "../repository/retention/holds.ts";
 import { pruneRepository } from "../repository/retention/prune.ts";
 import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
 import { takeSafetySnapshot } from "../restore/journal/safety/safety-snapshot.ts";
-import { type Moment, statesOf } from "./choose-state.ts";
+import { type Moment, readChosenStates } from "./choose-state.ts";
 import { findStreams } from "./select-streams.ts";
 import { StreamReader } from "./stream-reader.ts";
 
@@ -82,7 +82,7 @@ describe("RP-97: a safety snapshot", () => {
     await scene.session.api.deleteStream(name);
     const other = await createdAgain(repository);
     for (let run = 0; run < 6; run++) await story.backUp(repository, { streams: [name, other.name] }).catch(() => {});
-    const { entry } = (await statesOf(repository, { snapshot: "latest" })).get(`$G/${name}`) ?? assert.fail();
+    const { entry } = (await readChosenStates(repository, { snapshot: "latest" })).get(`$G/${name}`) ?? assert.fail();
     assert.deepEqual([entry.messages, entry.vanishedAt === null], [30, false]);
     assert.ok((await idsToHold(repository, "latest")).includes(backup.id));
     for (const chosen of [{ snapshots: ["latest"] }, { policy: { last: 1 } }]) {
@@ -136,7 +136,7 @@ describe("RP-97: a safety snapshot", () => {
     texts.push(...(await scene.publish(4)));
     mergeOf(await scene.undo());
     const warnings = async (): Promise<string> =>
-      String((await statesOf(scene.repository, { snapshot: "latest" })).get("$G/UNDONE")?.warnings ?? "");
+      String((await readChosenStates(scene.repository, { snapshot: "latest" })).get("$G/UNDONE")?.warnings ?? "");
     assert.equal(await count(scene), 30);
     assert.match(await warnings(), /taken before the undo or merge at .* To include them, pass --if-exists merge/);
     await scene.session.api.deleteStream(scene.name);

@@ -12,7 +12,7 @@ import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { suspectedList } from "../text/comma-list.ts";
 import { didYouMean } from "../text/nearest-name.ts";
 import type { Moment } from "./choose-state.ts";
-import { readStatesAt, type StreamState, statesOf } from "./choose-state.ts";
+import { readChosenStates, resolveChoice, type StreamState } from "./choose-state.ts";
 import { type BackupCommand, backupExpiredError } from "./expired-streams.ts";
 
 export interface StreamSelection extends Moment {
@@ -71,7 +71,7 @@ export async function matchStreams(
   repository: Repository,
   { streams: typed, onGone, withGone, withSafety = withGone, ...moment }: StreamSelection,
 ): Promise<StreamMatches> {
-  const { states: byKey, expired } = await readStatesAt(repository, { ...moment, withSafety });
+  const { states: byKey, expired } = await resolveChoice(repository, { ...moment, withSafety });
   const states = [...byKey.values()];
   const available = [...states.map(({ entry }) => entry), ...expired];
   const names = await withAccountKeys(repository, typed, available);
@@ -101,7 +101,9 @@ async function throwNotFound(
   available: readonly StreamName[],
   moment: Moment,
 ): Promise<never> {
-  const saved = moment.withSafety ? [] : [...(await statesOf(repository, { ...moment, withSafety: true })).values()];
+  const saved = moment.withSafety
+    ? []
+    : [...(await readChosenStates(repository, { ...moment, withSafety: true })).values()];
   if (saved.some(({ entry }) => matchesStreamName(entry, name))) {
     throw new RelightError("STREAM_NOT_FOUND", `stream ${name} exists only in a safety backup`, {
       hint: hintWith`Specify the snapshot ID of the safety backup. List the snapshots with: ${suggested`relight snapshots`}`,

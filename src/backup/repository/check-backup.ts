@@ -194,11 +194,14 @@ function hasMissedMessages({ entry, record }: LastBackup, { state: liveState }: 
   // A backup of a busy stream may read past its planned end, but `record.state` does not count those messages.
   const plannedEndSequence = record.exactThrough ?? lastStoredSequence;
   const storedFewerThanReported = storedSequences.countUpTo(plannedEndSequence) < record.state.messages;
+  if (storedFewerThanReported) return true;
 
   const retainedCount = storedSequences.count - storedSequences.countUpTo(liveState.first_seq - 1);
   const publishedSinceCount = liveState.last_seq - lastStoredSequence;
-  const countsHideDifference = retainedCount + publishedSinceCount === liveState.messages;
-  return storedFewerThanReported || countsHideDifference;
+  const expectedLiveCount = retainedCount + publishedSinceCount;
+  // Resurrected messages would have changed the server's count. If it is as expected, the backup has the right number
+  // of messages but the wrong ones: for example, sequences 1 and 3 where the server has 1 and 2.
+  return liveState.messages === expectedLiveCount;
 }
 
 /** Says what differs, and that the backups taken between `from` and `until` are affected. */

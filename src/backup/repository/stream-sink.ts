@@ -33,8 +33,8 @@ export class StreamSink implements MessageSink {
   /** The last backup if this one is incremental. In a full read, every message counts as new. */
   readonly #continuedBackup: StreamRecord | undefined;
   readonly #keptSequences: SequenceRanges | undefined;
-  /** Marks of the last messages that have outlived the last backup; undefined until a newer message arrives. */
-  #survivorMarks: readonly MessageMark[] | undefined;
+  /** The store's marks just before the first new message, for {@link chooseMarks}. */
+  #marksBeforeNewMessages: readonly MessageMark[] = [];
   /** Tracks atomic batches and objects, so that the backup does not end in the middle of one. */
   readonly writes: UnfinishedWrites;
   /** The messages after the last backup, with their size as the server counts it. */
@@ -61,7 +61,8 @@ export class StreamSink implements MessageSink {
     const info = this.#info;
     const { segments, marks } = this.#store.placed;
     const through = segments.at(-1)?.last;
-    // The next run checks only the end of a checkpoint, so new messages must not follow old ones that are unconfirmed.
+    // The anchor is the last backup's newest marked message that the stream still has. Until it has been compared, the
+    // kept segments may belong to another stream. A resumed run would not notice, as it checks only the checkpoint's end.
     const areKeptSegmentsConfirmed = (check?.confirmedSequence ?? 0) >= plan.anchorSequence;
     if (through === undefined || !areKeptSegmentsConfirmed) return undefined;
     return {
@@ -96,9 +97,9 @@ export class StreamSink implements MessageSink {
   }
 
   #storeNewMessages(batch: EntryBatch): void {
-    const isFirstNewBatch = this.#survivorMarks === undefined;
+    const isFirstNewBatch = this.added.messages === 0;
     if (isFirstNewBatch) {
-      this.#survivorMarks = this.#store.marks.slice(-endMarkCount);
+      this.#marksBeforeNewMessages = this.#store.marks;
       this.cut();
     }
     // Only an incremental backup checks the byte count against the server's.
@@ -127,10 +128,12 @@ export class StreamSink implements MessageSink {
   async finish(live: SequenceRanges): Promise<Pick<StreamRecord, "segments" | "marks">> {
     const { plan } = this.#options;
     const segments = [...plan.keptSegments, ...(await this.#store.finish())];
-    // Busy keys overwrite the newest messages. Those that have lasted since the last backup are likely to last longer.
-    const inherited = this.#continuedBackup?.marks ?? [];
-    const older = lastLiveMarks([...inherited, ...(this.#survivorMarks ?? [])], live);
-    return { segments, marks: inOrder([...older, ...lastLiveMarks(this.#store.marks, live)]) };
+    const candidates = {
+      fromLastBackup: this.#continuedBackup?.marks ?? [],
+      beforeNewMessages: this.#marksBeforeNewMessages,
+      atEnd: this.#store.marks,
+    };
+    return { segments, marks: chooseMarks(candidates, live) };
   }
 }
 
@@ -156,8 +159,21 @@ const isLargeAppendOnly = (info: StreamInfo, lastBackup: StreamRecord | undefine
   !removesAcknowledged(info.config) &&
   bytesAbove(info, lastBackup?.through ?? 0) >= minSeparatePackBytes;
 
-const lastLiveMarks = (marks: readonly MessageMark[], live: SequenceRanges): readonly MessageMark[] =>
-  inOrder(marks.filter(({ sequence }) => live.has(sequence))).slice(-2 * endMarkCount);
+type MarkCandidates = Record<"fromLastBackup" | "beforeNewMessages" | "atEnd", readonly MessageMark[]>;
+
+/**
+ * A mark is useful only while its message exists, and busy keys soon overwrite the newest messages. So a record also
+ * marks messages that have survived since the last backup, which are likely to last longer.
+ */
+function chooseMarks(
+  { fromLastBackup, beforeNewMessages, atEnd }: MarkCandidates,
+  live: SequenceRanges,
+): readonly MessageMark[] {
+  const lastFewLive = (marks: readonly MessageMark[]): readonly MessageMark[] =>
+    inOrder(marks.filter(({ sequence }) => live.has(sequence))).slice(-2 * endMarkCount);
+  const survivors = lastFewLive([...fromLastBackup, ...beforeNewMessages.slice(-endMarkCount)]);
+  return inOrder([...survivors, ...lastFewLive(atEnd)]);
+}
 
 const inOrder = (marks: readonly MessageMark[]): readonly MessageMark[] =>
   [...new Map(marks.map((mark) => [mark.sequence, mark])).values()].sort((a, b) => a.sequence - b.sequence);

@@ -48,8 +48,8 @@ export function registerRepositoryList(parent: Command): void {
     return performCommand(command, {
       endsWithReader: true,
       call: async () => {
-        const { readStatesAt } = await import("../../source/choose-state.ts");
-        const { states, expired } = await readStatesAt(await openRepositoryFromFlags(flags), {
+        const { resolveChoice } = await import("../../source/choose-state.ts");
+        const { states, expired } = await resolveChoice(await openRepositoryFromFlags(flags), {
           snapshot,
           at: flags.at,
         });

@@ -268,7 +268,7 @@ describe("the restore of a lost stream", () => {
 
   it("uses the backup of the older stream if that one is lost", () => {
     const both = { known: { anew }, backups: [saved(), saved(20, { created: newer })] };
-    assert.deepEqual(chosen(both, { anew: true }), [fresh, 500]);
+    assert.deepEqual(chosen(both, { hasWrittenSuccessor: true }), [fresh, 500]);
     assert.deepEqual(chosen(both, {}), [fresh, 20]);
   });
 

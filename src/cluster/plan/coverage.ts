@@ -193,8 +193,8 @@ export function lossBlocker(view: View, account: string, name: string): Blocker 
 
 /** The backup that a lost stream could be restored from, and what it lacks. */
 export function coverageOfLoss(view: View, loss: LostStream): Coverage {
-  const { account, name, key, anew: hasSuccessor, shownBy: backupShowingLoss, wentBack: rollback } = loss;
-  const coverage = coverageOf(view, account, name, hasSuccessor ? "lost" : "last");
+  const { account, name, key, hasWrittenSuccessor, shownBy: backupShowingLoss, wentBack: rollback } = loss;
+  const coverage = coverageOf(view, account, name, hasWrittenSuccessor ? "lost" : "last");
   // A backup with none of the rolled-back messages is as good as no backup.
   if (rollback && coverage.isOwn && coverage.backup && !hasLostMessages(coverage.backup, rollback)) {
     const text = noLostMessagesText(key);

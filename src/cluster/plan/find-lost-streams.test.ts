@@ -56,7 +56,7 @@ import type { UsableBackup } from "./plan-request.ts";
 /** The flags and blockers of each loss. */
 function describeLosses(scenario: Scenario): readonly string[] {
   return findLostStreams(viewFor({ memory: [ledgerEntry()], ...scenario })).map((loss) => {
-    const flags = (["stub", "anew", "another"] as const).filter((flag) => loss[flag]);
+    const flags = (["stub", "hasWrittenSuccessor", "isNameReused"] as const).filter((flag) => loss[flag]);
     return [loss.name, ...flags, ...loss.blockers.map(({ code }) => code)].join(" ");
   });
 }
@@ -99,12 +99,15 @@ decisionTable("lost streams", describeLosses, {
   "wait for a disabled server": [{ ...onN3, server: { n3: disabledServer } }, mayReturn],
   "wait for a partitioned server": [{ ...onN3, servers: withSpare, silentMs: 1_000 }, mayReturn],
   "need approval if vanished": [{ memory: [ledgerEntry({ servers: ["unknown"] })] }, ["ONE on-purpose"]],
-  "need approval if recreated": [recreated(0), ["ONE stub another on-purpose"]],
-  "need approval for one new message": [recreated(1), ["ONE stub anew another on-purpose written-since"]],
-  "need none if Relight deleted them": [{ ...recreated(0), ...deleted }, ["ONE stub another"]],
+  "need approval if recreated": [recreated(0), ["ONE stub isNameReused on-purpose"]],
+  "need approval for one new message": [
+    recreated(1),
+    ["ONE stub hasWrittenSuccessor isNameReused on-purpose written-since"],
+  ],
+  "need none if Relight deleted them": [{ ...recreated(0), ...deleted }, ["ONE stub isNameReused"]],
   "need it again after new writes": [
     { ...recreated(1), ...deleted },
-    ["ONE stub anew another on-purpose written-since"],
+    ["ONE stub hasWrittenSuccessor isNameReused on-purpose written-since"],
   ],
   "need none if the restore is pending": [{ streams: [liveStream(1)], memory: [ledgerEntry({ owed })] }, ["ONE stub"]],
   "include requested ones, sorted": [
@@ -122,7 +125,7 @@ decisionTable("lost streams", describeLosses, {
   ],
   "have no stub if only a backup has them": [
     { memory: [], backups: [backup("ONE")], words: { ifExists: "merge" } },
-    ["ONE another"],
+    ["ONE isNameReused"],
   ],
 });
 
@@ -251,10 +254,10 @@ const rewritten = liveStream(5, { state: newMessages(5) });
 const mirror = (state: StreamCounters): ObservedStream => mirrorOf("ORIGIN", liveStream(state.lastSeq, { state }));
 
 decisionTable("the stream under a lost stream's name", fateOf, {
-  "is empty": [{ stream: liveStream(0), loss: { another: true } }, "deleted"],
+  "is empty": [{ stream: liveStream(0), loss: { isNameReused: true } }, "deleted"],
   "has one message": [{ stream: liveStream(1) }, "merged"],
   "had messages that were consumed": [{ stream: liveStream(1, { state: counters(1, { messages: 0 }) }) }, "merged"],
-  "is a recreated bucket": [{ stream: liveStream(0, { name: "KV_a" }), loss: { another: true } }, "merged"],
+  "is a recreated bucket": [{ stream: liveStream(0, { name: "KV_a" }), loss: { isNameReused: true } }, "merged"],
   "is a bucket's stub": [{ stream: liveStream(0, { name: "KV_a" }) }, "deleted"],
   "has a new consumer": [{ stream: withConsumer }, "merged"],
   "has a consumer of unknown kind": [

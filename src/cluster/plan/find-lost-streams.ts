@@ -34,12 +34,12 @@ export interface LostStream {
   /** A stub may hold the name. The recovery must delete it or merge into it. */
   readonly stub: boolean;
   /** The name was reused: the stream that has it now, if any, is not known to be the one that was lost. */
-  readonly another?: boolean;
+  readonly isNameReused?: boolean;
   /**
-   * A special case of `another`: the ledger shows the recreation, and the new stream has been written to. The ledger
+   * A special case of `isNameReused`: the ledger shows the recreation, and the new stream has been written to. The ledger
    * then tracks both streams, and backups must be compared with the older one.
    */
-  readonly anew?: boolean;
+  readonly hasWrittenSuccessor?: boolean;
   /** The stream is still there, and has lost its last messages, or all. */
   readonly wentBack?: StreamLoss | undefined;
   /** The backup that shows the loss, if the ledger does not. */
@@ -117,8 +117,8 @@ function fromRegression(view: View, regression: Regression): LostStream | null {
     why: text,
     blockers: [...returningServerBlockers(view, key), ...approvals],
     stub: kind !== "vanished",
-    another: isRecreated,
-    anew: isRecreated && hasBeenWrittenTo,
+    isNameReused: isRecreated,
+    hasWrittenSuccessor: isRecreated && hasBeenWrittenTo,
     wentBack: isRestorePending ? undefined : loss,
   };
 }
@@ -172,7 +172,7 @@ function fromLongerBackup(view: View, shortfall: LessThanBackup): LostStream | n
     why: text,
     blockers,
     stub: health !== null,
-    another: !isSameStream,
+    isNameReused: !isSameStream,
     shownBy: backup,
   };
 }

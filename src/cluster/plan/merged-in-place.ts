@@ -18,7 +18,7 @@ import type { UsableBackup } from "./plan-request.ts";
  * Otherwise it is deleted first. Pure.
  */
 export function isMergedInPlace(loss: LostStream, backup: UsableBackup): boolean {
-  const { health, cutOff: interruptedRestore, another: isNameReused } = loss;
+  const { health, cutOff: interruptedRestore, isNameReused } = loss;
   if (health?.leader == null || health.state === null) return false;
   // A merge begins with a safety backup, which fails for a damaged mirror.
   if (isDamagedMirror(health)) return false;

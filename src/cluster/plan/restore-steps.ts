@@ -27,7 +27,7 @@ export function deleteStubStep(
   { loss, coverage, backup, placed, blockers }: RestorableLoss,
   after: readonly string[],
 ): PlanStep {
-  const { account, name, key, cutOff: interruptedRestore, another: isNameReused } = loss;
+  const { account, name, key, cutOff: interruptedRestore, isNameReused } = loss;
   const isDamaged = isDamagedMirror(loss.health);
   const isRecreatedMirror = isNameReused && placed?.settings?.mirror;
   const expectedContent = interruptedRestore

@@ -12,7 +12,7 @@ import { findSnapshot } from "../../repository/snapshots/find-snapshot.ts";
 import type { ExpiredEntry } from "../../repository/snapshots/kept-backups.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
-import { readStatesAt } from "../../source/choose-state.ts";
+import { resolveChoice } from "../../source/choose-state.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 
@@ -35,7 +35,7 @@ export interface SnapshotDescription {
 
 /** Throws SNAPSHOT_NOT_FOUND. */
 export async function describeSnapshot(repository: Repository, wanted: Wanted): Promise<SnapshotDescription> {
-  const moment = await readStatesAt(repository, wanted);
+  const moment = await resolveChoice(repository, wanted);
   const states = [...moment.states.values()];
   const expired = moment.expired.filter(({ vanishedAt }) => vanishedAt === null);
   const entries = states.map(({ entry }) => entry);
@@ -55,7 +55,7 @@ export async function describeSite(
   readonly site: SiteRecord;
   readonly entries: readonly Pick<StreamEntry, "account" | "stream" | "vanishedAt">[];
 }> {
-  const { states, expired } = await readStatesAt(repository, wanted);
+  const { states, expired } = await resolveChoice(repository, wanted);
   const entries = [...Array.from(states.values(), ({ entry }) => entry), ...expired];
   const site = await siteAt(repository, wanted);
   if (site) return { site, entries };

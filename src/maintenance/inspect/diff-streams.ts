@@ -7,7 +7,7 @@ import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isOtherBranch } from "../../repository/snapshots/stream-record.ts";
-import { readStatesAt, type StreamState } from "../../source/choose-state.ts";
+import { resolveChoice, type StreamState } from "../../source/choose-state.ts";
 import { backupExpiredError } from "../../source/expired-streams.ts";
 import { restoreWarnings } from "../../source/moment-warnings.ts";
 import { isPattern, matchesStreamName } from "../../source/select-streams.ts";
@@ -29,7 +29,7 @@ export interface StreamDifference extends SettingsChanges {
 }
 
 /**
- * Yields the streams that differ, by name. `moments`: snapshots or times, as {@link readStatesAt} takes them. `names`: only
+ * Yields the streams that differ, by name. `moments`: snapshots or times, as {@link resolveChoice} takes them. `names`: only
  * these streams, unless it is empty. `onWarning` learns what is not exact at a time, also of streams that do not
  * differ. `onExpired` learns which streams cannot be compared, because a backup has expired. Throws STREAM_NOT_FOUND,
  * BACKUP_EXPIRED for a named stream, and what reading the repository throws.
@@ -41,8 +41,8 @@ export async function* diffStreams(
   onWarning?: (stream: string, text: string) => void,
   onExpired?: (streams: readonly StreamName[]) => void,
 ): AsyncGenerator<StreamDifference> {
-  const first = await readStatesAt(repository, { snapshot: moments[0] });
-  const second = await readStatesAt(repository, { snapshot: moments[1] });
+  const first = await resolveChoice(repository, { snapshot: moments[0] });
+  const second = await resolveChoice(repository, { snapshot: moments[1] });
   const before = first.states;
   const after = second.states;
   const states = new Map([...before, ...after]);

@@ -7,7 +7,7 @@ import { createStream } from "../../../test/support/stream-setup.ts";
 import { isLong, testedCases } from "../../../test/support/tested-versions.ts";
 import { copySnapshots } from "../../maintenance/copy/copy-snapshots.ts";
 import { planRelease, releaseStream } from "../../maintenance/release/release-stream.ts";
-import { statesOf } from "../../source/choose-state.ts";
+import { readChosenStates } from "../../source/choose-state.ts";
 import { Lease } from "../leases/lease.ts";
 import { listReports, readReport, writeReport } from "../reports/reports.ts";
 import type { Repository } from "../repository.ts";
@@ -82,7 +82,7 @@ describe("a repository whose clock is wrong for a while", () => {
   }
 
   const countAt = async (repository: Repository, snapshot: string): Promise<number | undefined> =>
-    [...(await statesOf(repository, { snapshot })).values()][0]?.entry.messages;
+    [...(await readChosenStates(repository, { snapshot })).values()][0]?.entry.messages;
 
   const skews = {
     "ahead once": [0, year, 0, 0],
@@ -161,7 +161,7 @@ describe("a repository whose clock is wrong for a while", () => {
     for (const one of [repository, target]) {
       await forgetSnapshots(one, { last: 1 });
       assert.deepEqual(await counts(one), [20, 10]);
-      const [entry] = (await statesOf(one, { snapshot: "latest" })).values();
+      const [entry] = (await readChosenStates(one, { snapshot: "latest" })).values();
       assert.ok(Date.parse(entry?.entry.compared?.at ?? "") <= Date.now());
       const [kept] = (await planRelease(one, stream)).kept;
       assert.equal(await countAt(one, kept?.takenAt ?? ""), 20);

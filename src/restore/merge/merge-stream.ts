@@ -1,4 +1,5 @@
 import { limitNames, limitOf } from "../../jetstream/limit-of.ts";
+import type { Session } from "../../jetstream/session.ts";
 import { followsLiveMessages, verifyMerge } from "../../source/merge/merge-histories.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
@@ -30,14 +31,13 @@ export interface MergeRequest {
   readonly blockedAt?: number | undefined;
   /** Whether mirrors or sources refer to the stream's sequences. If so, it matters how many are renumbered. */
   readonly hasCopies: boolean;
-  /** Plans again from the current state. The journal is read again too, unless the stream has only grown. */
-  readonly planAgain: (change: Change) => Promise<PlannedMerge>;
+  /** Returns a new, unchecked plan. The journal is read again too, unless the stream has only grown. */
+  readonly planFromCurrentState: (change: Change) => Promise<PlannedMerge>;
 }
 
 /**
  * Carries out a planned merge as a swap: block the live stream, save it, delete it, and restore the merged stream in its
- * place. {@link Swap} runs those steps. This function supplies the content, and a new plan whenever the swap finds that
- * the stream has changed. Throws the errors of the swap.
+ * place. {@link Swap} runs those steps. Throws the errors of the swap.
  */
 export async function mergeStream(
   context: EventContext<StreamRestoreEvent>,
@@ -47,27 +47,10 @@ export async function mergeStream(
   const { session } = job;
   const clock = clockOf(context);
   const startedAt = clock.now();
-  // Each new plan replaces these two, so after the swap they describe what was actually restored.
-  let planned = request.planned;
-  let content = new MergedContent(session, planned);
-  const currentOrder = ({ isBlocked }: { readonly isBlocked: boolean }): SwapOrder => ({
-    work: planned.work,
-    // Unlike a replacement, a merge keeps the live messages.
-    keeps: true,
-    isContinued: planned.unfinished !== undefined,
-    // A blocked stream gets no more messages, so it cannot outgrow its plan.
-    holdsUpTo: isBlocked ? undefined : lastSequenceWithinPlan(planned, request.hasCopies),
-    entry: planned,
-    live: planned.live?.info,
-    content,
-    planAgain: async (_info, change) => {
-      planned = await replan(request, planned, change);
-      content = new MergedContent(session, planned);
-      return currentOrder({ isBlocked: change === "growth" });
-    },
-  });
-  const swapped = await new Swap(context, job, currentOrder({ isBlocked: false })).run();
+  const planner = new SwapPlanner(session, request);
+  const swapped = await new Swap(context, job, planner.firstOrder()).run();
 
+  const { planned, content } = planner;
   const { info, sent, workers } = swapped;
   // Another process has completed the stream. Nothing is reported, but the watch on its consumers has to end.
   if (!info || planned.work === "none") {
@@ -86,11 +69,55 @@ export async function mergeStream(
   return { planned, done: { ...result, info, workers, seconds: (clock.now() - startedAt) / 1000 } };
 }
 
+/**
+ * Gives a swap its instructions (a {@link SwapOrder}), and new ones whenever the swap finds that the stream has changed.
+ * After the swap, `planned` and `content` describe what was actually restored.
+ */
+class SwapPlanner {
+  planned: PlannedMerge;
+  content: MergedContent;
+  readonly #session: Session;
+  readonly #request: MergeRequest;
+
+  constructor(session: Session, request: MergeRequest) {
+    this.#session = session;
+    this.#request = request;
+    this.planned = request.planned;
+    this.content = new MergedContent(session, this.planned);
+  }
+
+  firstOrder(): SwapOrder {
+    return this.#buildOrder({ canGrow: true });
+  }
+
+  async #orderAfter(change: Change): Promise<SwapOrder> {
+    this.planned = await replanAndCheck(this.#request, this.planned, change);
+    this.content = new MergedContent(this.#session, this.planned);
+    // The swap reports growth after it has blocked publishers, so the stream cannot outgrow the new plan too.
+    return this.#buildOrder({ canGrow: change !== "growth" });
+  }
+
+  #buildOrder({ canGrow }: { readonly canGrow: boolean }): SwapOrder {
+    const { planned, content } = this;
+    return {
+      work: planned.work,
+      // Unlike a replacement, a merge keeps the live messages.
+      keeps: true,
+      isContinued: planned.unfinished !== undefined,
+      holdsUpTo: canGrow ? lastSequenceWithinPlan(planned, this.#request.hasCopies) : undefined,
+      entry: planned,
+      live: planned.live?.info,
+      content,
+      planAgain: (_info, change) => this.#orderAfter(change),
+    };
+  }
+}
+
 /** A new plan gets the same checks as the first, because the swap deletes the live stream on the strength of it. */
-async function replan({ planAgain }: MergeRequest, previous: PlannedMerge, change: Change): Promise<PlannedMerge> {
+async function replanAndCheck(request: MergeRequest, previous: PlannedMerge, change: Change): Promise<PlannedMerge> {
   // "foreign": another client has deleted, recreated or reconfigured the stream, so the operator must review it again.
   if (previous.live && change === "foreign") throw outdatedSwapError(previous.config.name);
-  const planned = await planAgain(change);
+  const planned = await request.planFromCurrentState(change);
   if (planned.prepared.plan.action === "refuse") throw refusal(planned.prepared);
   // A stream that has only grown needs nothing more from the backups, which are verified already.
   const needsVerification = planned.work === "swap" && planned.live && change !== "growth";
@@ -152,18 +179,24 @@ function measureDowntime(request: MergeRequest, swapped: Swapped): Pick<Executed
  * Zero forces a new plan, and undefined allows any growth. Pure.
  */
 function lastSequenceWithinPlan(planned: PlannedMerge, hasCopies: boolean): number | undefined {
-  const { live, isSettled, renumbering } = planned;
-  // The stream is still sourcing messages that its backup has too, so each new one changes what must be restored.
-  if (!isSettled) return live?.lastSequence;
-  // Until the stream is blocked, its lower limits keep removing messages that the plan expects to stay.
-  const raisesLimits =
-    live && limitNames.some((name) => limitOf(live.info.config[name]) < limitOf(planned.config[name]));
-  if (raisesLimits) return 0;
-  const lastWithinLimits = live ? live.lastSequence + messagesThatFit(planned) : Number.POSITIVE_INFINITY;
-  // Beyond this sequence, a copy would see live messages at the sequences that are reserved for the renumbered ones.
-  const lastRenumbered = hasCopies && renumbering ? renumbering.last : Number.POSITIVE_INFINITY;
-  const last = Math.min(lastWithinLimits, lastRenumbered);
+  // An unsettled stream is still sourcing messages that its backup has too, so any new message invalidates the plan.
+  if (!planned.isSettled) return planned.live?.lastSequence;
+  const last = Math.min(lastSequenceWithinLimits(planned), hasCopies ? lastSequenceSafeForCopies(planned) : Infinity);
   return Number.isFinite(last) ? last : undefined;
+}
+
+/** How far the live stream can grow before its limits remove messages that the plan expects to stay. */
+function lastSequenceWithinLimits(planned: PlannedMerge): number {
+  const { live, config: mergedConfig } = planned;
+  if (!live) return Infinity;
+  // Lower limits than the plan's keep removing messages until the stream is blocked, so always plan again.
+  const hasLowerLimits = limitNames.some((name) => limitOf(live.info.config[name]) < limitOf(mergedConfig[name]));
+  return hasLowerLimits ? 0 : live.lastSequence + messagesThatFit(planned);
+}
+
+/** Beyond this, a mirror or source would see live messages at the sequences that are reserved for renumbered ones. */
+function lastSequenceSafeForCopies({ renumbering }: PlannedMerge): number {
+  return renumbering ? renumbering.last : Infinity;
 }
 
 /** Estimates how many new messages fit before the limits change which lost ones can be restored. */

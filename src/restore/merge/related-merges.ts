@@ -134,7 +134,7 @@ export class RelatedMerges {
     return {
       planned: withoutCopies(planned, gone),
       hasCopies: planned.copies.length + member.copies.length > 0,
-      planAgain: async (change) => {
+      planFromCurrentState: async (change) => {
         if (change !== "growth") {
           this.#options.appends.forget();
           member.unfinished = await this.#options.journal.unfinished(member.config.name);

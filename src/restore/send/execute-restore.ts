@@ -36,7 +36,10 @@ export interface ExecuteOptions extends SendBackupOptions, Context {
   readonly isSent?: boolean;
 }
 
-type TransferOptions = ExecuteOptions & { readonly onVerified: (verified: PreparedRestore) => void };
+/** The backup is verified while it is sent, which updates the plan. Cleanup needs that update even if sending throws. */
+interface RestoreAttempt {
+  prepared: PreparedRestore;
+}
 
 export interface ExecutedRestore {
   /** The plan, with what verifying the backup has found. */
@@ -77,16 +80,14 @@ export async function executeRestore(
 ): Promise<ExecutedRestore> {
   const clock = clockOf(options);
   const started = clock.now();
-  let prepared = initial;
-  const onVerified = (verified: PreparedRestore): void => {
-    prepared = verified;
-  };
+  const attempt: RestoreAttempt = { prepared: initial };
   try {
     const { route } = initial.plan;
     const isRepublished = route === "by-message" || route === "through-mirror";
     const { info, outcome } = isRepublished
-      ? await publish(session, prepared, options)
-      : await transfer(session, prepared, { ...options, onVerified });
+      ? await publish(session, initial, options)
+      : await transfer(session, attempt, options);
+    const { prepared } = attempt;
     return {
       plan: prepared.plan,
       doubts: [...prepared.backup.warnings, ...(prepared.content.warnings ?? [])],
@@ -95,6 +96,7 @@ export async function executeRestore(
       seconds: (clock.now() - started) / 1000,
     };
   } catch (error) {
+    const { prepared } = attempt;
     const left = await removeHalfMade(options, session, prepared, error, started);
     throw error instanceof PlanChanged ? error : withLeftover(withMixedVersionsHint(error, prepared, session), left);
   }
@@ -112,23 +114,40 @@ function withInexactConsumers(outcome: RestoreOutcome, { backup }: PreparedResto
   return { ...outcome, consumers, notes: [...outcome.notes, ...unreported.map(({ text }) => text)] };
 }
 
-/**
- * Restores by sending an archive. The stream can pass through three temporary configurations, which are undone in
- * reverse order. Each is the same object as the one before if it changes nothing.
- * 1. `interimConfig` postpones settings such as interest retention.
- * 2. `scaledConfig` may have a single replica.
- * 3. `sentConfig` may pin the stream to its cluster.
- */
-async function transfer(session: Session, initial: PreparedRestore, options: TransferOptions): Promise<ReadBack> {
+/** A stream is created with `sentConfig`, updated to `interimConfig`, and finally gets the plan's configuration. */
+interface ConfigStages {
+  /** The interim configuration, possibly scaled down to one replica or pinned to its cluster. */
+  readonly sentConfig: StreamConfig;
+  readonly isScaledDown: boolean;
+  readonly isPinned: boolean;
+  /** The plan's configuration, without postponed settings such as interest retention. */
+  readonly interimConfig: StreamConfig;
+  readonly hasPostponedSettings: boolean;
+}
+
+function planConfigStages(session: Session, prepared: PreparedRestore, { scalesUp }: ExecuteOptions): ConfigStages {
+  // Each of the three functions returns the same configuration object if it has nothing to change.
+  const interimConfig = configToSend(session, prepared);
+  const hasPostponedSettings = interimConfig !== prepared.plan.config;
+
+  const scaledConfig = scalesUp ? withOneReplica(prepared, interimConfig) : interimConfig;
+  const isScaledDown = scaledConfig !== interimConfig;
+
+  const sentConfig = inHomeCluster(prepared, scaledConfig);
+  const isPinned = sentConfig !== scaledConfig;
+  return { sentConfig, isScaledDown, isPinned, interimConfig, hasPostponedSettings };
+}
+
+/** Restores by sending an archive. */
+async function transfer(session: Session, attempt: RestoreAttempt, options: ExecuteOptions): Promise<ReadBack> {
   const { api } = session;
-  const interimConfig = configToSend(session, initial);
-  const scaledConfig = options.scalesUp ? withOneReplica(initial, interimConfig) : interimConfig;
-  const sentConfig = inHomeCluster(initial, scaledConfig);
-  const { prepared, earlyResult } = await sendOrRecover(session, initial, sentConfig, options);
+  const stages = planConfigStages(session, attempt.prepared, options);
+  const { sentConfig, isScaledDown, isPinned, interimConfig, hasPostponedSettings } = stages;
+  const earlyResult = await sendOrRecover(session, attempt, sentConfig, options);
+  const { prepared } = attempt;
   const restoredAt = clockOf(options).now();
 
-  const isScaledDown = scaledConfig !== interimConfig;
-  const isPinned = sentConfig !== scaledConfig;
+  // Scaling up applies all of `interimConfig`, so it also removes the pin.
   if (isScaledDown) await scaleUp(session, prepared, interimConfig, uncancelled(options));
   else if (isPinned) await retryUntilFound(api, () => api.updateStream(interimConfig), uncancelled(options));
   // An archive's configuration file may have fields that this server cannot load after a restart. A stream that is
@@ -140,9 +159,8 @@ async function transfer(session: Session, initial: PreparedRestore, options: Tra
   if (!options.isSent) await resetToFloors(api, prepared, (consumer) => consumer.config.mem_storage === true);
 
   // A read-back from before the updates above has a temporary configuration, and does not cover new replicas.
-  const reusableResult = sentConfig === interimConfig ? earlyResult : undefined;
+  const reusableResult = isScaledDown || isPinned ? undefined : earlyResult;
   let { result, repairNotes } = await verifyAndRepair(session, prepared, { interimConfig, reusableResult }, options);
-  const hasPostponedSettings = interimConfig !== initial.plan.config;
   if (hasPostponedSettings) {
     await retryUntilFound(api, () => setInterestRetention(session, prepared, options), options);
     result = await proveRestored(session, prepared, options);
@@ -151,34 +169,32 @@ async function transfer(session: Session, initial: PreparedRestore, options: Tra
 }
 
 /**
- * Sends the backup, and returns the plan as updated by its verification. If the server's response is lost, the stream
- * is read back to see whether the transfer succeeded. `earlyResult` is the result of that check.
+ * Sends the backup, and updates `attempt` once it is verified. Normally returns undefined. If the server's response is
+ * lost, it reads the stream back to see whether the transfer succeeded, and returns that result.
  */
 async function sendOrRecover(
   session: Session,
-  initial: PreparedRestore,
+  attempt: RestoreAttempt,
   config: StreamConfig,
-  options: TransferOptions,
-): Promise<{ readonly prepared: PreparedRestore; readonly earlyResult?: ReadBack }> {
-  let prepared = initial;
+  options: ExecuteOptions,
+): Promise<ReadBack | undefined> {
   const onVerified = (verified: PreparedRestore): void => {
-    prepared = verified;
-    options.onVerified(verified);
+    attempt.prepared = verified;
   };
   try {
-    if (!options.isSent) await sendBackup(session, initial, config, { ...options, onVerified });
-    return { prepared };
+    if (!options.isSent) await sendBackup(session, attempt.prepared, config, { ...options, onVerified });
+    return undefined;
   } catch (error) {
     // The end of an unverified archive is never sent, so that transfer cannot have succeeded.
-    if (prepared.content.basis !== "verified") throw error;
-    const earlyResult = await proveAfterLostAnswer(session, prepared, error, options);
+    if (attempt.prepared.content.basis !== "verified") throw error;
+    const earlyResult = await proveAfterLostAnswer(session, attempt.prepared, error, options);
     if (!earlyResult) throw error;
-    return { prepared, earlyResult };
+    return earlyResult;
   }
 }
 
 /**
- * Verifies the stream, and repairs the consumers that the server has dropped. A merge repeats its restore instead.
+ * Verifies the stream, and repairs the consumers that the server has dropped.
  *
  * Half a minute after its start, a clustered server deletes consumers that are not assigned yet. They are then missing,
  * or the cluster recreates them without a position. Source: nats-server `server/jetstream_cluster.go`
@@ -195,6 +211,7 @@ async function verifyAndRepair(
 ): Promise<{ readonly result: ReadBack; readonly repairNotes: readonly string[] }> {
   const isMerge = prepared.plan.action === "merge";
   const isReplicatedQueue = interimConfig.retention === "workqueue" && (interimConfig.num_replicas ?? 1) > 1;
+  // A merge or a resumed transfer is only verified. A mismatch throws, and the calling swap can then restore again.
   if (isMerge && isReplicatedQueue)
     return { result: await proveWorkQueue(options, session, prepared), repairNotes: [] };
   if (isMerge || options.isSent) {

@@ -9,7 +9,7 @@ import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { exactEntries, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
-import { type Moment, readStatesAt, type StreamState } from "../../source/choose-state.ts";
+import { type Moment, resolveChoice, type StreamState } from "../../source/choose-state.ts";
 import { findStreams, matchStreams } from "../../source/select-streams.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { warnOfMixedRuns } from "../choose/mixed-runs.ts";
@@ -54,7 +54,7 @@ export async function selectSite(repository: Repository, given: SiteSelection): 
     finishesMerges: repository.target === repository,
   };
   const { snapshot, streams, withGone = false, latestAt } = selection;
-  const moment = await readStatesAt(repository, selection);
+  const moment = await resolveChoice(repository, selection);
   const all = [...moment.states.values()];
   const entries = all.map(({ entry }) => entry);
   const listed = [...entries, ...moment.expired];

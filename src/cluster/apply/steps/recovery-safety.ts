@@ -89,10 +89,12 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
     const directories = [...(pending?.meanwhile ?? []).map(({ backup }) => backup), ...this.#directories];
     if (directories.length === 0) return journalEntry;
     const stored = await Promise.all(directories.map((directory) => readBackup(directory)));
-    const backups = await describeInOrder([...(journalEntry?.saved ?? []), ...directorySources(stored.flat())]);
-    const newest = backups.at(-1) as DescribedBackup;
+    const safetyBackups = await describeInOrder([...(journalEntry?.saved ?? []), ...directorySources(stored.flat())]);
+    const saved = safetyBackups.map(({ source }) => source);
+    const newest = safetyBackups.at(-1) as DescribedBackup;
+    // Only a journal entry lists the regular `backups` that were being restored.
     const defaults = { since: pending?.since ?? "", config: withoutAside(newest.config), backups: [] };
-    return { ...defaults, ...journalEntry, saved: backups.map(({ source }) => source) };
+    return { ...defaults, ...journalEntry, saved };
   }
 
   /** Whether another process has written to the journal about this stream. */
@@ -118,7 +120,7 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
       this.#directories.push(place.directory);
     }
     const { config, facts } = await saved.source.describe();
-    const willBeMerged = !config.mirror || followsBackup(this.#context, facts);
+    const willBeMerged = !config.mirror || shouldMergeMirror(this.#context, facts);
     if (willBeMerged) {
       this.#hasNoted = true;
       const content = { messages, lastSeq, firstTime: facts.firstTime ?? saved.created };
@@ -186,17 +188,29 @@ async function describeInOrder(sources: readonly BackupSource[]): Promise<readon
 }
 
 /**
- * Whether a new mirror's messages continue its backup, and so must be merged.
- * If the origin was lost too, its own restore saves them under other sequences. Pure.
+ * Whether the messages saved from a live mirror are merged with the backup that is being restored. If not, they remain
+ * only in the safety backup. Pure.
  */
-function followsBackup(context: StepContext, { messages, firstSequence, firstTime }: ArchiveFacts): boolean {
-  const { step, view } = context;
-  const backup = step.givesUp[0]?.backup;
-  const health = view.streamsByKey.get(stepStreamKey(context));
-  const isOriginLost = (health ? originStreamKeys(health) : []).some((key) => view.memory.get(key)?.owed != null);
-  const isPlannedToSaveOnly = step.arguments.newer === "keep";
-  if (!backup || messages === 0 || isPlannedToSaveOnly || isOriginLost) return false;
-  const startsAfterBackup = firstSequence > backup.lastSeq;
-  const overlapsBackup = Date.parse(firstTime ?? "") <= Date.parse(backup.takenAt);
-  return startsAfterBackup || overlapsBackup;
+function shouldMergeMirror(context: StepContext, savedMirror: ArchiveFacts): boolean {
+  const { givesUp: streamsToRestore, arguments: stepArguments } = context.step;
+  const backupToRestore = streamsToRestore[0]?.backup;
+  if (!backupToRestore || savedMirror.messages === 0) return false;
+  const isPlannedToSaveOnly = stepArguments.newer === "keep";
+  if (isPlannedToSaveOnly) return false;
+  // The origin's own restore merges these messages, under other sequences.
+  if (isOriginAwaitingRestore(context)) return false;
+
+  // Reject a mirror that reuses the backup's sequences for newer messages, as after its origin was recreated.
+  // Example: a backup from 10:00 ends at sequence 100, and the mirror starts with sequence 1 from 10:05.
+  const hasOnlyNewSequences = savedMirror.firstSequence > backupToRestore.lastSeq;
+  const startsWithOldMessage = Date.parse(savedMirror.firstTime ?? "") <= Date.parse(backupToRestore.takenAt);
+  return hasOnlyNewSequences || startsWithOldMessage;
+}
+
+/** Whether the ledger has a pending restore (`owed`) for the stream that this step's mirror copies from. */
+function isOriginAwaitingRestore(context: StepContext): boolean {
+  const { streamsByKey, memory: ledgerEntries } = context.view;
+  const mirror = streamsByKey.get(stepStreamKey(context));
+  if (!mirror) return false;
+  return originStreamKeys(mirror).some((key) => ledgerEntries.get(key)?.owed != null);
 }

@@ -5,6 +5,7 @@ import type { SnapshotName } from "../../../repository/snapshots/catalogue.ts";
 import { snapshotsWithStream } from "../../../repository/snapshots/kept-backups.ts";
 import { keyOf, readUndamaged, unlessUnreadable } from "../../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../../../repository/snapshots/stream-record.ts";
 import { RepositorySource } from "../../../source/repository-source.ts";
 import { hourMs } from "../../../time/duration.ts";
 import type { DetectedDeletion } from "./deletion-extent.ts";
@@ -57,13 +58,18 @@ export async function findDeletionEvidence(
  * of the last backup before the loss, so that the markers after it are examined. Pure.
  */
 export function deletionAfterLoss(backups: readonly BucketBackup[]): readonly DetectedDeletion[] {
-  const states = backups.flatMap(({ source, isAfterLoss }) => {
-    if (!(source instanceof RepositorySource)) return [];
-    // The check after an undo passes only backups from before a loss, and leaves `isAfterLoss` unset.
-    return source.state.isBeforeLoss || isAfterLoss === undefined ? source.state : [];
-  });
-  const after = states.at(-1)?.entry.lastSequence;
+  const after = backups.flatMap(entryIfBeforeLoss).at(-1)?.lastSequence;
   return after === undefined ? [] : [{ after, upTo: after }];
+}
+
+function entryIfBeforeLoss({ source, isAfterLoss }: BucketBackup): readonly StreamEntry[] {
+  if (!(source instanceof RepositorySource)) return [];
+  const { entry, isBeforeLoss } = source.state;
+  // The check after an undo does not classify its backups, because all of them predate the loss.
+  const isClassified = isAfterLoss !== undefined;
+  if (!isClassified) return [entry];
+  // `isAfterLoss` cannot decide this: it is also false if there was no loss at all.
+  return isBeforeLoss ? [entry] : [];
 }
 
 async function* entriesIn(repository: Repository, snapshots: readonly SnapshotName[], bucket: StreamEntry) {
@@ -96,20 +102,26 @@ async function backupBeforeDeletions(
   snapshots: readonly SnapshotName[],
   start: StreamEntry,
 ): Promise<StreamEntry | undefined> {
-  const earlier = snapshots.filter(({ time }) => time.toISOString() <= start.takenAt).reverse();
-  let oldest = start;
-  let record = await repository.readRecord(start.record);
-  for await (const entry of entriesIn(repository, earlier, start)) {
-    if (entry.lastSequence === oldest.lastSequence) continue;
-    const previous = await repository.readRecord(entry.record).catch(unlessUnreadable);
-    if (!previous) break;
-    // Stop at an earlier loss, such as a reported fall in the key count. It is undone or released separately.
-    const followsLoss =
-      record.keyLevel?.fall?.isReported || record.before.some(({ takenAt }) => takenAt >= previous.takenAt);
-    if (followsLoss || deletionsAfter(record.segments, record.live, previous.through) === 0) break;
-    oldest = entry;
-    record = previous;
-    if (Date.parse(start.takenAt) - Date.parse(entry.takenAt) > hourMs) break;
+  const newestFirst = snapshots.filter(({ time }) => time.toISOString() <= start.takenAt).reverse();
+  let current = { entry: start, record: await repository.readRecord(start.record) };
+  for await (const olderEntry of entriesIn(repository, newestFirst, start)) {
+    if (olderEntry.lastSequence === current.entry.lastSequence) continue;
+    const olderRecord = await repository.readRecord(olderEntry.record).catch(unlessUnreadable);
+    if (!olderRecord) break;
+    // An earlier loss is undone or released separately.
+    if (hasLossBetween(olderRecord, current.record)) break;
+    if (!hasDeletionsBetween(olderRecord, current.record)) break;
+    current = { entry: olderEntry, record: olderRecord };
+    if (Date.parse(start.takenAt) - Date.parse(current.entry.takenAt) > hourMs) break;
   }
-  return oldest === start ? undefined : oldest;
+  return current.entry === start ? undefined : current.entry;
 }
+
+function hasLossBetween(older: StreamRecord, newer: StreamRecord): boolean {
+  const { keyLevel: keyCount, before: backupsBeforeLosses } = newer;
+  if (keyCount?.fall?.isReported) return true;
+  return backupsBeforeLosses.some(({ takenAt }) => takenAt >= older.takenAt);
+}
+
+const hasDeletionsBetween = (older: StreamRecord, newer: StreamRecord): boolean =>
+  deletionsAfter(newer.segments, newer.live, older.through) !== 0;

@@ -7,32 +7,44 @@ import { type MomentGap, momentGap } from "./moment-gap.ts";
 /**
  * Combines the backups, the mirrors and the live history of a bucket into the entry that each key should have. An entry
  * without a fingerprint is a delete marker.
+ *
+ * There are two modes: revert the bucket to a point in time, or restore only its lost keys.
  */
 export class KeyHistory {
   /** Set if some writes before the point in time are unknown. */
   readonly gap: MomentGap | undefined;
   readonly deleted: DeletedByAccident;
-  /** Empty for a point in time. */
+  /** Empty when reverting to a point in time. */
   readonly backupsBeforeLoss: readonly BucketContents[];
   /** The entry that each key should have. */
   readonly wanted: ReadonlyMap<string, OldEntry>;
-  /** The last entry of each key before the loss. */
+  /**
+   * The last entry of each key in `backupsBeforeLoss`, used only to report skipped keys. It differs from `wanted` if, for
+   * example, the application rewrote the key after the loss and a later backup has that value.
+   */
   readonly beforeLoss: ReadonlyMap<string, OldEntry>;
   /** For a point in time: keys that were purged from the bucket, and that a mirror still serves. */
   readonly onlyInMirrors: ReadonlySet<string>;
   readonly #live: BucketContents;
 
   constructor(situation: KeysSituation) {
-    const { live, backups, mirrors = [], to } = situation;
+    const { live, backups, mirrors = [], to: pointInTime } = situation;
     this.#live = live;
-    this.gap = to && momentGap(backups, live, to, situation.isRestoredSince);
     this.deleted = findDeletedByAccident(situation);
-    const wanted = newestEntries(to ? [...backups, live] : [...backups, ...mirrors], this.deleted);
-    addValuesBeforeDeletion(wanted, situation, this.deleted);
-    this.wanted = wanted;
-    this.backupsBeforeLoss = to ? [] : backups.filter(({ origin }) => !origin.isAfterLoss);
+    if (pointInTime) {
+      this.gap = momentGap(backups, live, pointInTime, situation.isRestoredSince);
+      // The live history may have writes from between the last backup and the point in time.
+      this.wanted = chooseWanted([...backups, live], situation, this.deleted);
+      this.backupsBeforeLoss = [];
+      this.onlyInMirrors = valuesOnlyIn(mirrors, live);
+    } else {
+      this.gap = undefined;
+      // Mirrors may still hold writes that are newer than the last backup.
+      this.wanted = chooseWanted([...backups, ...mirrors], situation, this.deleted);
+      this.backupsBeforeLoss = backups.filter(({ origin }) => !origin.isAfterLoss);
+      this.onlyInMirrors = new Set();
+    }
     this.beforeLoss = newestEntries(this.backupsBeforeLoss, this.deleted);
-    this.onlyInMirrors = to ? valuesOnlyIn(mirrors, live) : new Set();
   }
 
   /** Every key that may need a change. */
@@ -70,30 +82,32 @@ function supersedes(entry: BucketEntry, previous: OldEntry | undefined): boolean
 }
 
 /**
- * Updates `wanted` with the last value that each key had before a mass deletion. That value may be an older revision
- * behind a delete marker, or be in one of the extra backups from around the deletion (`evidence`).
+ * The newest entry of each key in `sources`. A key that a mass deletion removed gets its last value instead, which may be
+ * an older revision behind the delete marker, or be in one of the extra backups from around the deletion.
  */
-function addValuesBeforeDeletion(
-  wanted: Map<string, OldEntry>,
-  situation: KeysSituation,
+function chooseWanted(
+  sources: readonly BucketContents[],
+  { backups, evidence: extraBackups = [], live }: KeysSituation,
   deleted: DeletedByAccident,
-): void {
-  const { backups, evidence = [], live } = situation;
-  for (const from of [...backups, ...evidence, live]) {
+): ReadonlyMap<string, OldEntry> {
+  const isMassDeleted = (key: string): boolean => deleted.has(live.newest.get(key) ?? backups.at(-1)?.newest.get(key));
+  const wanted = newestEntries(sources, deleted);
+  for (const from of [...backups, ...extraBackups, live]) {
     for (const key of from.newest.keys()) {
-      const latestEntry = live.newest.get(key) ?? backups.at(-1)?.newest.get(key);
-      if (!deleted.has(latestEntry)) continue;
-      const entry = lastValue(from, key);
-      if (!entry || !from.isWhole(entry)) continue;
-      const previous = wanted.get(key);
+      if (!isMassDeleted(key)) continue;
+      const candidate = lastValue(from, key);
+      if (!candidate || !from.isWhole(candidate)) continue;
+      const bestSoFar = wanted.get(key)?.entry;
       // A key that came and went between two backups, such as a lock, stays deleted.
-      const existedAtBackup = from !== live && entry === from.newest.get(key);
-      const isBetter = previous ? entry.time > previous.entry.time : existedAtBackup;
-      if (isBetter) wanted.set(key, { entry, from });
+      const existedAtBackup = from !== live && candidate === from.newest.get(key);
+      const isBetter = bestSoFar ? candidate.time > bestSoFar.time : existedAtBackup;
+      if (isBetter) wanted.set(key, { entry: candidate, from });
     }
   }
+  return wanted;
 }
 
+/** The key's newest entry, or the value before it if that entry is a delete marker. */
 function lastValue({ newest, beforeDeletion }: BucketContents, name: string): BucketEntry | undefined {
   const entry = newest.get(name);
   return entry?.fingerprint === undefined ? beforeDeletion.get(name) : entry;
