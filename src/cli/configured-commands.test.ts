@@ -7,7 +7,6 @@ import { openTestSession } from "../../test/support/open-test-session.ts";
 import { publishAll } from "../../test/support/publish.ts";
 import { pasteIntoShell, type RelightRun, runRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
-import { widens } from "../../test/support/tested-versions.ts";
 import { freePorts } from "../drill/servers/free-ports.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
@@ -91,7 +90,7 @@ describe("commands with RELIGHT_CONFIG", () => {
   });
 });
 
-it("--all-accounts refuses a user on other servers than those of the system account", widens, async () => {
+it("--all-accounts refuses a user on other servers than those of the system account", async () => {
   await using resources = new AsyncDisposableStack();
   const home = mkdtempSync(join(tmpdir(), "relight-mixed-"));
   resources.defer(() => rmSync(home, { recursive: true }));

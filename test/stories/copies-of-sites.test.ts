@@ -109,7 +109,7 @@ describe("a copy of a site", () => {
     assert.deepEqual((await read(west.url)).toSorted(), [...real, ...later, "west"].sort());
   });
 
-  it("ST-17: an old host cannot copy over a replacement that has its address, and needed no move", widens, async () => {
+  it("ST-17: an old host cannot copy over a replacement that has its address, and needed no move", async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
     const east = await local.place("n1");
@@ -129,7 +129,7 @@ describe("a copy of a site", () => {
     assert.deepEqual(await offsite.stored("prod"), [...real, "west"]);
   });
 
-  it("ST-17: an old host cannot copy over a replacement that began empty at its address", widens, async () => {
+  it("ST-17: an old host cannot copy over a replacement that began empty at its address", async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
     const east = await local.place("east");

@@ -116,7 +116,7 @@ describe("a move of a site", () => {
     assert.equal((await shared.json<"site move">(west, "site move prod --yes")).still_aside, id);
   });
 
-  it("ST-25: a move leaves the losses of the site that it ends open", widens, async () => {
+  it("ST-25: a move leaves the losses of the site that it ends open", async () => {
     await using shared = await SharedRepository.start();
     const east = await shared.place("east");
     const west = await shared.place("west");
