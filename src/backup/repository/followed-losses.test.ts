@@ -10,6 +10,7 @@ import { logName } from "../../repository/log/log-names.ts";
 import { sealLog } from "../../repository/log/log-object.ts";
 import { announceRestore } from "../../repository/restores/restores-under-way.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { FollowedLosses } from "./followed-losses.ts";
 
 /** Publishes a message to S, and stores it only in the log of a continuous backup. */
 async function publishFollowed(scene: BackupScene, end?: ChainEnd): Promise<void> {
@@ -135,3 +136,33 @@ it("keeps the last backup while a restore is changing the stream", async () => {
   assert.deepEqual(await scene.backUp(), []);
   assert.equal(scene.entry().takenAt, takenAt);
 });
+
+for (const isRecreated of [true, false]) {
+  it(`${isRecreated ? "stores the followed state of a recreated" : "keeps the baseline of an intact"} stream that has all messages`, async (context) => {
+    using scene = await BackupScene.start();
+    await publishFollowed(scene);
+    if (isRecreated) scene.server.stream("S").created = new Date().toISOString();
+    const lastBackup = context.mock.method(FollowedLosses.prototype, "lastBackup");
+    await scene.backUp();
+    const { entry, loss } = await lastBackup.mock.calls[0]!.result!;
+    assert.deepEqual(loss, isRecreated ? { followed: { chain: "chain", number: 0 }, lost: undefined } : undefined);
+    assert.equal(await countWithoutLog(scene, entry.record), isRecreated ? 11 : 10);
+  });
+}
+
+for (const restored of ["S", "OTHER"]) {
+  it(`${restored === "S" ? "ignores" : "reports"} a rollback of S to its last backup during a restore of ${restored}`, async (context) => {
+    using scene = await BackupScene.start();
+    await publishFollowed(scene);
+    await using _notice = await announceRestore(scene.repository, {
+      account: "APP",
+      streams: [restored],
+      site: ["n1"],
+    });
+    rollBack(scene);
+    const lastBackup = context.mock.method(FollowedLosses.prototype, "lastBackup");
+    const findings = await scene.backUp();
+    const { entry } = await lastBackup.mock.calls[0]!.result!;
+    assert.deepEqual([findings.length, entry.lastSequence], restored === "S" ? [0, 10] : [1, 11]);
+  });
+}

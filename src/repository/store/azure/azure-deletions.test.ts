@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { BlockBlobClient, BlockBlobUploadOptions } from "@azure/storage-blob";
 import { AzureContainer } from "../../../../test/support/clouds/azure-container.ts";
 import { azureError } from "../../../../test/support/clouds/meddling-proxy.ts";
 import { itIsAStore } from "../../../../test/support/store-tests.ts";
 import { storeAsOf } from "../store-as-of.ts";
+import { deleteBlob } from "./azure-deletions.ts";
 import { azureStore } from "./azure-store.ts";
 
 describe("a container of Azure with immutability", () => {
@@ -60,4 +62,42 @@ describe("a container of Azure with immutability", () => {
       ["snapshots/hold-1"],
     );
   });
+});
+
+describe("the requests that delete a blob", () => {
+  const locked = { code: "BlobImmutableDueToPolicy", statusCode: 409 };
+  const legalHold = { code: "BlobImmutableDueToLegalHold", statusCode: 409 };
+  const busy = { code: "ServerBusy", statusCode: 503 };
+  const ok = undefined;
+  /** `answers` has one entry for each request that must be sent. */
+  const cases: Record<string, { answers: readonly (object | undefined)[]; error?: object }> = {
+    "write no marker for an unlocked blob": { answers: [ok] },
+    "write no marker over a legal hold": { answers: [legalHold], error: legalHold },
+    "unlock only after the marker is written": { answers: [locked, ok, ok, ok] },
+    "stop if the blob is already gone": { answers: [locked, { statusCode: 412 }] },
+    "unlock nothing if the marker is rejected": { answers: [locked, { statusCode: 400 }], error: { reason: "locked" } },
+    "unlock nothing if writing the marker fails": { answers: [locked, busy], error: busy },
+    "leave a marker that may not be unlocked": { answers: [locked, ok, { statusCode: 403 }] },
+    "report a failure to unlock": { answers: [locked, ok, busy], error: busy },
+    "report a race as transient": { answers: [locked, ok, ok, locked], error: { reason: "transient" } },
+    "report a failure to delete the marker": { answers: [locked, ok, ok, busy], error: busy },
+  };
+  for (const [name, { answers, error }] of Object.entries(cases)) {
+    it(name, async () => {
+      const requests: string[] = [];
+      const send = async (request: string): Promise<void> => {
+        const refusal = answers[requests.push(request) - 1];
+        if (refusal) throw Object.assign(new Error(request), refusal);
+      };
+      const blob = {
+        delete: () => send("delete"),
+        deleteImmutabilityPolicy: () => send("unlock"),
+        upload: (_body: string, _length: number, { conditions, immutabilityPolicy }: BlockBlobUploadOptions) =>
+          send(`upload ${immutabilityPolicy?.policyMode} if ${conditions?.ifMatch}`),
+      };
+      const deletion = deleteBlob(blob as unknown as BlockBlobClient, new AbortController().signal);
+      await (error ? assert.rejects(deletion, error) : deletion);
+      assert.deepEqual(requests, ["delete", "upload Unlocked if *", "unlock", "delete"].slice(0, answers.length));
+    });
+  }
 });
