@@ -8,6 +8,8 @@ const { ok, usage } = ExitCode;
 const scene = new WiringScene();
 const itPasses = scene.itPasses.bind(scene);
 const prod = "-r repo --site prod";
+/** Only the flag selects this site. The server address would select prod. */
+const first = "-r repo --site first";
 const system = "--system-user sys --system-password secret";
 const past = "2020-01-01T00:00:00.000Z";
 const pastNanos = "1577836800000000000";
@@ -67,17 +69,17 @@ describe("retention commands", () => {
   const withFile = `forget ${prod} --keep-last 9 --agent-config rules.yaml`;
   itPasses(withFile, "recordFileRules", { args: ["prod"], "perStream.0.last": 20 }, { "--dry-run": ok });
   itPasses(`${withFile} --dry-run`, "forgetBackups", { "atLeast.0.last": 20 });
-  const pruneDefaults = { args: [["prod"]], maxRewriteBytes: 2 ** 30 };
+  const pruneDefaults = { args: [["first"]], maxRewriteBytes: 2 ** 30 };
   const pruneFlags = { "--grace 1h": { graceMs: 3_600_000 }, "--max-repack-size 1MiB": { maxRewriteBytes: 2 ** 20 } };
-  itPasses(`prune ${prod}`, "pruneSites", pruneDefaults, { ...pruneFlags, ...dryRun });
-  itPasses(`forget ${prod} --keep-last 9 --prune`, "pruneSites", pruneDefaults, { ...pruneFlags, "--dry-run": ok });
-  itPasses(`hold ${past} ${prod}`, "holdSnapshots", { args: ["prod", past] }, dryRun);
-  itPasses(`release ${past} ${prod}`, "releaseSnapshots", { args: ["prod", past] }, dryRun);
-  itPasses(`release APP/A ${prod}`, "releaseStreams", { args: ["prod", ["APP/A"]] }, { "--dry-run": ok });
+  itPasses(`prune ${first}`, "pruneSites", pruneDefaults, { ...pruneFlags, ...dryRun });
+  itPasses(`forget ${first} --keep-last 9 --prune`, "pruneSites", pruneDefaults, { ...pruneFlags, "--dry-run": ok });
+  itPasses(`hold ${past} ${first}`, "holdSnapshots", { args: ["first", past] }, dryRun);
+  itPasses(`release ${past} ${first}`, "releaseSnapshots", { args: ["first", past] }, dryRun);
+  itPasses(`release APP/A ${first}`, "releaseStreams", { args: ["first", ["APP/A"]] }, { "--dry-run": ok });
   itPasses(
-    `verify ${prod}`,
+    `verify ${first}`,
     "verifySites",
-    { args: [["prod"]], share: 0 },
+    { args: [["first"]], share: 0 },
     {
       "--accept-damage": { accepts: true },
       "--read-data": { share: 1 },
@@ -136,15 +138,15 @@ describe("site and copy commands", () => {
   itPasses("site keep first -r repo", "keepSite", { name: "first" }, dryRun);
   itPasses("site rename first next -r repo", "renameSite", { name: "first", newName: "next" }, dryRun);
   itPasses(
-    `copy ${prod} --to copy`,
+    `copy ${first} --to copy`,
     "copySite",
-    { "args.0": "prod", snapshots: undefined },
+    { "args.0": "first", snapshots: undefined },
     {
       ...dryRun,
       [`latest ${past}`]: { snapshots: ["latest", past] },
     },
   );
-  itPasses(`copy ${prod} --to copy`, "copyRecordedPolicy", { args: ["prod", "prod"] }, { "--dry-run": ok });
+  itPasses(`copy ${first} --to copy`, "copyRecordedPolicy", { args: ["first", "first"] }, { "--dry-run": ok });
 });
 
 const limitChoices = nestIn("choices", {
@@ -371,13 +373,13 @@ describe("commands that overwrite files with --force", () => {
     { ...accountFlags, "--data": { data: true } },
   );
   itPasses(
-    `export-dir latest out A ${prod}`,
+    `export-dir latest out A ${first}`,
     "selectStreams",
-    { args: ["prod"], streams: ["A"] },
+    { args: ["first"], streams: ["A"] },
     { [`--at ${past}`]: { at: past } },
   );
   itPasses(
-    `export-dir latest out A ${prod}`,
+    `export-dir latest out A ${first}`,
     "exportStreams",
     { directory: "out", "states.length": 1 },
     { ...force, ...dryRun, "--salvage": { salvage: true } },
