@@ -157,6 +157,23 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     assert.equal(unfinishedDrills(scheduler.context.view.facts).size, 0);
   });
 
+  it("does not report the successful drill of an excluded stream as unfinished", async () => {
+    await using story = await startStory();
+    {
+      await using first = await prepareScheduler(story, "drill: {every: 1d}");
+      await first.runUntil(/drill passed/);
+    }
+    await createStream(story.server.nc, { name: "EVENTS", subjects: ["EVENTS.>"] });
+    // The first restart records the exclusion, and the second one starts with it.
+    for (let restart = 0; restart < 2; restart++) {
+      await story.publish("EVENTS", 1);
+      await using restarted = await prepareScheduler(story, "exclude: [ORDERS]");
+      restarted.scheduler.backUpNow();
+      await restarted.runUntil(/^backup: /m);
+      assert.doesNotMatch(restarted.log.join("\n"), /did not finish/);
+    }
+  });
+
   it("delivers an alarm that the last scheduler could not deliver", async () => {
     await using story = await startStory();
     await using hooks = await startHooks();

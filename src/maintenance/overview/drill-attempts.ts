@@ -1,4 +1,5 @@
 import { shardWord } from "../../repository/leases/shard-lease.ts";
+import { coverage } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { Shard } from "../../repository/snapshots/shard.ts";
 import { timeText } from "../../text/text.ts";
@@ -13,9 +14,11 @@ export const attemptsKind = (shard: Shard | undefined): AttemptsKind =>
 
 const isAttemptsKind = (kind: string): kind is AttemptsKind => kind.startsWith("drill-attempts");
 
-/** The streams whose last drill began and has no report, by "ACCOUNT/STREAM". Pure. */
+/** The covered streams whose last drill began and has no report, by "ACCOUNT/STREAM". Pure. */
 export function unfinishedDrills({ newest, drills, streams }: RepositoryFacts): ReadonlyMap<string, DrillAttempt> {
-  const present = new Set(streams.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
+  // `drills` omits excluded streams, so all of their attempts would look unfinished.
+  const covered = newest.targets ? streams.filter(coverage(newest.targets.content)) : streams;
+  const present = new Set(covered.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
   const attempts = Object.keys(newest)
     .flatMap((kind) => (isAttemptsKind(kind) ? (newest[kind]?.content.attempts ?? []) : []))
     .sort((a, b) => (a.at < b.at ? -1 : 1));
