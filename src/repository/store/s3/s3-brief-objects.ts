@@ -1,7 +1,7 @@
 import type { Clock } from "../../../system/clock.ts";
 import type { Lock, Upload } from "../remote/remote-service.ts";
 import type { S3Call } from "./s3-client.ts";
-import { isDeclined, statusOf } from "./s3-errors.ts";
+import { isDeclined, isOverQuota, statusOf } from "./s3-errors.ts";
 import { lockRule } from "./s3-locks.ts";
 import type { S3Writer } from "./s3-writer.ts";
 
@@ -54,6 +54,7 @@ export class S3BriefObjects {
       if (id) this.#written = [...this.#written.slice(1 - remembered), { key, id, isLockShort: Boolean(lock) }];
     } catch (error) {
       if (!lock || !isDeclined(error) || statusOf(error) === 412 || statusOf(error) === 404) throw error;
+      if (isOverQuota(error)) throw error;
       // A policy demands longer locks, or the permission is missing. But a slow write may just have outlived its lock.
       if (this.#clock.now() < until.getTime()) this.#isAllowed = false;
       await this.#write(call, key, upload);

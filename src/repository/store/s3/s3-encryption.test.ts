@@ -12,6 +12,7 @@ describe("server-side encryption", () => {
   for (const [s3Encryption, demanded] of [
     ["aes256", ["AES256"]],
     ["aws:kms", ["aws:kms"]],
+    ["aws:kms:dsse", ["aws:kms:dsse"]],
     [arn, ["aws:kms", arn]],
   ] as const) {
     it(`is asked for by every upload, and by no other request: ${demanded.length > 1 ? "a key" : demanded}`, async () => {
@@ -65,7 +66,7 @@ describe("server-side encryption", () => {
   });
 
   it("takes no slip for the name of a key", async () => {
-    for (const slip of ["AES-256", "aes", "SSE-S3", "sse:kms", "kms", "aws:kms:dsse", "true", "my key", "a\nb"]) {
+    for (const slip of ["AES-256", "aes", "SSE-S3", "sse:kms", "kms", "aws:dsse", "true", "my key", "a\nb"]) {
       assert.equal(encryptionOf(slip), undefined, slip);
     }
     assert.equal(encryptionOf("aes-backups")?.SSEKMSKeyId, "aes-backups");

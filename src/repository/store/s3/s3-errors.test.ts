@@ -4,6 +4,8 @@ import { SleeplessClock } from "../../../../test/support/test-clock.ts";
 import { type S3Fault, s3Error, UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
 import type { ErrorCode, RelightError } from "../../../errors.ts";
 import { RemoteStore } from "../remote/remote-store.ts";
+import { putBrief } from "../store.ts";
+import { openStore } from "../store-kinds.ts";
 import { CredentialsFailure, s3Failure } from "./s3-errors.ts";
 import { s3Store } from "./s3-store.ts";
 
@@ -147,5 +149,52 @@ describe("an S3 store that cannot be used", () => {
     assert.match(await errorText(system("EPROTO")), /STORE_FAILED: .*not a valid S3 endpoint.*https/);
     const none = new CredentialsFailure(new Error("Could not load credentials from any providers"));
     assert.match(await errorText(none), /STORE_DENIED: .*no AWS credentials.*AWS_ACCESS_KEY_ID/);
+  });
+});
+
+describe("a rejected upload", () => {
+  async function upload(answer: S3Fault): Promise<void> {
+    await using server = await UnrulyS3.start();
+    server.fault = ({ method }) => (method === "PUT" ? answer : undefined);
+    const store = await openStore(address, { s3Endpoint: server.endpoint });
+    await store.put("packs/1", Buffer.from("1"));
+  }
+
+  for (const [status, name, message, code] of [
+    [403, "QuotaExceeded", "", "STORE_DENIED"],
+    [403, "AccessDenied", "Forbidden: Bucket size quota is reached", "STORE_DENIED"],
+    [403, "AccessDenied", "Forbidden: Object quota is reached", "STORE_DENIED"],
+    [403, "AccessDenied", "Cannot upload files, storage cap exceeded", "STORE_DENIED"],
+    [400, "XMinioAdminBucketQuotaExceeded", "Bucket quota exceeded", "STORE_FAILED"],
+  ] as const) {
+    it(`says to raise the storage quota before pruning: ${name} ${message}`, async () => {
+      await assert.rejects(upload(s3Error(status, name, "", message)), {
+        code,
+        message: /storage quota exceeded/,
+        hint: /^Raise the .*quota.*prune/,
+      });
+    });
+  }
+
+  it("keeps using short locks for leases after the quota is raised", async () => {
+    await using server = await UnrulyS3.start();
+    server.amazon.lockedDays = 1;
+    const store = await openStore(address, { s3Endpoint: server.endpoint });
+    const writeLease = (number: number): Promise<void> => putBrief(store, `leases/${number}`, Buffer.from("agent"));
+    const lastLockMode = () =>
+      server.requests.findLast(({ method }) => method === "PUT")?.headers["x-amz-object-lock-mode"];
+    // The first deletion reveals the bucket's default retention.
+    await writeLease(1);
+    await store.delete("leases/1");
+    server.fault = ({ method }) => (method === "PUT" ? s3Error(403, "QuotaExceeded") : undefined);
+    await assert.rejects(writeLease(2), { message: /storage quota exceeded/ });
+    server.fault = () => undefined;
+    await writeLease(3);
+    assert.ok(lastLockMode());
+  });
+
+  it("does not mistake a bucket name for a quota error", async () => {
+    const message = "not authorized to perform: s3:PutObject on resource: arn:aws:s3:::quota-exceeded/packs/1";
+    await assert.rejects(upload(s3Error(403, "AccessDenied", "", message)), { hint: /grant s3:PutObject/ });
   });
 });

@@ -99,6 +99,13 @@ export const isRetainedObjectError = (error: unknown): boolean =>
   !isForeign(error as Failure) &&
   !/^(?:AllAccessDisabled|AccountProblem|RequestTimeTooSkewed)$/.test((error as Failure).name);
 
+/** S3 has no standard code for a full bucket. Garage and Backblaze B2 send "AccessDenied" and explain it in the message. */
+export function isOverQuota(error: unknown): boolean {
+  const { name, message = "", upload } = error as Failure;
+  if (!upload || !isDeclined(error)) return false;
+  return name.endsWith("QuotaExceeded") || /\b(?:quota|storage cap) (?:is )?(?:exceeded|reached)/i.test(message);
+}
+
 /** Alibaba's OSS, Tencent's COS and Huawei's OBS say so in these ways. */
 const wantsHostName = ({ name, message = "" }: Failure): boolean =>
   /^(?:SecondLevelDomainForbidden|PathStyleDomainForbidden|VirtualHostDomainRequired)$/.test(name) ||
@@ -279,6 +286,11 @@ function diagnoseEncryption(error: Failure): Diagnosis | undefined {
 function diagnoseRefusal(error: Failure): Diagnosis | undefined {
   const { name, message } = error;
   const status = statusOf(error);
+  if (isOverQuota(error)) {
+    const hint =
+      "Raise the storage quota of the bucket or account first, because pruning also writes to the bucket. Then delete old snapshots and prune to free up space.";
+    return diagnosis(status === 403 ? "permission" : "other", `storage quota exceeded (${name}: ${message})`, hint);
+  }
   if (status === 403 && error.upload) {
     return diagnosis("permission", `upload denied (${name}: ${message})`, uploadHint(error));
   }
@@ -345,7 +357,7 @@ function uploadHint({ message, upload }: Failure): string {
   const demand = upload?.ServerSideEncryption
     ? `server-side encryption other than ${upload.SSEKMSKeyId ?? upload.ServerSideEncryption}`
     : "the x-amz-server-side-encryption header";
-  return `If the bucket policy requires ${demand}, set ${encryptionSetting} to the required value (AES256 or a KMS key). Otherwise, grant ${lacking} to this user.`;
+  return `If the bucket policy requires ${demand}, set ${encryptionSetting} to the required value (AES256, aws:kms, aws:kms:dsse or a KMS key). Otherwise, grant ${lacking} to this user.`;
 }
 
 /** S3 servers send their errors as XML with a code. */

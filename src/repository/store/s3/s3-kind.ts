@@ -7,7 +7,7 @@ export interface S3Settings {
   readonly s3Endpoint?: string | undefined;
   /** "path" or "virtual". Default: $RELIGHT_S3_ADDRESSING, or else "path" with an endpoint and "virtual" at Amazon. */
   readonly s3Addressing?: string | undefined;
-  /** The server-side encryption of uploads: "AES256", "aws:kms", a KMS key, or "none". Default: $RELIGHT_S3_ENCRYPTION. */
+  /** The server-side encryption of uploads: "AES256", "aws:kms", "aws:kms:dsse", a KMS key, or "none". Default: $RELIGHT_S3_ENCRYPTION. */
   readonly s3Encryption?: string | undefined;
   /** The AWS profile that supplies the credentials. Default: $AWS_PROFILE. */
   readonly s3Profile?: string | undefined;
@@ -40,7 +40,7 @@ export const s3Kind: StoreKind<S3Settings> = {
     s3Encryption: {
       value: "AES256|key",
       check: { wanted: encryptionForms, fits: (value) => encryptionOf(value) !== undefined },
-      help: "S3 server-side encryption: AES256, aws:kms or a KMS key (default: $RELIGHT_S3_ENCRYPTION)",
+      help: "S3 server-side encryption: AES256, aws:kms, aws:kms:dsse or a KMS key (default: $RELIGHT_S3_ENCRYPTION)",
       targetHelp: "S3 server-side encryption of the destination repository",
       key: {
         example: "AES256",
