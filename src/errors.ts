@@ -223,7 +223,7 @@ const entries = {
   REPOSITORY_NOT_FOUND: {
     exit: ExitCode.noRepository,
     meaning: "No repository was found at this location.",
-    hint: hintWith`Check -r or RELIGHT_REPOSITORY. To create a repository, run: ${suggested`relight init`}.`,
+    hint: hintWith`Check -r or RELIGHT_REPOSITORY. If the repository is on a network share, check that it is mounted. To create a new repository, run: ${suggested`relight init`}.`,
   },
   PASSWORD_COMMAND_FAILED: {
     exit: ExitCode.failed,

@@ -81,7 +81,7 @@ export interface AgentPage extends AsyncDisposable {
 /** The catalogue's hints name flags, which the agent does not take. */
 const hints: Partial<Record<ErrorCode, (settings: RepositorySettings) => string>> = {
   REPOSITORY_NOT_FOUND: (settings) =>
-    `Check the repository location, or create the repository: ${shellCommand`relight init ${{ typed: storeWords(settings) }}`}`,
+    `Check the repository location. If it is on a network share, check that it is mounted. To create a new repository, run: ${shellCommand`relight init ${{ typed: storeWords(settings) }}`}`,
   WRONG_KEY: () => "Check the repository's `password_file`, `password_command` or `identity`, or $RELIGHT_PASSWORD.",
 };
 

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, renameSync, rmdirSync } from "node:fs";
 import { it } from "node:test";
 import { AgentProcess } from "../../test/support/agent-process.ts";
 import { eventually } from "../../test/support/eventually.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 
 it("an agent whose repository is gone puts nothing in its place, and goes on when it is back", async () => {
@@ -18,20 +19,20 @@ it("an agent whose repository is gone puts nothing in its place, and goes on whe
 
   // As when a volume is not mounted any more.
   renameSync(store.address, `${store.address}-away`);
+  mkdirSync(store.address);
   await story.publish("ORDERS", 5);
   // If a write was under way, the trouble is its error, and only the alarm names the cause.
   await eventually(() => assert.ok(agent.lines.some(({ text }) => /no longer contains a repository/.test(text))));
-  const written = existsSync(store.address) ? readdirSync(store.address, { recursive: true, encoding: "utf8" }) : [];
-  assert.deepEqual(
-    written.filter((name) => /^(?:packs|snapshots)./.test(name)),
-    [],
-  );
+  // Lease renewals run independently of the jobs.
+  await agent.says("trouble", /^cannot (?:write to|list) \S+leases: .* no longer contains a repository/);
+  const status = await runRelight(server.directory, ["status", "-r", store.address]);
+  assert.equal(status.code, 10);
+  assert.match(status.stderr, /network share is mounted/);
+  assert.doesNotMatch(status.stderr, /relight init/);
+  assert.deepEqual(readdirSync(store.address), []);
 
-  // The agent renews its lease even there.
-  await eventually(() => {
-    rmSync(store.address, { recursive: true, force: true });
-    renameSync(`${store.address}-away`, store.address);
-  });
+  rmdirSync(store.address);
+  renameSync(`${store.address}-away`, store.address);
   await agent.says("backup", /\(1 changed,/, agent.lines.length);
   assert.equal((await story.restored({})).messages.length, 64 + 5);
 });

@@ -27,7 +27,7 @@ import { readLifecycle } from "./store/lifecycle.ts";
 import { listOwn } from "./store/object-names.ts";
 import { isSetAside } from "./store/set-aside.ts";
 import { siteStore } from "./store/site-store.ts";
-import type { Store } from "./store/store.ts";
+import { checkMountHint, type Store } from "./store/store.ts";
 import { emptiedHint } from "./store/store-as-of.ts";
 
 interface Config {
@@ -118,8 +118,8 @@ export class Repository implements Catalogue {
   }
 
   /**
-   * Throws REPOSITORY_NOT_FOUND if the repository is gone. Long-running callers check this regularly: the mount point
-   * of a lost volume would accept backups that nobody can read. It also takes rotated keys over, and throws
+   * Throws REPOSITORY_NOT_FOUND if the repository is gone. Long-running callers check this regularly: an emptied
+   * bucket would accept backups that nobody can read. It also takes rotated keys over, and throws
    * WRONG_KEY if it cannot.
    */
   async checkPlace(): Promise<void> {
@@ -289,7 +289,7 @@ export const lostRepository = (
   hint?: string,
 ): RelightError =>
   new RelightError("REPOSITORY_NOT_FOUND", `${address} ${what}`, {
-    hint: hint ?? "Check that the repository volume is mounted and that the repository was not moved or deleted.",
+    hint: hint ?? checkMountHint,
   });
 
 /** Of REPOSITORY_NOT_FOUND: its hint, if that tells what has become of a repository. No other advice may replace it. */

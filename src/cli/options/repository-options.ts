@@ -114,9 +114,15 @@ export async function openWhole(
   flags: RepositoryFlags,
   { source = ownPassword, wrap = (store) => store, meanwhile, isForBackups, isOptional }: Opening = {},
 ): Promise<Repository> {
-  const { Repository } = await import("../../repository/repository.ts");
+  const { fateOf, Repository } = await import("../../repository/repository.ts");
   const store = wrap(await storeOf(flags));
-  const { encryption } = await Repository.readConfig(store);
+  const { encryption } = await Repository.readConfig(store).catch((error: unknown) => {
+    if (!isRelightError(error, "REPOSITORY_NOT_FOUND") || fateOf(error)) throw error;
+    if (isForBackups || isStoreUrl(store.address)) throw error;
+    // This command needs existing backups. The default hint would have the operator run `init` in a bare mount point.
+    const hint = "Check that the repository location is correct and that its disk or network share is mounted.";
+    throw new RelightError(error.code, error.message, { cause: error, hint });
+  });
   if (encryption === "none") {
     if (isForBackups && (namesKey(flags) || flags.hasConfiguredKey)) throw notEncrypted(store);
     if (namesKey(flags) || hasPasswordInEnvironment(source.variable))

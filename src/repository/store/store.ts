@@ -205,3 +205,6 @@ export function unlessWithheld(error: unknown): undefined {
   if (!isWithheld(error)) throw error;
   return undefined;
 }
+
+export const checkMountHint =
+  "Check that the repository volume is mounted and that the repository was not moved or deleted.";

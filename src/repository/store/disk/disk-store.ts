@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
-import { open, readdir, rm, stat, unlink } from "node:fs/promises";
+import { open, readdir, readFile, rm, stat, unlink } from "node:fs/promises";
+import { constants } from "node:os";
 import { dirname, join } from "node:path";
 import { getSystemErrorMap } from "node:util";
 import { RelightError } from "../../../errors.ts";
@@ -11,6 +12,7 @@ import { isSystemEntry } from "../../../system/files/system-entries.ts";
 import { withinSite } from "../site-folder.ts";
 import {
   type ByteRange,
+  checkMountHint,
   deletionRefused,
   gatherPaced,
   isDated,
@@ -29,11 +31,14 @@ const partial = ".partial";
 const abandonedMs = 24 * 3_600_000;
 /** How many files one look-up touches. */
 const maxLookedUp = 500;
+const configName = "config";
 
 /** Objects as files in a directory. New ones get the owner and mode of the repository. */
 export class DiskStore implements Store {
   readonly address: string;
   readonly #tidied = new Set<string>();
+  /** The first `config` that this store read or wrote. That file never changes, so it identifies the repository. */
+  #config: Buffer | undefined;
 
   constructor(directory: string) {
     this.address = directory;
@@ -68,15 +73,24 @@ export class DiskStore implements Store {
 
   /** The files of these names that exist. */
   async #found(folder: string, names: () => Promise<readonly string[]>): Promise<readonly StoredObject[]> {
+    const action = `cannot list ${join(this.address, folder.slice(0, -1))}`;
     try {
       const found = await Promise.all((await names()).map((name) => this.#stat(name)));
-      return found.filter((one) => one !== undefined);
+      const objects = found.filter((one) => one !== undefined);
+      if (objects.length === 0) await this.#checkMounted(action);
+      return objects;
     } catch (error) {
-      throw this.#error(`cannot list ${join(this.address, folder.slice(0, -1))}`, error);
+      throw this.#error(action, error);
     }
   }
 
   async get(name: string, range?: ByteRange, pace?: Pace): Promise<Uint8Array> {
+    const bytes = await this.#read(name, range, pace);
+    if (name === configName && range === undefined) this.#config ??= Buffer.from(bytes);
+    return bytes;
+  }
+
+  async #read(name: string, range?: ByteRange, pace?: Pace): Promise<Uint8Array> {
     try {
       await using file = await open(join(this.address, name));
       if (pace) {
@@ -88,6 +102,7 @@ export class DiskStore implements Store {
       return buffer.subarray(0, bytesRead);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw this.#error(`cannot read ${name}`, error);
+      if (name !== configName) await this.#checkMounted(`cannot read ${name}`);
       throw objectMissing(this, name);
     }
   }
@@ -97,6 +112,8 @@ export class DiskStore implements Store {
     const staged = join(dirname(path), `${randomBytes(8).toString("hex")}${partial}`);
     try {
       const isNew = !(await isDirectory(dirname(path)));
+      // Check after the lookup, so that an unmount between the two cannot make an existing folder look new.
+      await this.#checkMounted(`cannot write to ${dirname(path)}`);
       if (isNew) await makeDirectory(dirname(path));
       const access = await accessOf(this.address);
       if (isNew) await giveFolderAccess(dirname(path), access);
@@ -107,6 +124,7 @@ export class DiskStore implements Store {
       await writeDurably(staged, pace ? pacedParts(bytes, pace) : bytes, (file) => giveAccess(file, access));
       if (!(await placeNewFile(staged, path))) throw objectExists(this, name);
       await syncDirectory(dirname(path));
+      if (name === configName) this.#config ??= Buffer.from(bytes);
     } catch (error) {
       throw this.#error(`cannot write to ${dirname(path)}`, error);
     } finally {
@@ -115,6 +133,7 @@ export class DiskStore implements Store {
   }
 
   async delete(name: string): Promise<void> {
+    await this.#checkMounted(`cannot delete ${name}`);
     await unlink(join(this.address, name)).catch((error: NodeJS.ErrnoException) => {
       if (error.code === "ENOENT") return;
       const failure = this.#error(`cannot delete ${name}`, error);
@@ -127,7 +146,8 @@ export class DiskStore implements Store {
   async now(): Promise<Date> {
     const path = join(this.address, `${randomBytes(8).toString("hex")}${partial}`);
     try {
-      await makeDirectory(this.address);
+      await this.#checkMounted(`cannot write to ${this.address}`);
+      if (this.#config === undefined) await makeDirectory(this.address);
       await (await open(path, "wx", 0o600)).close();
       return (await stat(path)).mtime;
     } catch (error) {
@@ -137,16 +157,35 @@ export class DiskStore implements Store {
     }
   }
 
+  /**
+   * Throws FILE_SYSTEM if the directory no longer holds the repository that this store opened. A bare mount point would
+   * accept writes that the next mount hides, and would make every object look deleted.
+   */
+  async #checkMounted(action: string): Promise<void> {
+    if (this.#config === undefined) return;
+    const config = await readFile(join(this.address, configName)).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== "ENOENT") throw this.#error(action, error);
+      return undefined;
+    });
+    if (config?.equals(this.#config)) return;
+    const state = config
+      ? "now contains a different repository or a damaged config file"
+      : "no longer contains a repository";
+    throw new RelightError("FILE_SYSTEM", `${action}: ${this.address} ${state}`, { hint: checkMountHint });
+  }
+
   /** The message may become an alarm, so it has plain words and no name of a temporary file. */
   #error(what: string, error: unknown): RelightError {
     const cause = (error instanceof RelightError ? error.cause : error) as NodeJS.ErrnoException | undefined;
-    const [code, reason] = getSystemErrorMap().get(cause?.errno ?? 0) ?? [];
+    const [code, reason] = describeErrno(cause?.errno ?? 0) ?? [];
     if (code === undefined && error instanceof RelightError) return error;
     const mine = `Grant the user running Relight (uid ${process.getuid?.() ?? "unknown"}) access to ${this.address} and its contents.`;
     const hints: Readonly<Record<string, string>> = {
       EACCES: mine,
       EPERM: mine,
       EROFS: "Mount the repository volume read-write.",
+      EDQUOT:
+        "Raise the disk quota first, because pruning also writes to the repository. Then delete old snapshots and prune to free up space.",
       ENOSPC: "Free up disk space or expand the repository volume.",
     };
     const message = `${what}: ${code === undefined ? cause?.message : `${reason} (${code})`}`;
@@ -191,6 +230,11 @@ export class DiskStore implements Store {
 }
 
 const folderIn = (name: string): string => name.slice(0, name.lastIndexOf("/") + 1);
+
+function describeErrno(errno: number): readonly [code: string, reason: string] | undefined {
+  // Node's error map has no entry for EDQUOT.
+  return errno === -constants.errno.EDQUOT ? ["EDQUOT", "disk quota exceeded"] : getSystemErrorMap().get(errno);
+}
 
 function noneIfMissing(error: unknown): never[] {
   if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
