@@ -27,4 +27,14 @@ leaf address-only ca 127.0.0.1 "subjectAltName=IP:127.0.0.1"
 leaf client ca "Relight test client" "subjectAltName=email:client@relight.test"
 authority other-ca
 leaf other-client other-ca "Relight test stranger" "subjectAltName=email:stranger@relight.test"
+
+# Before OpenSSL 3.4, only `openssl ca` can set dates in the past.
+printf '[ca]\ndatabase=expired.db\nserial=expired.srl\npolicy=names\n[names]\ncommonName=supplied\n' > expired.cnf
+touch expired.db
+mkdir expired.out
+openssl req -new -key client-key.pem -subj "/CN=Relight test expired" -out expired.csr
+openssl ca -batch -notext -config expired.cnf -name ca -selfsign -keyfile client-key.pem -md sha256 -rand_serial \
+  -startdate 20200101000000Z -enddate 20200615120000Z -outdir expired.out -in expired.csr -out expired-client.pem
+rm -r expired.*
+
 rm -f ./*.srl ca-key.pem other-ca-key.pem

@@ -1,3 +1,4 @@
+import { X509Certificate } from "node:crypto";
 import { isIP, type Socket, connect as tcpDial } from "node:net";
 import { connect as tlsDial } from "node:tls";
 import { RelightError, type RelightErrorOptions } from "../../errors.ts";
@@ -7,6 +8,7 @@ import { systemClock } from "../../system/clock.ts";
 import { timeText } from "../../text/text.ts";
 import { formatDuration } from "../../time/duration.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
+import type { Dialling } from "./dialling.ts";
 import type { LoadedCredentials } from "./load-credentials.ts";
 import { isWebSocket, type ServerAddress } from "./server-url.ts";
 
@@ -28,13 +30,10 @@ interface Diagnosis {
  * Returns one error for all addresses that were tried: AUTH_FAILED if any server rejected the credentials, else
  * CONNECT_FAILED.
  */
-export async function connectError(
-  failures: readonly DialFailure[],
-  settings: ConnectionSettings,
-  credentials: LoadedCredentials,
-): Promise<RelightError> {
+export async function connectError(failures: readonly DialFailure[], dialling: Dialling): Promise<RelightError> {
+  const { settings } = dialling;
   const diagnosed = await Promise.all(
-    failures.map(async (failure) => ({ ...failure, ...(await diagnose(failure, settings, credentials)) })),
+    failures.map(async (failure) => ({ ...failure, ...(await diagnose(failure, dialling)) })),
   );
   const worst = diagnosed.find((one) => one.code === "AUTH_FAILED") ?? diagnosed[0];
   // Servers are tried in random order, but one fault should always have the same text.
@@ -56,11 +55,8 @@ export async function connectError(
   return new RelightError(worst?.code ?? "CONNECT_FAILED", `${verb} ${reasons}`, options);
 }
 
-async function diagnose(
-  { server, error }: DialFailure,
-  settings: ConnectionSettings,
-  credentials: LoadedCredentials,
-): Promise<Diagnosis> {
+async function diagnose({ server, error }: DialFailure, dialling: Dialling): Promise<Diagnosis> {
+  const { settings, credentials } = dialling;
   const root = rootOf(error);
   const text = root.message;
   if (/authori[sz]ation violation|authentication (expired|revoked)|authentication timeout/i.test(text)) {
@@ -84,13 +80,13 @@ async function diagnose(
   if (isWebSocket(server) && root.name !== "TimeoutError" && root.code === undefined) {
     const cause = await dialFailure(server, settings.timeoutMs);
     if (cause === undefined) return unreached("the port is open but is not a NATS WebSocket endpoint");
-    return diagnoseSystemError(rootOf(cause), server, settings);
+    return diagnoseSystemError(rootOf(cause), server, dialling);
   }
   const closed = root.code === "ECONNRESET" || root.code === "EPIPE";
   if (closed && !isWebSocket(server) && (await wantsClientCertificate(server, settings.timeoutMs))) {
-    return clientCertificate(settings);
+    return clientCertificate(dialling);
   }
-  return diagnoseSystemError(root, server, settings);
+  return diagnoseSystemError(root, server, dialling);
 }
 
 /** A server in operator mode gives the same answer to a wrong user and to one whose account it has lost. */
@@ -106,7 +102,16 @@ function operatorHint(settings: ConnectionSettings, { jwt }: LoadedCredentials):
   return `${check} If the accounts are missing from the servers, restore them from a backup of all accounts: ${command}`;
 }
 
-function clientCertificate(settings: ConnectionSettings): Diagnosis {
+function clientCertificate({ settings, tls }: Dialling): Diagnosis {
+  const expires = tls?.cert === undefined ? undefined : new Date(new X509Certificate(tls.cert).validTo);
+  if (expires && expires.getTime() < systemClock.now()) {
+    return {
+      code: "AUTH_FAILED",
+      reason: `the client certificate expired at ${timeText(expires.toISOString())}`,
+      hint: `Renew the client certificate ${settings.tls.cert?.value}.`,
+      context: { userHasExpired: true },
+    };
+  }
   const given = settings.tls.cert !== undefined;
   return {
     code: "AUTH_FAILED",
@@ -115,10 +120,12 @@ function clientCertificate(settings: ConnectionSettings): Diagnosis {
   };
 }
 
-function diagnoseSystemError(root: RootError, server: ServerAddress, settings: ConnectionSettings): Diagnosis {
+function diagnoseSystemError(root: RootError, server: ServerAddress, dialling: Dialling): Diagnosis {
+  const { settings } = dialling;
   const { code = "", message } = root;
-  if (/ALERT_(CERTIFICATE_REQUIRED|BAD_CERTIFICATE|UNKNOWN_CA|CERTIFICATE_UNKNOWN|HANDSHAKE_FAILURE)/.test(code)) {
-    return clientCertificate(settings);
+  // A TLS alert comes from the server, so the certificate that it refers to is the client's.
+  if (/ALERT_(\w*CERTIFICATE|UNKNOWN_CA|HANDSHAKE_FAILURE)/.test(code)) {
+    return clientCertificate(dialling);
   }
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
     return unreached(

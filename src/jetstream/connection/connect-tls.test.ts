@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { copyFileSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { type ConfiguredServer, startConfiguredServer } from "../../../test/support/configured-server.ts";
 import { ConnectionHome } from "../../../test/support/connection-home.ts";
+import { eventually } from "../../../test/support/eventually.ts";
 import { answerMs } from "../../../test/support/js-request.ts";
 import { connect } from "./connect.ts";
 import { type ConnectionFlags, resolveConnectionSettings } from "./resolve-connection-settings.ts";
@@ -47,9 +49,13 @@ describe("connecting with TLS", () => {
   const ca = certificate("ca");
 
   before(async () => {
+    const bothCas = file("both-cas.pem", readFileSync(ca, "utf8") + readFileSync(certificate("other-ca"), "utf8"));
     const configs: Readonly<Record<string, string>> = {
       required: `${tls("server")}\nwebsocket { listen: "127.0.0.1:-1"\n ${tls("server")} }`,
       mutual: tls("server", `, verify: true, ca_file: "${ca}"`),
+      mutualFirst: tls("server", `, verify: true, ca_file: "${ca}", handshake_first: true`),
+      mapped: `${tls("server", `, verify_and_map: true, ca_file: "${bothCas}"`)}
+        authorization { users: [{ user: "client@relight.test" }, { user: "stranger@relight.test" }] }`,
       first: tls("server", ", handshake_first: true"),
       nameOnly: tls("name-only"),
       addressOnly: tls("address-only"),
@@ -127,6 +133,43 @@ describe("connecting with TLS", () => {
     const stranger = { tlscert: certificate("other-client"), tlskey: certificate("other-client-key") };
     const refused = await failure("AUTH_FAILED", { server, tlsca: ca, ...stranger });
     assert.match(refused.message, /rejected the client certificate/);
+  });
+
+  it("reports an expired client certificate with its expiry date", async () => {
+    const expired = { tlsca: ca, tlscert: certificate("expired-client"), tlskey: certificate("client-key") };
+    for (const name of ["mutual", "mutualFirst"]) {
+      const server = `tls://127.0.0.1:${at(name)}`;
+      const error = await failure("AUTH_FAILED", { server, ...expired, tlsfirst: name === "mutualFirst" });
+      assert.match(error.message, /the client certificate expired at 2020-06-/);
+      assert.match(error.hint, /^Renew .*expired-client\.pem/);
+    }
+    const server = `tls://127.0.0.1:${at("required")}`;
+    assert.equal(await encrypted({ server, ...expired }), true, "this server does not verify clients");
+    const untrusted = await failure("CONNECT_FAILED", { server, ...expired, tlsca: certificate("other-ca") });
+    assert.match(untrusted.message, /server certificate is not trusted/);
+  });
+
+  it("reconnects with a renewed client certificate, and keeps the last valid pair during a renewal", async () => {
+    const tlscert = file("renewed.pem", readFileSync(certificate("client"), "utf8"));
+    const tlskey = file("renewed-key.pem", readFileSync(certificate("client-key"), "utf8"));
+    const connection = await open({ server: `tls://127.0.0.1:${at("mapped")}`, tlsca: ca, tlscert, tlskey });
+    const userAfterReconnect = async (): Promise<string> => {
+      const previousId = connection.info?.client_id ?? 0;
+      await connection.reconnect();
+      await eventually(() => assert.ok((connection.info?.client_id ?? 0) > previousId));
+      const reply = await eventually(() => connection.request("$SYS.REQ.USER.INFO"));
+      return reply.json<{ data: { user: string } }>().data.user;
+    };
+    try {
+      copyFileSync(certificate("other-client"), tlscert);
+      assert.equal(await userAfterReconnect(), "client@relight.test", "the key does not match yet");
+      copyFileSync(certificate("other-client-key"), tlskey);
+      assert.equal(await userAfterReconnect(), "stranger@relight.test");
+      rmSync(tlscert);
+      assert.equal(await userAfterReconnect(), "stranger@relight.test", "the certificate is missing");
+    } finally {
+      await connection.close();
+    }
   });
 
   it("begins with TLS where --tlsfirst or the context says so", async () => {

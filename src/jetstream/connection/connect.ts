@@ -15,7 +15,7 @@ import { dialWire } from "./dial-wire.ts";
 import type { Dialling } from "./dialling.ts";
 import type { Environment } from "./file-reference.ts";
 import { type LoadedCredentials, loadCredentials } from "./load-credentials.ts";
-import { loadTls } from "./load-tls.ts";
+import { loadTls, reloadTls } from "./load-tls.ts";
 import { loggingRequests } from "./log-requests.ts";
 import { renewingCredentials } from "./renew-credentials.ts";
 import type { ServerAddress } from "./server-url.ts";
@@ -76,7 +76,7 @@ async function connectToAny(dialling: Dialling): Promise<NatsConnection> {
       failures.push({ server, error });
     }
   }
-  throw await connectError(failures, settings, dialling.credentials);
+  throw await connectError(failures, dialling);
 }
 
 /** Reads the files and variables that the settings name. Throws CREDENTIALS_INVALID, USAGE, CANCELLED. */
@@ -92,6 +92,7 @@ export async function prepareDialling(settings: ConnectionSettings, options: Con
     settings,
     credentials: await (credentials.kind === "issued" ? renewingCredentials(load, signal) : load()),
     tls: await loadTls(settings, environment),
+    reloadTls: () => reloadTls(settings, environment),
     dedicated,
     signal,
     clock,

@@ -78,7 +78,7 @@ interface OneDial {
 
 function connectionOptions(
   server: ServerAddress,
-  { settings, credentials, dedicated }: Dialling,
+  { settings, credentials, dedicated, reloadTls }: Dialling,
   { tls, attempts, signal }: OneDial,
 ): ConnectionOptions {
   // The client calls this handler before each attempt, also to reconnect, which shows the next server.
@@ -101,6 +101,8 @@ function connectionOptions(
     // ends with that, and a second error would find no listener.
     ...(tls?.handshakeFirst ? { signal } : {}),
   };
+  // The client reads this object at each handshake, so an update applies to the next attempt.
+  const tlsOptions = tls && ({ ...tls, ...nodeTls } as TlsOptions);
   return {
     servers: [clientAddress(server)],
     name: settings.name,
@@ -108,11 +110,13 @@ function connectionOptions(
     authenticator: (nonce?: string): Auth =>
       ({ ...credentials.authenticate(nonce, userInfo()), ...identityFields() }) as Auth,
     reconnectToServer: ([next]) => {
+      const isReconnect = target !== undefined;
+      if (isReconnect && tlsOptions) Object.assign(tlsOptions, reloadTls?.());
       target = next;
       return next ? { server: next, delay: attempts.begin() } : null;
     },
     ...(settings.inboxPrefix === undefined ? {} : { inboxPrefix: settings.inboxPrefix }),
-    ...(tls === undefined ? {} : { tls: tls && ({ ...tls, ...nodeTls } as TlsOptions) }),
+    ...(tlsOptions === undefined ? {} : { tls: tlsOptions }),
     // Off while connecting: a client that may reconnect waits for the time-out if the server hangs up, and loses the
     // reason.
     reconnect: false,

@@ -8,6 +8,8 @@ export interface Dialling extends Context {
   readonly settings: ConnectionSettings;
   readonly credentials: LoadedCredentials;
   readonly tls: LoadedTls | undefined;
+  /** The current content of the TLS files, or undefined while they are unusable. */
+  readonly reloadTls?: () => LoadedTls | undefined;
   /** For one snapshot or restore: never reconnects, since neither survives that. */
   readonly dedicated: boolean;
 }

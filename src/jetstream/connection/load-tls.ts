@@ -1,4 +1,5 @@
-import { X509Certificate } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { RelightError } from "../../errors.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
@@ -61,4 +62,30 @@ export async function loadTls(settings: ConnectionSettings, environment: Environ
     ca,
     handshakeFirst: tls.handshakeFirst || undefined,
   };
+}
+
+/**
+ * Reads the TLS files again before a reconnect. It is synchronous, because the NATS client's hook is. Returns undefined
+ * if the files are unusable, as when a renewal has replaced the certificate but not yet the key.
+ */
+export function reloadTls({ tls }: ConnectionSettings, environment: Environment): LoadedTls | undefined {
+  const files: { cert?: string; key?: string; ca?: string } = {};
+  try {
+    for (const name of ["cert", "key", "ca"] as const) {
+      const file = tls[name];
+      if (file === undefined) continue;
+      const path = referencedPath(file, "a TLS file", environment);
+      // Reading a pipe for a second time could block the process.
+      if (!statSync(path).isFile()) return undefined;
+      const pem = readFileSync(path, "utf8");
+      // `createSecureContext` alone would accept an empty file.
+      if (name === "key") createPrivateKey(pem);
+      else new X509Certificate(pem);
+      files[name] = pem;
+    }
+    createSecureContext(files);
+    return files;
+  } catch {
+    return undefined;
+  }
 }
