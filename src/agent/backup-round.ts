@@ -27,6 +27,7 @@ export interface BackupRound extends AgentContext, Pick<JobContext, "confirmSite
   readonly targets: Pick<Targets, "streams" | "exclude" | "expectPurges" | "expectDeletions" | "compareWithinMs">;
   /** Undefined: all streams. */
   readonly shard?: Shard | undefined;
+  readonly parallel?: number | undefined;
   readonly tool: string;
   /** Set with all accounts. */
   readonly site?: RoundSite | undefined;
@@ -114,6 +115,7 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
     expectPurges,
     expectDeletions,
     compareWithinMs,
+    parallel: round.parallel,
     confirmSite,
     onKept,
   };

@@ -32,7 +32,7 @@ export interface OperatorMode {
 type KeyPair = ReturnType<typeof nkeys.createUser>;
 
 /** Creates an operator and an account for a nats-server in operator mode, and users that can connect to it. */
-export function makeOperatorMode(): OperatorMode {
+export function makeOperatorMode({ maxConnections = -1 } = {}): OperatorMode {
   const operator = nkeys.createOperator();
   const account = nkeys.createAccount();
   const systemAccount = nkeys.createAccount();
@@ -48,7 +48,7 @@ export function makeOperatorMode(): OperatorMode {
     });
   // A server does not start with JetStream in its system account.
   const preload = [
-    `${account.getPublicKey()}: ${accountJwt(account, jetStream)}`,
+    `${account.getPublicKey()}: ${accountJwt(account, { ...jetStream, conn: maxConnections })}`,
     `${systemAccount.getPublicKey()}: ${accountJwt(systemAccount, {})}`,
   ];
   const userOf = (of: KeyPair, choices: UserChoices): OperatorUser => {

@@ -8,6 +8,7 @@ import {
   copyPlaceKeys,
   keepKeys,
   keys,
+  parallelKeys,
   placeKeys,
   promiseKeys,
   siteKeys,
@@ -48,6 +49,13 @@ export function readConnections(text: ConfigurationText): Connections {
 
 /** Which streams are backed up. */
 export const readChoice = (text: ConfigurationText): Values<typeof choiceKeys> => readPart(text, choiceKeys);
+
+export function readBackupParallel(text: ConfigurationText): number | undefined {
+  // A malformed schedule must not fail a manual backup.
+  if (!isMap(text.nodeAt(["backup"]))) return undefined;
+  const backup = optional(section(parallelKeys, { amongOthers: true }), "", "");
+  return readPart(text, { backup }).backup?.parallel;
+}
 
 export function readFileTargets(text: ConfigurationText): FileTargets {
   const given = readPart(text, { ...choiceKeys, ...promiseKeys });

@@ -27,6 +27,14 @@ const whenKeys = {
   ),
 } satisfies Keys;
 
+export const parallelKeys = {
+  parallel: optional(
+    of.count,
+    "2",
+    "Maximum number of streams to back up concurrently. Default: up to 5 large and 12 small streams.",
+  ),
+} satisfies Keys;
+
 /** The settings of all kinds of store. `storeSettingsOf` reads their values, so they need no types. */
 function storeKeys(isCopy: boolean): object {
   const kinds: Readonly<Record<string, Kind<string>>> = { url: of.endpoint, file: of.path };
@@ -251,7 +259,7 @@ export const keys = {
 
   ...promiseKeys,
 
-  backup: usual(section(whenKeys), "", "Backup schedule. Default: derived from `rpo`."),
+  backup: usual(section({ ...whenKeys, ...parallelKeys }), "", "Backup schedule. Default: derived from `rpo`."),
   compare_within: optional(
     time.long,
     "7d",

@@ -18,6 +18,7 @@ export interface AgentSettings extends Connections {
   readonly file: string;
   /** Undefined: this agent has all streams. */
   readonly shard: Shard | undefined;
+  readonly backupParallel?: number | undefined;
   readonly repository: RepositorySettings;
   /** Undefined: the servers tell which site they are. */
   readonly siteName: string | undefined;
@@ -243,6 +244,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     },
     auditEvents: given.audit_events ?? true,
     backup: stated ?? { everyMs },
+    backupParallel: given.backup.parallel,
     verify: { when: verified, share: verify.read },
     replicas,
     drill: drilled,

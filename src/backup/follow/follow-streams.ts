@@ -42,6 +42,7 @@ export interface FollowOptions
       | "expectDeletions"
       | "allowEmpty"
       | "compareWithinMs"
+      | "parallel"
       | "onKept"
     >,
     Pick<FollowerOptions, "onEvent" | "onConfirmed">,

@@ -49,11 +49,15 @@ const heavyBytes = 4 * 1024 * 1024;
 /** Up to this share of an account's streams, requests by name cost less than a list. */
 const maxShareByName = 0.25;
 
-export const newTurns = (): AccountOptions["turns"] => ({
-  heavy: inTurns(concurrency.heavy),
-  large: inTurns(concurrency.large),
-  small: inTurns(concurrency.small),
-});
+/** `parallel` limits the streams of all lanes together. */
+export function newTurns(parallel = Number.POSITIVE_INFINITY): AccountOptions["turns"] {
+  const overall = inTurns(parallel);
+  const createLane = (lane: Lane): Turns => {
+    const turns = inTurns(concurrency[lane]);
+    return (work, weight) => turns(() => overall(work), weight);
+  };
+  return { heavy: createLane("heavy"), large: createLane("large"), small: createLane("small") };
+}
 
 /**
  * One account's part of a run. `begin` lists the streams and reads their consumers, and `store` is then called once

@@ -63,6 +63,8 @@ export interface RepositoryBackupOptions extends Context, BackupSelection, Progr
   readonly compareWithinMs?: number | undefined;
   /** Rewrite all packs that contain deleted messages now. Otherwise that happens within `compareWithinMs`. */
   readonly repack?: boolean | undefined;
+  /** The maximum number of streams to back up concurrently. It can only lower the default. */
+  readonly parallel?: number | undefined;
   /** Directory for snapshots of large streams. Default: the system's temporary directory. */
   readonly scratch?: string | undefined;
   readonly onResult?: ((result: StreamInRun) => void) | undefined;
@@ -153,7 +155,8 @@ async function storeAndCommit(
   const { restores, deletions, started } = context;
 
   const servers = new AccountServers(connection);
-  const visited = await storeAccounts(context, { accounts, servers }, { ...options, followed, turns: newTurns() });
+  const turns = newTurns(options.parallel);
+  const visited = await storeAccounts(context, { accounts, servers }, { ...options, followed, turns });
   await progress.settled();
 
   const missing = await classifyMissingStreams(context, { visited, servers, followed, connection });

@@ -1,5 +1,6 @@
 import { AccountBackup, type AccountInRun, type AccountOptions } from "./account-backup.ts";
 import type { AccountServers } from "./account-servers.ts";
+import { ConnectionBudget } from "./connection-budget.ts";
 import type { AccountsOfRun, Visited } from "./named-accounts.ts";
 import { readOrder } from "./read-order.ts";
 import type { RunContext } from "./store-context.ts";
@@ -13,8 +14,9 @@ export async function storeAccounts(
   { accounts, servers }: { readonly accounts: AccountsOfRun; readonly servers: AccountServers },
   options: AccountOptions,
 ): Promise<Visited<AccountInRun>> {
+  const budget = new ConnectionBudget(shared);
   const visited = await accounts.visit(shared.run.known, options, (named) =>
-    servers.track(named, () => AccountBackup.begin({ ...shared, ...named }, options)),
+    servers.track(named, () => AccountBackup.begin({ ...shared, ...budget.limit(named) }, options)),
   );
   // A stream's state must be newer than all consumer positions and earlier phases, or the snapshot is inconsistent.
   let isListOutdated = shared.positions.size > 0;
@@ -23,7 +25,7 @@ export async function storeAccounts(
     if (due.size === 0) continue;
     const failed = await accounts.revisit([...due.keys()], (named) =>
       servers.track(named, async () => {
-        await due.get(named.account)?.store({ ...shared, ...named }, phase, isListOutdated);
+        await due.get(named.account)?.store({ ...shared, ...budget.limit(named) }, phase, isListOutdated);
       }),
     );
     for (const { account, error } of failed) due.get(account)?.failRemaining(error);

@@ -44,6 +44,7 @@ interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags, ShardFlags,
   readonly expectPurges?: readonly string[];
   readonly expectDeletions?: readonly string[];
   readonly compareWithin: number;
+  readonly parallel?: number;
   readonly repack?: boolean;
   readonly failUntilReleased?: boolean;
   readonly allowEmpty?: boolean;
@@ -68,6 +69,12 @@ export function registerRepositoryBackup(parent: Command): void {
     .addOption(flagOption("expectPurges"))
     .addOption(flagOption("expectDeletions"))
     .addOption(flagOption("compareWithin"))
+    .addOption(
+      flagOption(
+        "parallel",
+        "maximum number of streams to back up concurrently (default: up to 5 large and 12 small streams)",
+      ),
+    )
     .addOption(flagOption("repack").conflicts(["dryRun", "follow"]))
     .addOption(flagOption("failUntilReleased"))
     .addOption(flagOption("allowEmpty"))
@@ -141,6 +148,7 @@ const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownB
       confirmSite: () => confirmSite(context, repository, source, flags),
       refuseUnknown: true,
       compareWithinMs: flags.compareWithin,
+      parallel: flags.parallel,
       repack: flags.repack,
       onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
       onResult: (result) => onEvent({ result, name: shown.nameOf(result) }),
@@ -229,6 +237,7 @@ const following = (
           failure: moved.signal,
           siteName: siteNameOf(flags),
           compareWithinMs: flags.compareWithin,
+          parallel: flags.parallel,
           snapshotEveryMs: flags.snapshotEvery,
           auditEvents: flags.auditEvents,
           connect,

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { withoutUsers } from "../../agent/configuration/accounts.ts";
 import { ConfigurationText } from "../../agent/configuration/configuration-text.ts";
 import {
+  readBackupParallel,
   readChoice,
   readConnections,
   readCopies,
@@ -67,6 +68,9 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
       });
     }
     if (isOwnRepository && hasOption(command, "exclude")) takeChoice(command, await file(), connection.usesAllAccounts);
+    if (name === "backup" && command.getOptionValue("parallel") === undefined) {
+      setConfigured(command, { parallel: readBackupParallel(await file()) });
+    }
     if (/^(?:stream|account) restore$/.test(name) && !process.env.RELIGHT_REPOSITORY) {
       // A restore from a directory only records itself there, and must not fail for that.
       await takeRepository(command, file, undefined).catch(() => {});

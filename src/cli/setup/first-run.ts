@@ -105,6 +105,7 @@ async function backUp(
     allowEmpty: true,
     streams: settings.targets.streams ?? undefined,
     exclude: settings.targets.exclude,
+    parallel: settings.backupParallel,
     onRead: (done, total) => context.showProgress().update({ label: "streams", phase: "reading", done, total }),
   });
   if (failedAccounts[0]) throw failedAccounts[0].error;
