@@ -172,7 +172,9 @@ it(
       const planFor = (user: string): Promise<string> =>
         stage.expect(0, ...words.split(" "), "--dry-run", "--user", user, "--password", "secret");
       assert.match(await planFor("silent"), /consumer "work" may stall until they are restarted.*no permission/);
-      assert.doesNotMatch(await planFor("app"), /may stall|permission/);
+      const plan = await planFor("app");
+      assert.doesNotMatch(plan, /may stall|permission/);
+      assert.match(plan, /restart the workers of consumer "work"/);
     }
   },
 );

@@ -64,7 +64,10 @@ export async function workersGoOn(setting: Setting, kinds: readonly ClientKind[]
     const isPast = client.kind.includes("ordered") && setting.way === "swap";
     await expectAll(client, [...(isPast ? [] : old), ...acknowledged(publisher)]);
   }
-  assert.doesNotMatch(said, /restart(?! servers)|interrupted|reset consumer/i);
+  // The plan cannot tell which client libraries are in use, so it warns once. The result must not ask for a restart.
+  const planWarning = "Be ready to restart the workers";
+  assert.equal(said.includes(planWarning), setting.way === "swap", said);
+  assert.doesNotMatch(said.replace(planWarning, ""), /restart(?! servers)|interrupted|reset consumer/i);
   assert.equal(said.match(/upload complete/g)?.length ?? 0, setting.way === "swap" ? 1 : 0, said);
   for (const kind of pulling) {
     const { config } = await jsRequest<ConsumerInfo>(stage.nc, `CONSUMER.INFO.ORDERS.${consumerOf(kind)}`);

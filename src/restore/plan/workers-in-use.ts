@@ -74,12 +74,18 @@ export async function workerWarnings(
       () => true,
       (error: unknown) => isRelightError(error, "API_ERROR"),
     ));
-  const expiring = consumersInUse(consumers, currentDate().getTime()).filter((one) => !canBeKept(one, config));
+  const pullConsumers = consumersInUse(consumers, currentDate().getTime());
+  const expiring = pullConsumers.filter((one) => !canBeKept(one, config));
   const limit = "Raise the stream's consumer_limits.inactive_threshold to 1 min first";
   return [
     mayUpdate
       ? `${whose} may pause for about a minute`
       : `${whose} may stall until they are restarted, because this user has no permission to update consumers`,
+    ...(mayUpdate && pullConsumers.length > 0
+      ? [
+          `some pull clients do not resume by themselves. Be ready to restart the workers of ${formatConsumerNames(pullConsumers)}`,
+        ]
+      : []),
     ...(expiring.length > 0
       ? [`the server may delete ${formatConsumerNames(expiring)} before a client reconnects. ${limit}`]
       : []),
