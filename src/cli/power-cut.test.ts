@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { cpSync, rmSync } from "node:fs";
+import { cpSync, globSync, rmSync } from "node:fs";
 import { describe, it } from "node:test";
 import { fillStream } from "../../test/support/fill.ts";
 import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
@@ -48,6 +48,15 @@ describe("a power cut whose sequences were used again before any probe", () => {
     };
     for (const { reason } of streams) assert.match(reason, /\/(?:ONE|ORDERS) lost sequences 401 to 500, /);
     await relight(16, "backup", ...repository);
+
+    const mistyped = await relight(2, "cluster", "apply", "--accept", "APP/ONE", "APP/TYPO", "--yes");
+    assert.doesNotMatch(mistyped, /Accepted/);
+    // With a copy of the ledger and no repository, both losses stay open for the recovery below.
+    const [ledger = assert.fail("no ledger")] = globSync(on.at(".local/state/relight/clusters/*.json"));
+    cpSync(ledger, on.at("copy.json"));
+    const acceptBoth = ["--ledger", on.at("copy.json"), "--accept", "APP/ONE", "APP/ORDERS", "--yes"];
+    const accepted = await relight(0, "cluster", "apply", ...acceptBoth);
+    assert.deepEqual(accepted.match(/(?<=^Accepted data loss: )\S+/gm), ["APP/ONE", "APP/ORDERS"]);
 
     const words = ["--if-exists", "merge", "--accept", "APP/ONE", "--yes", "--json"];
     const { lossReport } = JSON.parse(await relight(0, "cluster", "apply", ...repository, ...words)) as RecoveryOutcome;

@@ -79,6 +79,7 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
   const { printAccepted } = await import("../output/cluster-advice.ts");
   const { acceptStream } = await import("../../cluster/state/ledger.ts");
   const complete: CompleteCommand = (one, account) => forAccount(one, whereaboutsOfAccounts(command), account);
+  let ledgerBeforeAccept: ApplyStart["ledger"];
   let printPlan: ReturnType<typeof planPrinter> | undefined;
   await performCommand<RecoveryOutcome, ApplyStart | Extract<RecoveryEvent, { kind: "planned" }>>(command, {
     validate: () => validate(flags),
@@ -121,8 +122,13 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
     exitCode: ({ status }) => exitCodes[status],
     renderer: {
       eventText: (event) => {
-        if ("plan" in event) return printPlan?.(event.plan, event.missing);
-        printAccepted(event.ledger, flags.accept);
+        if ("plan" in event) {
+          // The recovery writes the accepted losses to the ledger just before its first plan.
+          printAccepted(ledgerBeforeAccept, flags.accept);
+          ledgerBeforeAccept = undefined;
+          return printPlan?.(event.plan, event.missing);
+        }
+        ledgerBeforeAccept = event.ledger;
         const ledger =
           event.ledger && (flags.accept ?? []).reduce((known, key) => acceptStream(known, key), event.ledger);
         printPlan = planPrinter({ ...event, ledger }, useColor(), flags.explain);
