@@ -83,7 +83,7 @@ async function printPlan(
   const notSeen = blindSpots(clusterState.later);
   if (advice !== null && !explain) {
     for (const text of refused) printNotice({ text: `skipped an unusable backup: ${text}` });
-    return printText(suggest(renderBriefPlan(advice, notSeen)));
+    return printText(suggest(renderBriefPlan(advice, notSeen, facts)));
   }
   const text = renderClusterPlan(plan, {
     advice,

@@ -9,11 +9,13 @@ import {
   replicated,
   type Situation,
   shortOfN3,
+  sketchRequest,
   unanswered,
 } from "../../../test/support/sketch-situation.ts";
+import { advise } from "../../cluster/advice/advise.ts";
 import { isKnown } from "../../cluster/state/known.ts";
 
-import { renderClusterPlan } from "./cluster-plan.ts";
+import { renderBriefPlan, renderClusterPlan } from "./cluster-plan.ts";
 
 const rendered = (situation: Situation): string =>
   renderClusterPlan(planOf(situation), { notSeen: [], ledger: null, color: false });
@@ -69,5 +71,22 @@ describe("a plan as text", () => {
     assert.match(uncovered, /Blocked: +and 24 more \(see --json\)/);
     assert.ok(uncovered.split("\n").length < 60, uncovered);
     assert.match(uncovered, /^ +--backups <dir> +\w/m);
+  });
+});
+
+describe("the short plan", () => {
+  function briefPlan(situation: Partial<Situation>): string {
+    const request = sketchRequest({ servers: ["n1", "n2", "!n3", "n4"], streams: [shortOfN3()], ...situation });
+    return renderBriefPlan(advise(request) ?? assert.fail("no advice"), [], request);
+  }
+
+  it("warns that apply may remove an unreachable server, during and after the grace period", () => {
+    for (const silentMs of [200_000, 700_000]) {
+      assert.match(briefPlan({ offline: ["n3"], silentMs }), /may remove n3 from the cluster after 10 minutes/);
+    }
+  });
+
+  it("does not warn about a removal that the operator requested", () => {
+    assert.doesNotMatch(briefPlan(n3Gone), /may remove/);
   });
 });

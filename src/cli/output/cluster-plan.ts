@@ -1,5 +1,7 @@
 import type { Advice } from "../../cluster/advice/advice.ts";
+import { removalWarning } from "../../cluster/advice/removal-warning.ts";
 import type { ClusterPlan, Outlook, PlanStep, StepState } from "../../cluster/plan/cluster-plan.ts";
+import type { PlanRequest } from "../../cluster/plan/plan-request.ts";
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 import { Flag } from "../../hints/flag.ts";
 import { countText, readableTimes, shortNameList } from "../../text/text.ts";
@@ -70,13 +72,15 @@ export function renderClusterPlan(
 }
 
 /** A plan without its steps: what is wrong, and what to do. */
-export function renderBriefPlan(advice: Advice, notSeen: readonly BlindSpot[]): string {
+export function renderBriefPlan(advice: Advice, notSeen: readonly BlindSpot[], request: PlanRequest): string {
+  const removal = removalWarning(request);
   const lines = [
     `${advice.cause}.`,
     "",
     ...notSeenLines(notSeen),
     ...adviceLines(advice),
     "",
+    ...(removal === null ? [] : [`Warning: ${removal}`]),
     `No changes were made. Pass ${Flag.explain} to see each step in detail.`,
   ];
   return `${lines.join("\n")}\n`;
