@@ -318,6 +318,8 @@ describe("relight archive", () => {
       assert.match(JSON.stringify(summary.notes), /salvage: any messages after the last readable message were lost/);
       assert.ok((summary.salvage as { damages: unknown[] }).damages.length > 0);
     }
+    const { stdout } = await run("convert", at("cut"), at("unwritten"), "--salvage", "--dry-run");
+    assert.match(stdout, /^Would keep \d+ of \d+ readable messages.*\n {2}.* lost/);
     rmSync(at("cut"), { recursive: true });
     rmSync(at("rest"), { recursive: true });
   });

@@ -83,6 +83,11 @@ for (const version of versions) {
       return { ...(lines[0] as VerdictLine), code: run.code };
     }
 
+    it("a conversion reports the lost messages next to the kept messages", async () => {
+      const { stdout } = await relight("archive", "convert", rotten, story.path("counted"), "--salvage");
+      assert.match(stdout, /^Kept 766 of 766 readable messages.*\n {2}(?:up to )?2 lost to damage\n/);
+    });
+
     it("relight refuses the backup, and names the place", async () => {
       await using session = await openTestSession(story.server.url);
       await assert.rejects(

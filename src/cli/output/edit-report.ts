@@ -46,7 +46,7 @@ export interface EditedBackup {
 export const editRenderer = (
   command: "archive edit" | "archive convert",
 ): Required<Pick<Renderer<EditedBackup>, "text" | "json">> => ({
-  text: ({ result, source }) => printText(renderEdit(result, source)),
+  text: (edited) => printText(renderEdit(edited)),
   json: ({ result, source, salvage }, exitCode) =>
     printSummary(command, exitCode, {
       ok: true,
@@ -55,14 +55,25 @@ export const editRenderer = (
     }),
 });
 
-function renderEdit({ report, plan, directory, keyFile, notes }: EditResult, source: string): string {
+/** An edit counts only what the salvage could read, so its total excludes the lost messages. */
+function salvageLossText({ lost, lostIsExact, openEnd }: SalvageReport): string | undefined {
+  if (openEnd) return "an unknown number lost to damage";
+  if (lost.count === 0) return undefined;
+  return `${lostIsExact ? "" : "up to "}${groupDigits(lost.count)} lost to damage`;
+}
+
+function renderEdit({ result, source, salvage }: EditedBackup): string {
+  const { report, plan, directory, keyFile, notes } = result;
+  const loss = salvage && salvageLossText(salvage);
+  const total = countText(report.sourceMessages, loss ? "readable message" : "message");
   const { messages, lastSequence, lastMessage, consumers } = report;
   const range = ` (${sequenceRangeText(report.firstSequence, lastMessage)}, ${formatBytes(report.bytes)})`;
   const lines = [
     `${directory === undefined ? "Would keep" : "Kept"} ${groupDigits(messages)} of ` +
-      `${countText(report.sourceMessages, "message")}${source === "" ? "" : ` from stream "${source}"`}${messages > 0 ? range : ""}` +
+      `${total}${source === "" ? "" : ` from stream "${source}"`}${messages > 0 ? range : ""}` +
       (lastSequence > lastMessage ? `. The stream's last sequence is ${lastSequence}` : ""),
   ];
+  if (loss) lines.push(`  ${loss}`);
   for (const [reason, count] of Object.entries(report.dropped)) {
     lines.push(`  ${groupDigits(count)} dropped ${reasons[reason as DropReason]}`);
   }
