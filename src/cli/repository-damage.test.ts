@@ -64,6 +64,17 @@ describe("commands on a damaged repository", () => {
       { stream: "BAD", first, last, messages, text: `packs/${pack} is damaged at byte ${offset}` },
     ]);
     assert.equal((await api.streamInfo("BAD")).state.messages, 512 - messages);
+
+    const status = async (): Promise<string> =>
+      (await runRelight(story.server.directory, ["status", "-r", story.store.address])).stdout;
+    const afterSalvage = await status();
+    await story.backUp(await story.open());
+    for (const output of [afterSalvage, await status()]) {
+      assert.doesNotMatch(output, /relight undo/);
+      assert.match(output, /intact copy of the repository.*relight release \S*BAD/s);
+    }
+    await relight(0, "release", "BAD", "-r", story.store.address);
+    assert.doesNotMatch(await status(), /relight release/);
   });
 
   it("RP-37: the advice of verify ends the alarm and keeps every snapshot, and new damage alarms again", async () => {

@@ -12,6 +12,7 @@ import { type Alarm, type AlarmCode, type RaisedAlarm, streamAlarmText } from ".
 import type { RepositoryFacts } from "./facts.ts";
 import { type FoundLoss, type Incident, incidentsOf } from "./incidents.ts";
 import type { RepositoryOverview } from "./overview.ts";
+import { findSalvagedStreams } from "./salvaged-streams.ts";
 
 /** The losses of the streams that the agent backs up. Pure. */
 export function coveredLosses(facts: RepositoryFacts, { streams }: RepositoryOverview): readonly UnreleasedLoss[] {
@@ -28,8 +29,9 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
   const chosen = new Set(
     open.flatMap(({ tails = [] }) => tails.flatMap((one) => (one.chosenAt ? tailAlarm(one).id : []))),
   );
+  const salvaged = findSalvagedStreams(open, lossRecordsOf(facts), facts.restores);
   const incidents = incidentsOf(
-    losses.filter(({ alarm }) => !chosen.has(alarm.id)),
+    losses.filter((loss) => !chosen.has(loss.alarm.id) && !salvaged.has(keyOf(loss))),
     isWholeSite,
   );
   const withMqtt = new Set(
@@ -37,6 +39,7 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
   );
   return losses.map((loss) => {
     const { incident: _earlier, ...alarm } = loss.alarm;
+    if (salvaged.has(keyOf(loss))) return { ...alarm, hint: salvageHint(keyOf(loss)) };
     const incident = incidents.get(loss);
     const remark = withMqtt.has(incident?.id ?? loss) ? ` ${mqttRemark}` : "";
     if (!incident) return { ...alarm, hint: (loss.code === "tail" ? alarm.hint : hintOf(keyOf(loss))) + remark };
@@ -124,6 +127,10 @@ const orRelease = (command: string): string => `If the change was intentional, c
 
 const hintOf = (key: string): string =>
   `Restore the lost messages with \`${shellCommand`relight undo ${key}`}\`. ${orRelease(shellCommand`relight release ${key}`)}`;
+
+const salvageHint = (key: string): string =>
+  "The backup is damaged, and its readable messages were already salvaged. Restore the rest from an intact copy of the repository. " +
+  `If there is none, accept the data loss with \`${shellCommand`relight release ${key}`}\`.`;
 
 const orGiveUp = (command: string): string =>
   `If you do not need the older messages, clear the alarm with \`${command}\`.`;

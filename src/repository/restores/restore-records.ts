@@ -38,6 +38,8 @@ export interface ComparedBackup {
   readonly missing: number | null;
   /** The backup was partially restored. */
   readonly isPart?: true | undefined;
+  /** Everything readable was restored, so the missing data is damaged in this repository. */
+  readonly isSalvaged?: true | undefined;
   /** The filter of a partial restore. A queue has no trace of those messages once they are consumed. */
   readonly part?: RestoredPart | undefined;
   /** The loss had happened by this time; RFC 3339. After a restore of a part, the stream no longer shows that. */

@@ -108,6 +108,19 @@ describe("the check after a restore that leaves 15 of 25 messages on the server"
     }
   });
 
+  it("records a salvage only if no readable message of that backup was omitted", async () => {
+    const damaged = (source: BackupSource) => Object.defineProperty(source, "hasLostMessages", { value: true });
+    const results = [
+      await review(scene, damaged(scene.source(last))),
+      await review(scene, damaged(scene.source(last)), { choices: filter }),
+      await review(scene, damaged(scene.source(early))),
+    ];
+    assert.deepEqual(
+      results.map(({ compared }) => compared[0]?.isSalvaged),
+      [true, undefined, undefined],
+    );
+  });
+
   it("accepts the loss of what follows a chosen time or sequence", async () => {
     const untilSequence = { choices: { cut: { select: { lastSequence: 15, subjects: undefined } } } };
     for (const result of [await review(scene, chosenEarly), await review(scene, scene.source(last), untilSequence)]) {

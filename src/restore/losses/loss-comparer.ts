@@ -97,10 +97,12 @@ export class LossComparer {
     const restoredSelection =
       tailFirstSequence > 0 ? { ...this.#filter, firstSequence: tailFirstSequence } : this.#filter;
     const tail = this.#omittedHistory?.tail;
+    const isOnlyDamageMissing = isRead && this.#hasSkippedDamage() && !this.#hasOmittedReadableData();
     return {
       backups: backupTimes,
       missing: missing.count,
       ...(isRead && { isPart: true, part: restoredSelection && toRestoredPart(restoredSelection) }),
+      ...(isOnlyDamageMissing && { isSalvaged: true }),
       ...(isOfTail && tail && { isPart: true, tail }),
     };
   }
@@ -167,13 +169,20 @@ export class LossComparer {
 
   /** Whether the restore has left out anything other than the messages after a chosen end. */
   #isPartialRestore(): boolean {
+    return this.#hasSkippedDamage() || this.#hasOmittedReadableData();
+  }
+
+  #hasSkippedDamage(): boolean {
+    return this.#ended.sources.some((source) => source instanceof RepositorySource && source.hasLostMessages);
+  }
+
+  #hasOmittedReadableData(): boolean {
     const { hasFailures = false, sources } = this.#ended;
     const { before: _endTime, lastSequence: _endSequence, ...filters } = this.#filter ?? {};
     const isFiltered = Object.values(filters).some((filter) => filter !== undefined);
     const selectsKeys = Boolean(this.#job.choices.bucket?.keys?.length);
     const isTail = startOf(sources) > 0;
-    const isSalvaged = sources.some((source) => source instanceof RepositorySource && source.hasLostMessages);
-    return isFiltered || selectsKeys || isTail || isSalvaged || hasFailures;
+    return isFiltered || selectsKeys || isTail || hasFailures;
   }
 }
 
