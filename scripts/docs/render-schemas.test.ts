@@ -16,7 +16,7 @@ describe("schemas/", () => {
     assert.deepEqual(stale, [], "npm run docs writes them");
   });
 
-  const released = ["schemas.json.gz", "1.1.0/schemas.json.gz"].map((name): SchemaFiles => {
+  const released = ["schemas.json.gz", "1.1.0/schemas.json.gz", "1.2.0/schemas.json.gz"].map((name): SchemaFiles => {
     const sample = readFileSync(new URL(`../../testdata/released/${name}`, import.meta.url));
     return JSON.parse(gunzipSync(sample).toString());
   });

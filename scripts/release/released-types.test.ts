@@ -13,6 +13,7 @@ const greetings = {
   bd56c26f: '{ version: "2.15.1", max_payload: 1024, server_name: "n1" }',
   "0e67dc98": '{ version: "2.15.1", max_payload: 1024, server_name: "n1" }',
   "692f4e61": '{ version: "2.15.1", max_payload: 1024, server_name: "n1" }',
+  d20d8b36: '{ version: "2.15.1", max_payload: 1024, server_name: "n1" }',
 };
 
 const programFor = (greeting: string): string => `

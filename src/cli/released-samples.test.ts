@@ -105,3 +105,4 @@ function itReadsSamples(directory: string, { knowsSites }: { readonly knowsSites
 
 describe("what builds before 1.0.0 wrote", () => itReadsSamples("", { knowsSites: false }));
 describe("what release 1.1.0 wrote", () => itReadsSamples("1.1.0/", { knowsSites: true }));
+describe("what release 1.2.0 wrote", () => itReadsSamples("1.2.0/", { knowsSites: true }));
