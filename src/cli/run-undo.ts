@@ -1,4 +1,5 @@
 import { accountsOfRun } from "../backup/repository/accounts-of-run.ts";
+import type { NamedSession } from "../backup/repository/named-accounts.ts";
 import type { SiteSource } from "../backup/repository/site-accounts.ts";
 import { ExitCode, RelightError } from "../errors.ts";
 import { Flag } from "../hints/flag.ts";
@@ -55,7 +56,7 @@ export async function listAccidents(
 ): Promise<ListedAccidents> {
   const [ofRun] = await accountsOfRun(repository, source, { signal });
   const known = "survey" in source ? await latestEntries(repository) : new Map();
-  const { done, failedAccounts } = await ofRun.visit(known, {}, async ({ session, account }) => {
+  const checkAccount = async ({ session, account }: NamedSession) => {
     const {
       streams: found,
       consumers,
@@ -72,20 +73,21 @@ export async function listAccidents(
     }));
     const uncheckedNames = unchecked.map((stream) => nameToType(session, { account, stream }));
     return { account, streams, consumers: named, unchecked: uncheckedNames, unverifiedQueues, present: [] };
-  });
+  };
+  const { done, failedAccounts } = await ofRun.visit(known, {}, checkAccount, { includeVanished: true });
   const exitCode = failedAccounts.length > 0 ? ExitCode.incomplete : ExitCode.ok;
   const streams = done.flatMap((one) => one.streams);
   const consumers = done.flatMap((one) => one.consumers);
   const unchecked = done.flatMap((one) => one.unchecked);
   const unverifiedQueues = done.reduce((sum, account) => sum + account.unverifiedQueues, 0);
-  const lostElsewhere = "survey" in source ? [] : await findLostElsewhere(repository, done[0]?.account);
+  const lostElsewhere = await findLostElsewhere(repository, new Set(done.map(({ account }) => account)));
   return { kind: "listed", streams, consumers, failedAccounts, unchecked, unverifiedQueues, lostElsewhere, exitCode };
 }
 
-/** A connection reaches one account, but the repository may have open losses in others. As "ACCOUNT/STREAM". */
-async function findLostElsewhere(repository: Repository, connected: string | undefined): Promise<readonly string[]> {
-  const others = [...(await latestEntries(repository)).values()].filter(({ account }) => account !== connected);
-  if (connected === undefined || !others.some(hasOpenLoss)) return [];
+/** The open losses that the repository records in accounts that were not checked, as "ACCOUNT/STREAM". */
+async function findLostElsewhere(repository: Repository, checked: ReadonlySet<string>): Promise<readonly string[]> {
+  const others = [...(await latestEntries(repository)).values()].filter(({ account }) => !checked.has(account));
+  if (!others.some(hasOpenLoss)) return [];
   return unreleasedLosses(others, await readRestores(repository, { after: others })).map(keyOf);
 }
 

@@ -36,12 +36,21 @@ export interface AccountsOfRun {
     known: ReadonlyMap<string, StreamEntry>,
     selection: BackupSelection,
     work: (account: NamedSession) => Promise<Result>,
+    options?: VisitOptions,
   ): Promise<Visited<Result>>;
   /** Does more work in accounts that {@link visit} has reached. Returns those that failed. Throws CANCELLED. */
   revisit(
     accounts: readonly string[],
     work: (account: NamedSession) => Promise<void>,
   ): Promise<readonly FailedAccount[]>;
+}
+
+export interface VisitOptions {
+  /**
+   * Also visit accounts whose streams have all vanished, and report them as failed if they cannot be opened. A backup
+   * has nothing to read there, but a search for losses must not skip them.
+   */
+  readonly includeVanished?: boolean;
 }
 
 export type AccountWork = Pick<AccountStreams, "present" | "unlisted">;

@@ -13,7 +13,14 @@ import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { type BackupSelection, isSelected } from "./account-streams.ts";
-import type { AccountsOfRun, AccountWork, FailedAccount, NamedSession, Visited } from "./named-accounts.ts";
+import type {
+  AccountsOfRun,
+  AccountWork,
+  FailedAccount,
+  NamedSession,
+  Visited,
+  VisitOptions,
+} from "./named-accounts.ts";
 
 /** What a backup needs of a `SiteAccess`. */
 export type SiteSource = Pick<SiteAccess, "system" | "survey" | "open">;
@@ -89,11 +96,11 @@ export class SiteAccounts implements AccountsOfRun {
     lastEntries: ReadonlyMap<string, StreamEntry>,
     selection: BackupSelection,
     work: (account: NamedSession) => Promise<Result>,
-    { concurrency = accountConcurrency } = {},
+    { concurrency = accountConcurrency, includeVanished = false }: VisitOptions & { concurrency?: number } = {},
   ): Promise<Visited<Result>> {
     const listedAccounts = new Set<string>();
     const backupsByAccount = Map.groupBy(lastEntries.values(), ({ account }) => account);
-    const selectedStreams = this.#accountsToOpen(backupsByAccount, selection);
+    const selectedStreams = this.#accountsToOpen(backupsByAccount, selection, includeVanished);
     const accounts = [...selectedStreams.keys()];
     const { done, failed: accountErrors } = await inEachAccount(
       { signal: this.#signal },
@@ -109,7 +116,7 @@ export class SiteAccounts implements AccountsOfRun {
     const failedAccounts = [...this.#surveyGaps(), ...this.#findMisnamedAccounts(selection)];
     const vanished: StreamEntry[] = [];
     for (const { account, error } of accountErrors) {
-      if (this.#hasLostAllStreams(account, error)) {
+      if (!includeVanished && this.#hasLostAllStreams(account, error)) {
         vanished.push(...(backupsByAccount.get(account) ?? []).filter((stream) => isInShard(stream, selection.shard)));
       } else {
         failedAccounts.push({
@@ -188,6 +195,7 @@ export class SiteAccounts implements AccountsOfRun {
   #accountsToOpen(
     backupsByAccount: ReadonlyMap<string, readonly StreamEntry[]>,
     selection: BackupSelection,
+    includeVanished: boolean,
   ): Map<string, string[]> {
     const recordedIds = new Set(this.#recordedSite.accounts.map(({ id }) => id));
     const activeIdentities = this.#recordedSite.accounts.flatMap(({ id, domains, vanishedAt }) =>
@@ -197,7 +205,7 @@ export class SiteAccounts implements AccountsOfRun {
     for (const account of new Set([...activeIdentities, ...backupsByAccount.keys()])) {
       if (!recordedIds.has(splitIdentity(account).account)) continue;
       const backedUp = (backupsByAccount.get(account) ?? [])
-        .filter((stream) => !stream.vanishedAt)
+        .filter((stream) => includeVanished || !stream.vanishedAt)
         .map(({ stream }) => stream);
       const streams = [...new Set([...this.streamsOf(account), ...backedUp])].filter((stream) =>
         isSelected({ account, stream }, selection),

@@ -39,7 +39,7 @@ export interface ListedAccidents {
   readonly failedAccounts: readonly FailedAccount[];
   /** The streams that do not respond. */
   readonly unchecked: readonly string[];
-  /** The streams with open losses in accounts that the connection does not reach. */
+  /** The streams with open losses in accounts that were not checked. */
   readonly lostElsewhere: readonly string[];
   /** How many queues lack messages that may have been finished or purged. */
   readonly unverifiedQueues: number;
