@@ -18,6 +18,16 @@ export interface VersionRules {
   readonly memorySnapshots: boolean;
   /** Reads `index.db` and tombstones (2.10). Older servers restore the deleted messages of a newer archive. */
   readonly readsDeletes: boolean;
+  /**
+   * A v1 archive may contain compressed message blocks (2.11.11; not 2.11.0). An encrypted store decompresses them.
+   * Older servers cannot load them into an encrypted store, and no API tells whether a store is encrypted.
+   */
+  readonly acceptsCompressedBlocks: boolean;
+  /**
+   * After a restore without `index.db`, an encrypted store miscounts deleted messages, and reloads a whole block for
+   * each read (measured on 2.10.26; same code in 2.11.11 and 2.12.0; not 2.12.8).
+   */
+  readonly needsIndexIfEncrypted: boolean;
   /** `first_seq` in a restored configuration empties the stream (2.10 only). */
   readonly firstSequenceEmptiesStream: boolean;
   /** Refuses subjects that do not contain the source of `republish` (2.9). */
@@ -99,6 +109,8 @@ export function versionRules(version: ServerVersion): VersionRules {
     endStatus: isAtLeast(version, 2, 10, 12),
     memorySnapshots: v2,
     readsDeletes: isAtLeast(version, 2, 10),
+    acceptsCompressedBlocks: isAtLeast(version, 2, 11, 11),
+    needsIndexIfEncrypted: !isAtLeast(version, 2, 12, 8),
     checksRepublishSource: !isAtLeast(version, 2, 10),
     firstSequenceEmptiesStream: is210,
     firstSequence: isAtLeast(version, 2, 10),

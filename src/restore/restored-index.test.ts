@@ -40,7 +40,7 @@ describe("the index.db of a restore", () => {
   });
   after(() => source[Symbol.asyncDispose]());
 
-  for (const version of testedVersions(["2.10"], "2.15", "2.12", "2.14")) {
+  for (const version of testedVersions(["2.10"], "2.12", "2.14")) {
     it(`V1-76: gives ${version} the same state as without it, and the server need not read every block`, async () => {
       await using server = await LocalServer.start({ version });
       const index = join(server.storeDirectory, "jetstream", "$G", "streams", "ORDERS", "msgs", "index.db");

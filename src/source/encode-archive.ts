@@ -13,6 +13,8 @@ import { drain, type ReadEditedOptions, readEdited } from "./read-edited.ts";
 
 export interface EncodeOptions extends Context, EditTarget, Pick<ReadEditedOptions, "cut" | "onRead"> {
   readonly compress: boolean;
+  /** v1 only: compress the message blocks as a server does on disk. */
+  readonly compressBlocks?: boolean | undefined;
   readonly consumerEdit?: Pick<ArchiveEdit, "leaveOutConsumers" | "changeConsumers"> | undefined;
   /** The result of an earlier read. A v2 archive begins with the message counts, so without this the source is read twice. */
   readonly known?: EditedStream | undefined;

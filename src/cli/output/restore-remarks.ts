@@ -40,6 +40,7 @@ const summaries: Readonly<Record<RemarkCode, string>> = {
   "ordered-consumers": "restart ordered consumers and watchers after the restore, or they will skip new messages",
   redeliveries: "consumers may receive duplicate messages",
   "replaced-messages": `replacing a stream deletes existing messages that are not in the restored backup. Use ${Flag.ifExists} merge to keep them`,
+  uncompressed: "compressed streams may be stored uncompressed. Make sure each server has the disk space listed",
   "work-queue": "work queues will also deliver jobs that were completed after the backup",
 };
 

@@ -46,7 +46,7 @@ function spaceOf(stream: PlannedStream, version: ServerVersion): StreamSpace {
   return { kept: 0, temporary: drillRoute(stream.record, version) === "through-mirror" ? files + archive : 0 };
 }
 
-/** Relight writes uncompressed blocks, so compression of the data or of the stream saves nothing. */
+/** An upper bound: the compression ratio is unknown, and older servers store a restored stream uncompressed. */
 function fileStoreBytes(stream: PlannedStream, version: ServerVersion): number {
   const { state, consumers } = stream.record;
   const { messages, bytes } = restoredSize(stream);

@@ -1,3 +1,4 @@
+import { BlockCompressor } from "../filestore/block-compressor.ts";
 import { emptyBlockIndex } from "../filestore/block-index.ts";
 import { encodeConsumerState } from "../filestore/consumer-state.ts";
 import { blockKey, checksumText, consumerKey, streamHashKey } from "../filestore/highway-keys.ts";
@@ -18,6 +19,8 @@ export interface V1WriterOptions {
   readonly created: string;
   /** False stores S2 blocks uncompressed, for links that are faster than compression. Default true. */
   readonly compress?: boolean | undefined;
+  /** Compress the message blocks as a server does on disk. Only servers can read such an archive. Default false. */
+  readonly compressBlocks?: boolean | undefined;
   /** Store the last sequence of an empty stream as nats-server 2.9 does, which cannot read it from a record. */
   readonly emptyAsIn29?: boolean | undefined;
   /**
@@ -37,6 +40,9 @@ export interface V1WriterOptions {
 /** Size at which a block ends, as in nats-server. */
 const blockBytes = 8 * 1024 * 1024;
 
+/** The last block stays uncompressed, so it must not be larger than in a bucket or a work queue, which use this size. */
+const compressedBlockBytes = 4 * 1024 * 1024;
+
 /** Gaps up to this size are filled inside a block. A larger gap starts a new block, where it costs nothing. */
 export const maxFill = 1024;
 
@@ -52,6 +58,7 @@ export class V1Writer {
   readonly #kernels: Kernels;
   readonly #options: V1WriterOptions;
   readonly #s2: S2Encoder;
+  readonly #compressor: BlockCompressor | undefined;
   /** The memory in which one block after another is built. */
   #start: number;
   #end: number;
@@ -73,8 +80,10 @@ export class V1Writer {
     this.#kernels = kernels;
     this.#options = options;
     this.#s2 = new S2Encoder(kernels, { compress: options.compress ?? true });
-    this.#start = kernels.allocate(blockBytes);
-    this.#end = this.#start + blockBytes;
+    if (options.compressBlocks) this.#compressor = new BlockCompressor(kernels);
+    const capacity = options.compressBlocks ? compressedBlockBytes : blockBytes;
+    this.#start = kernels.allocate(capacity);
+    this.#end = this.#start + capacity;
     this.#at = this.#start;
     const { config, created } = options;
     if (options.index && isIndexable(config)) this.#index = new StoreIndex(kernels);
@@ -104,7 +113,7 @@ export class V1Writer {
         this.#lastTime = rows.timestamp[row - 1] as bigint;
       }
       if (built.stop === "end") continue;
-      if (this.#at > this.#start) this.#endBlock();
+      if (this.#at > this.#start) this.#endBlock(this.#compressor);
       else
         this.#makeRoomFor((rows.nameLength[row] ?? 0) + (rows.headerLength[row] ?? 0) + (rows.payloadLength[row] ?? 0));
     }
@@ -141,13 +150,15 @@ export class V1Writer {
     this.#s2.flushTo(this.#options.write);
   }
 
-  #endBlock(): void {
-    const start = this.#start;
-    const size = this.#at - start;
-    this.#index?.blockEnd(this.#number, size);
+  /** Pass no compressor for the last block with messages, because the server may append to it. */
+  #endBlock(compressor?: BlockCompressor): void {
+    this.#index?.blockEnd(this.#number, this.#at - this.#start);
+    const records = this.#kernels.bytes.subarray(this.#start, this.#at);
+    const pieces = compressor?.compress(records) ?? [records];
+    const size = pieces.reduce((sum, piece) => sum + piece.length, 0);
     this.#lastChecksum = this.#kernels.view.getBigUint64(this.#at - 8, true);
     this.#push(tarFileHeader({ name: `msgs/${this.#number}.blk`, size }));
-    this.#push(this.#kernels.bytes.subarray(start, this.#at));
+    for (const piece of pieces) this.#push(piece);
     this.#push(new Uint8Array(tarPadding(size)));
     this.#at = this.#start;
     this.#last = 0;

@@ -4,8 +4,9 @@ import { holderOf } from "../../jetstream/name-holder.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { consumersAhead } from "./consumers-ahead.ts";
-import type { Refusal, RestorePlan, RestoreTarget } from "./restore-plan.ts";
+import type { Refusal, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { maxBytesMeanwhile } from "./share-quota.ts";
+import { isCompressed, uncompressedBytes } from "./store-compression.ts";
 
 /**
  * A server that rebuilds its duplicate window from a v1 archive steps through every missing sequence: too slow beyond
@@ -17,6 +18,15 @@ const largestGapForV1 = 1_000_000;
  * How many missing sequences after the last message the writer records one by one: see formats/archive/v1-writer.ts.
  */
 const writtenOut = 1024;
+
+/** A v2 restore resets the creation time and is not atomic. For a smaller stream, the saved space is not worth that. */
+const minBytesForV2 = 16 * 1024 * 1024;
+
+/**
+ * A swap blocks publishers, and with `sync_interval: always` a server syncs each message of a v2 archive to disk. At
+ * about 1 ms each, more messages than this would turn seconds of downtime into minutes or hours.
+ */
+const maxMessagesForV2Swap = 50_000;
 
 /** The files with the configuration, which every v1 archive has beside its messages. */
 const leastMetaBytes = 512;
@@ -34,14 +44,14 @@ export function duplicatesUntil(facts: ArchiveFacts, config: StreamConfig, now: 
   return now > 0 && until > now ? until : undefined;
 }
 
-/** Chooses the fastest route that restores everything correctly. `now`: ms since 1970. Pure. */
+/** Chooses the fastest route that restores everything correctly. `isSwap`: a replacement or a merge. Pure. */
 export function chooseRoute(
-  facts: ArchiveFacts,
+  source: RestoreSource,
   config: StreamConfig,
   target: RestoreTarget,
-  now = 0,
-  isStreamed = false,
+  isSwap: boolean,
 ): RestorePlan["route"] {
+  const { facts, now = 0, isStreamed = false } = source;
   const rules = versionRules(target.version);
   // Only a v1 archive can store the positions in the sources: see formats/archive/source-progress.ts.
   const saysProgress = rules.remembersOrigins && (config.sources?.length ?? 0) > 0;
@@ -56,6 +66,8 @@ export function chooseRoute(
     // 2.9 does not read the last sequence of an empty stream from a record either.
     if (!rules.readsDeletes && facts.messages === 0 && facts.streamLastSequence > 0) return "as-v1";
     if (saysProgress) return "as-v1";
+    // A server's snapshot has uncompressed blocks and a plaintext index. A converted archive may have no index.
+    if (isCompressed(config) && !rules.needsIndexIfEncrypted) return "as-v1";
     if (consumersAhead(facts).length > 0) return "as-v1";
     if (facts.trailingZeros && rules.failsOnTrailingBytes) return "as-v1";
     // 2.9 only reads its own index. Newer servers use an archived index only if it is not newer than they are and their
@@ -65,17 +77,32 @@ export function chooseRoute(
   if (!rules.accepts.includes("v2")) return "as-v1";
   // A server reserves nothing for a v2 archive beyond max_bytes.
   if (target.tight?.has(config.name) && !saysProgress) return "as-is";
+  // Up to 2.15.1, a server rebuilds its duplicate window only from a v1 archive.
+  const losesDuplicateWindow = !rules.restoresDuplicateWindow && duplicatesUntil(facts, config, now) !== undefined;
+  const needsV1 = saysProgress || losesDuplicateWindow;
+  // An encrypted store decompresses the blocks of a v1 archive, but compresses the messages of a v2 archive.
+  const blocksTooLong = isSwap && facts.messages > maxMessagesForV2Swap;
+  const savesSpace = isCompressed(config) && uncompressedBytes(facts) > minBytesForV2;
+  const prefersV2 = savesSpace && !blocksTooLong && !source.isSentAsV1;
+  if (prefersV2 && !needsV1 && acceptsAllAsV2(source, config)) return "as-is";
   // Clusters do not keep the creation time, and replicate in the v2 format anyway.
-  // But up to 2.15.1, a server rebuilds its duplicate window only from a v1 archive.
   const v1 =
     !target.clustered ||
     // Only v1 can be sent while it is verified: a v2 archive that breaks off leaves half a stream. But a server needs
     // room for it in addition to max_bytes.
     (isStreamed && (config.max_bytes ?? -1) <= 0) ||
-    saysProgress ||
-    (!rules.restoresDuplicateWindow && duplicatesUntil(facts, config, now) !== undefined);
+    needsV1;
   const fits = config.storage !== "memory" && v1;
   return fits && facts.largestGap <= largestGapForV1 ? "as-v1" : "as-is";
+}
+
+/**
+ * In a v2 archive, a server rejects messages above `max_payload` or `max_msg_size`, and applies `Nats-TTL` even if TTLs
+ * are disabled. It checks none of this in a v1 archive.
+ */
+function acceptsAllAsV2({ facts, unpublishable }: RestoreSource, config: StreamConfig): boolean {
+  const hasInactiveTtls = facts.ttlMessages > 0 && config.allow_msg_ttl !== true;
+  return !unpublishable && !hasInactiveTtls && Number(config.max_msg_size ?? -1) <= 0;
 }
 
 /** The bytes that a server reserves for the archive during the restore, in addition to `max_bytes`. Pure. */

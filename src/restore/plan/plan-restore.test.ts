@@ -358,3 +358,50 @@ describe("a live stream", () => {
     assert.deepEqual(refusalsWithLeftover("ORDERS", "skip"), ["half-made"]);
   });
 });
+
+describe("the route of a compressed stream", () => {
+  type Change = Parameters<typeof plan>[0];
+  const compressed = (change: Change): RestorePlan =>
+    plan({
+      version: "2.15.3",
+      ...change,
+      config: { compression: "s2", ...change.config },
+      facts: { format: "v2", bytes: 30 * 2 ** 20, messages: 50_001, ...change.facts },
+    });
+
+  it("V1-83: is v2, which an encrypted store compresses too", () => {
+    for (const change of [{}, { options: { ifExists: "merge" }, facts: { messages: 50_000 } }] as const) {
+      const { route, warnings } = compressed(change);
+      assert.deepEqual([route, warnings], ["as-is", []]);
+    }
+  });
+
+  const exceptions: Record<string, Change> = {
+    "a v1 backup": { facts: { format: "v1" } },
+    sources: { config: { sources: [{ name: "ORIGIN" }] } },
+    max_msg_size: { config: { max_msg_size: 100 } },
+    "TTL headers that the stream ignores": { facts: { ttlMessages: 1 } },
+    "an open duplicate window on 2.15.1": { version: "2.15.1", source: { now: Date.parse("2026-01-02T00:01:00Z") } },
+    "a merge of many messages": { options: { ifExists: "merge" } },
+    "a v1 transfer in progress": { source: { isSentAsV1: true } },
+  };
+  for (const [name, change] of Object.entries(exceptions)) {
+    it(`V1-83: is v1 for ${name}, and the plan states the disk space`, () => {
+      const { route, warnings } = compressed(change);
+      assert.equal(route, "as-v1");
+      assert.match(warnings.join("\n"), /encryption at rest .* uncompressed, which requires 30(\.0)? MiB/);
+    });
+  }
+
+  it("V1-83: is v1 up to 16 MiB, which keeps the creation time", () => {
+    assert.equal(compressed({ facts: { bytes: 16 * 2 ** 20 } }).route, "as-v1");
+  });
+
+  it("is v1 without a warning if the stream has a single block, or the server has no compression", () => {
+    for (const change of [{ facts: { bytes: 2 ** 20 } }, { version: "2.9.25" }]) {
+      const { route, warnings } = compressed(change);
+      assert.equal(route, "as-v1");
+      assert.doesNotMatch(warnings.join("\n"), /requires/);
+    }
+  });
+});

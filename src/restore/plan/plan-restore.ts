@@ -46,9 +46,13 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
   const config = withRoomForConsumers(wanted, facts.consumers, target, changes);
   const stream = config.name;
   const existing = targetStreams(target).byName.get(stream);
+  const exists = existing !== undefined || target.missing.includes(stream);
+  // For side-by-side, the plan already has a free name. A name requested with --as may be taken.
+  const ifExists = options.ifExists === "side-by-side" ? "fail" : options.ifExists;
+  const outcome = exists || ifExists === "merge" ? ifExists : "create";
 
   const oneByOne = messageRoute(facts, config, target);
-  const quickest = chooseRoute(facts, config, target, now, source.isStreamed);
+  const quickest = chooseRoute(source, config, target, outcome === "replace" || outcome === "merge");
   const consumers = planConsumers(facts, config, target, oneByOne === undefined && quickest === "as-v1");
   const restored = facts.consumers.filter(
     ({ name, config: own }) => !isOwnConsumer(own) && !consumers.leaveOut.some((left) => left.name === name),
@@ -70,10 +74,6 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
   const changesConsumers = config.storage !== "memory" && consumers.leaveOut.length + change.length + added.length > 0;
   const route = oneByOne ?? (changesConsumers ? "as-v1" : quickest);
 
-  const exists = existing !== undefined || target.missing.includes(stream);
-  // For side-by-side, the plan already has a free name. A name requested with --as may be taken.
-  const ifExists = options.ifExists === "side-by-side" ? "fail" : options.ifExists;
-  const outcome = exists || ifExists === "merge" ? ifExists : "create";
   const halfMade = existing && (holderOf(existing).leftover ?? target.halfMade?.find(({ name }) => name === stream));
   const found = runChecks(restoreChecks, {
     source,

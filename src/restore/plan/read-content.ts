@@ -11,10 +11,12 @@ import { consumerFacts, factsOfSequences, isoTime } from "../../formats/director
 import { type EditedStream, stateFromCounts } from "../../formats/edit/stream-editor.ts";
 import { Flag } from "../../hints/flag.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
 import { drain, type ReadEditedOptions, readEdited } from "../../source/read-edited.ts";
 import type { Context } from "../../system/context.ts";
 import { type Content, expiredBefore, type PreparedRestore, withContent } from "./prepare-restore.ts";
 import type { Refusal } from "./restore-plan.ts";
+import { isCompressed } from "./store-compression.ts";
 
 export type VerifyOptions = Omit<ProveOptions, "expiredBefore">;
 
@@ -43,6 +45,8 @@ export async function verifyRestore(given: PreparedRestore, options: VerifyOptio
 function needsMessages({ plan }: PreparedRestore): boolean {
   const { action, route, config, expected } = plan;
   if (action === "refuse" || action === "skip") return false;
+  // A message above max_payload changes the route of a compressed stream.
+  if (route === "as-is" && plan.format === "v2" && isCompressed(config)) return true;
   const hasAcknowledged = removesAcknowledged(config) && expected.consumers.length > 0;
   return expected.messages > 0 && (hasAcknowledged || route === "by-message" || route === "through-mirror");
 }
@@ -91,10 +95,12 @@ export class ContentSurvey {
       const restored = consumers.filter(({ name }) => plan.expected.consumers.includes(name));
       this.#acknowledged = new AcknowledgedCounter(restored, retention);
     }
+    const checksMessages =
+      storage === "memory" || (isCompressed(plan.config) && versionRules(target.version).accepts.includes("v2"));
     return (batch) => {
       this.#evidence.messages(batch);
       this.#acknowledged?.messages(batch);
-      if (storage === "memory") this.#unpublishable ??= unpublishable(batch, target.maxPayload);
+      if (checksMessages) this.#unpublishable ??= unpublishable(batch, target.maxPayload);
       if (this.#objects) for (const message of archivedMessages(batch)) this.#objects.add(message);
     };
   };

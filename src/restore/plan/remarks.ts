@@ -10,6 +10,7 @@ export type RemarkCode =
   | "ordered-consumers"
   | "redeliveries"
   | "replaced-messages"
+  | "uncompressed"
   | "work-queue";
 
 /** A warning or note that a report of many streams prints once, followed by the `detail` of each stream. */

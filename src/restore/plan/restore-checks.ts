@@ -15,6 +15,7 @@ import { checkAges, checkCopying, checkTtl, type Findings, type PlanChecks } fro
 import { copiedAgainWarnings } from "./receiving-streams.ts";
 import { codedRemarks } from "./remarks.ts";
 import type { Refusal, RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
+import { compressionWarnings } from "./store-compression.ts";
 import { leftoverOf, targetStreams } from "./target-streams.ts";
 
 /** What the checks of a restore look at. */
@@ -248,6 +249,7 @@ export const restoreChecks: PlanChecks<RestoreCase> = {
     ({ config }) => checkCopying(config, "it is restored"),
     ({ config, target, source, outcome }) =>
       copiedAgainWarnings(config, target.streams, outcome === "merge" && source.facts.consumers.length > 0),
+    ({ config, route, source, target }) => compressionWarnings({ config, route }, source.facts, target.version),
     checkDuplicates,
     checkSources,
     checkPending,

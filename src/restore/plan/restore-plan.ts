@@ -56,6 +56,8 @@ export interface RestoreSource {
   readonly facts: ArchiveFacts;
   /** No archive is sent unchanged, so the restore may choose its format. */
   readonly isStreamed?: boolean | undefined;
+  /** A v1 transfer is nearly complete. Saving disk space is no reason to restart it, and a merge cannot. */
+  readonly isSentAsV1?: boolean | undefined;
   /** Consumers in `facts` that the restore has to add to the archive, because only the manifest has them. */
   readonly unarchived?: readonly string[] | undefined;
   /** Messages older than the planned `max_age`, now or within a minute. */

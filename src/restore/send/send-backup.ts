@@ -12,6 +12,7 @@ import { lateConsumers } from "../plan/interest-last.ts";
 import { continuesAfter, type PreparedRestore, withContent } from "../plan/prepare-restore.ts";
 import { ContentSurvey, verifyRestore } from "../plan/read-content.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { isCompressed, sendsIndex } from "../plan/store-compression.ts";
 import { EndGate, type RunningProof } from "./end-gate.ts";
 import { consumerChanges } from "./scale-up.ts";
 import { type Link, type SendOptions, sendArchive } from "./send-archive.ts";
@@ -80,7 +81,8 @@ export async function sendBackup(
       watch: survey,
       beforeEnd: async (edited) => {
         await verification?.done;
-        if (survey) acceptVerified(prepared, withContent(prepared, survey.content(edited)), options);
+        if (survey)
+          acceptVerified(prepared, withContent(prepared, { ...survey.content(edited), isSentAsV1: true }), options);
         if (isVerified) requireSameMessageCount(prepared, edited);
         await beforeEnd();
       },
@@ -162,6 +164,8 @@ function throttledProgress({ plan, backup }: PreparedRestore, options: SendBacku
 function isSentUnchanged(prepared: PreparedRestore): boolean {
   const { plan, backup, edit, content } = prepared;
   if (plan.expected.streamLastSequence > content.facts.streamLastSequence) return false;
+  // With `sync_interval: always`, a server times out on the large S2 blocks of its own v2 archives. Ours are smaller.
+  if (plan.format === "v2" && isCompressed(plan.config)) return false;
   const { leaveOut, change } = plan.consumerEdit;
   const consumerEdits = [leaveOut, change, lateConsumers(prepared), backup.archive?.unarchived ?? []];
   return plan.route === "as-is" && !edit && consumerEdits.every(({ length }) => length === 0);
@@ -174,7 +178,7 @@ function encodingOf(
   restored: SendBackupOptions["restored"],
 ): Omit<EncodeOptions, "compress"> {
   const { plan, backup, edit, content } = prepared;
-  const { readsDeletes, remembersOrigins } = versionRules(api.serverVersion);
+  const { acceptsCompressedBlocks, readsDeletes, remembersOrigins } = versionRules(api.serverVersion);
   const origins = (plan.config.sources ?? []).flatMap((source) => {
     const name = source.external ? originInHeaders(source) : source.name;
     const lastSequence = restored?.get(name);
@@ -193,7 +197,8 @@ function encodingOf(
       changeConsumers: consumerChanges(prepared, sent),
     },
     emptyAsIn29: !readsDeletes,
-    index: readsDeletes,
+    compressBlocks: acceptsCompressedBlocks && isCompressed(plan.config),
+    index: sendsIndex(plan.config, api.serverVersion),
     restoredOrigins: remembersOrigins && origins.length > 0 ? Object.fromEntries(origins) : undefined,
   };
 }
