@@ -67,7 +67,7 @@ export async function checkDependents(
   before: Dependents,
   changed: Changed,
 ): Promise<Findings> {
-  const { plan, info, blocked, reach, patience } = changed;
+  const { plan, info, blocked, patience } = changed;
   const { copies = [] } = before;
   const capacity = await readCapacity(api, info);
   const findings = [await checkConsumers(api, before, plan)];
@@ -89,33 +89,37 @@ export async function checkDependents(
   if (plan.keys) findings.push(checkOvertaken(before.own.info, info, copies));
 
   findings.push(checkAccount(before.account, await api.accountInfo().catch(ignoring()), info));
-  const downstreamChecks = before.rooms
-    .filter((downstream) => reach?.get(downstream.info.config.name)?.messages !== 0)
-    .map((downstream) => checkDownstream(context, api, { downstream, allDownstream: before.rooms }, changed));
-  return joinFindings([...findings, ...(await Promise.all(downstreamChecks))]);
+  return joinFindings([...findings, ...(await checkDownstream(context, api, before.rooms, changed))]);
 }
 
 /** Messages that a restore publishes also reach downstream streams, where they can fill a limit or evict others. */
 async function checkDownstream(
   context: Context,
   api: JetStreamApi,
-  { downstream, allDownstream }: { readonly downstream: Room; readonly allDownstream: readonly Room[] },
+  downstream: readonly Room[],
   { plan, reach, patience }: Changed,
-): Promise<Partial<Findings>> {
-  const { name } = downstream.info.config;
-  const live = await api.findStream(name).catch(ignoring());
-  if (!live) return { notes: [`cannot check whether "${name}" accepts new messages`] };
-  const capacity = await readCapacity(api, live);
+): Promise<readonly Partial<Findings>[]> {
   const areKeys = plan.keys !== undefined;
   const hasPublished = areKeys || plan.merge?.way === "append";
-  if (!hasPublished) return checkCapacity(downstream, capacity);
-  const copies = allDownstream.map(({ info }) => info).filter(({ config }) => originNames(config).includes(name));
-  const copyFindings = await checkCopies(context, api, live, copies, { ...patience });
-  return joinFindings([
-    checkCapacity(downstream, capacity),
-    checkRemoved(downstream, capacity, { areKeys, ...reach?.get(name) }),
-    copyFindings,
-  ]);
+  const affected = downstream.filter(({ info }) => reach?.get(info.config.name)?.messages !== 0);
+  const awaitCopies = async (before: Room): Promise<Partial<Findings>> => {
+    const { name } = before.info.config;
+    const copies = downstream.map(({ info }) => info).filter(({ config }) => originNames(config).includes(name));
+    if (copies.length === 0) return {};
+    const live = await api.findStream(name).catch(ignoring());
+    return live ? await checkCopies(context, api, live, copies, { ...patience }) : {};
+  };
+  const checkLimits = async (before: Room): Promise<Partial<Findings>> => {
+    const { name } = before.info.config;
+    const live = await api.findStream(name).catch(ignoring());
+    if (!live) return { notes: [`cannot check whether "${name}" accepts new messages`] };
+    const after = await readCapacity(api, live);
+    const evictions = hasPublished ? checkRemoved(before, after, { areKeys, ...reach?.get(name) }) : {};
+    return joinFindings([checkCapacity(before, after), evictions]);
+  };
+  // A copy that still lags has evicted nothing yet, so the limits are read only after the wait.
+  const copyFindings = hasPublished ? await Promise.all(affected.map(awaitCopies)) : [];
+  return [...(await Promise.all(affected.map(checkLimits))), ...copyFindings];
 }
 
 const wasDeleted = ({ action, merge }: RestorePlan): boolean => action === "replace" || merge?.way === "swap";
