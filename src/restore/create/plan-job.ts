@@ -15,7 +15,8 @@ import { restoreName } from "../plan/plan-config.ts";
 import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
 import { type VerifyOptions, verifyRestore } from "../plan/read-content.ts";
 import type { RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
-import { archiveContentBytes, quotaClaim, shareQuota } from "../plan/share-quota.ts";
+import { quotaClaim, shareQuota } from "../plan/share-quota.ts";
+import { uncompressedBytes } from "../plan/store-compression.ts";
 import { leftoverOf, targetStreams } from "../plan/target-streams.ts";
 
 export interface PlanJobOptions extends RestoreOptions, Pick<VerifyOptions, "signal" | "onEvent"> {
@@ -60,7 +61,7 @@ export async function planJob(
 
   const quota = shareQuota(observed, described, ({ backup }) => {
     if (existingStreams.has(options.as ?? backup.config.name)) return undefined;
-    return quotaClaim({ config: backup.config, bytes: archiveContentBytes(backup.facts) }, options);
+    return quotaClaim({ config: backup.config, bytes: uncompressedBytes(backup.facts) }, options);
   });
   let target: RestoreTarget = {
     ...quota.target,

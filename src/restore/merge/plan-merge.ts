@@ -11,7 +11,8 @@ import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import { keptForCopiesWarnings, queueOriginWarnings, republishedWarnings } from "../plan/receiving-streams.ts";
 import type { MergePlan, Refusal, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
-import { archiveContentBytes, asTight } from "../plan/share-quota.ts";
+import { asTight } from "../plan/share-quota.ts";
+import { uncompressedBytes } from "../plan/store-compression.ts";
 import { withWorkers } from "../plan/workers-in-use.ts";
 import { planAppend } from "./append/plan-append.ts";
 import { appendCaseOf, chooseMergeMethod } from "./choose-merge-method.ts";
@@ -185,7 +186,7 @@ function swapWarnings(
 ): string[] {
   const { live, currentConfig: configBeforeFlags, config: configAfterFlags, interrupted: earlierRun } = facts;
   const { version, streams } = target;
-  const size = { messages: archive.messages, bytes: archiveContentBytes(archive) };
+  const size = { messages: archive.messages, bytes: uncompressedBytes(archive) };
   const warnings = [
     ...mergeWarnings({ merge: additions, live, config: configAfterFlags, unfinished: earlierRun, version }),
     ...facts.warnings.workers,

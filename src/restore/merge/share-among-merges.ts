@@ -2,7 +2,8 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import type { Context } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { RestoreOptions, RestoreTarget } from "../plan/restore-plan.ts";
-import { archiveContentBytes, type Claim, quotaClaim, type SharedQuota, shareQuota } from "../plan/share-quota.ts";
+import { type Claim, quotaClaim, type SharedQuota, shareQuota } from "../plan/share-quota.ts";
+import { uncompressedBytes } from "../plan/store-compression.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 
 type Backups = readonly [stream: string, sources: readonly BackupSource[]];
@@ -21,7 +22,7 @@ export async function shareAmongMerges(
     const live = targetStreams(target).byName.get(stream);
     const config = live?.config ?? backups.at(-1)?.config;
     // The merged stream has at most the messages of all.
-    const bytes = backups.reduce((sum, { facts }) => sum + archiveContentBytes(facts), live?.state.bytes ?? 0);
+    const bytes = backups.reduce((sum, { facts }) => sum + uncompressedBytes(facts), live?.state.bytes ?? 0);
     return [stream, config && quotaClaim({ config, bytes }, options)];
   };
   const claims = new Map(await Array.fromAsync(readAhead([...byStream], 16, claim)));

@@ -3,6 +3,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { limitsFor } from "./account-limits.ts";
 import type { RestoreOptions, RestoreTarget } from "./restore-plan.ts";
+import { uncompressedBytes } from "./store-compression.ts";
 
 /** A stream that a run restores. */
 export interface Claim {
@@ -21,8 +22,6 @@ export interface SharedQuota<Item> {
 /** An archive also has the configuration, the consumers and an index. */
 const archiveBytes = (bytes: number): number => Math.ceil(bytes * 1.02) + 32 * 1024;
 const reserveOf = ({ max_bytes = -1 }: StreamConfig): number => Math.max(0, max_bytes);
-
-export const archiveContentBytes = (facts: ArchiveFacts): number => facts.bytes ?? facts.decodedBytes;
 
 /** What a backup claims with these options. Pure. */
 export function quotaClaim(backup: Claim, { config = backup.config, as, replicas, storage }: RestoreOptions): Claim {
@@ -102,6 +101,6 @@ export function maxBytesMeanwhile(
 ): number | undefined {
   if (!target.tight?.has(config.name) || reserveOf(config) === 0 || config.sealed === true) return undefined;
   if (!limitsFor(target.account, config).max_bytes_required) return -1;
-  const archive = archiveBytes(archiveContentBytes(facts));
+  const archive = archiveBytes(uncompressedBytes(facts));
   return reserveOf(config) >= 2 * archive ? reserveOf(config) - archive : undefined;
 }

@@ -9,7 +9,7 @@ import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { configuredOrigins } from "../plan/copying-rules.ts";
 import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
-import { archiveContentBytes } from "../plan/share-quota.ts";
+import { uncompressedBytes } from "../plan/store-compression.ts";
 import { OriginFinder } from "../target/find-origins.ts";
 import type { SiteBackup } from "./select-site.ts";
 
@@ -82,7 +82,7 @@ export async function readSiteStreams(
         config,
         lastSequence: facts.streamLastSequence,
         lastTime: facts.lastTime,
-        bytes: archiveContentBytes(facts),
+        bytes: uncompressedBytes(facts),
       };
       // A backup may have seen the temporary stream of a restore.
       if (holderOf({ config }).leftover?.kind === "origin") streams.delete(one.key);
