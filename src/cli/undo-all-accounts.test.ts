@@ -31,6 +31,19 @@ it("lists the deleted streams of an account and a domain that have no streams le
   assert.match((await relight(0, "undo", site.flags)).stdout, /^Nothing to undo/m);
 });
 
+it("reports a second deletion of an account's only stream, before any backup has seen it restored", async () => {
+  await using site = await TestSite.start({ accounts: ["SHOP", "BILL"] });
+  for (const path of ["SHOP/ORDERS", "BILL/INVOICES"] as const) await addStream(site, path, 3);
+  const relight = await commandsIn(site);
+  await relight(0, "backup", site.flags);
+  for (let round = 0; round < 2; round++) {
+    await jsRequest(await site.connect("BILL"), "STREAM.DELETE.INVOICES");
+    await relight(16, "backup", site.flags);
+    assert.match((await relight(1, "status")).stdout, /INVOICES was deleted/);
+    await relight(0, "undo", "BILL/INVOICES", "--yes", site.flags);
+  }
+});
+
 it("reports an incomplete check for a deleted account until its loss is released", async () => {
   await using site = await TestSite.start({ accounts: ["SHOP", "BILL"] });
   for (const path of ["SHOP/ORDERS", "BILL/INVOICES"] as const) await addStream(site, path, 3);

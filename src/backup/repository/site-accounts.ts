@@ -7,6 +7,7 @@ import { accountIdentity, type SiteSurvey, splitIdentity, streamsOfSite } from "
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import { serverTime } from "../../jetstream/server-times.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { readRestores, returnFinder } from "../../repository/restores/restore-records.ts";
 import { nextSite, type RecordedSite, writeSiteRecord } from "../../repository/sites/site-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
@@ -39,6 +40,7 @@ const cutOffHint = (domain: string): string =>
  * "ID@domain". Backups are keyed by identity. An account is connected only while its streams are read.
  */
 export class SiteAccounts implements AccountsOfRun {
+  readonly #repository: Repository;
   readonly #source: SiteSource;
   readonly #survey: SiteSurvey;
   readonly #signal: AbortSignal | undefined;
@@ -53,7 +55,14 @@ export class SiteAccounts implements AccountsOfRun {
   readonly #recordedStreams: ReadonlyMap<string, readonly string[]>;
   readonly names: AccountNames;
 
-  private constructor(source: SiteSource, survey: SiteSurvey, site: RecordedSite, signal: AbortSignal | undefined) {
+  private constructor(
+    repository: Repository,
+    source: SiteSource,
+    survey: SiteSurvey,
+    site: RecordedSite,
+    signal: AbortSignal | undefined,
+  ) {
+    this.#repository = repository;
     this.#source = source;
     this.#survey = survey;
     this.#signal = signal;
@@ -69,7 +78,7 @@ export class SiteAccounts implements AccountsOfRun {
   /** Throws what the survey throws, and the store's errors. */
   static async find(repository: Repository, source: SiteSource, signal?: AbortSignal): Promise<SiteAccounts> {
     const survey = await source.survey(signal);
-    return new SiteAccounts(source, survey, await nextSite(repository, survey), signal);
+    return new SiteAccounts(repository, source, survey, await nextSite(repository, survey), signal);
   }
 
   get connection(): SiteSource["system"] {
@@ -100,7 +109,8 @@ export class SiteAccounts implements AccountsOfRun {
   ): Promise<Visited<Result>> {
     const listedAccounts = new Set<string>();
     const backupsByAccount = Map.groupBy(lastEntries.values(), ({ account }) => account);
-    const selectedStreams = this.#accountsToOpen(backupsByAccount, selection, includeVanished);
+    const shouldExist = includeVanished ? () => true : await this.#readExpectedStreams([...lastEntries.values()]);
+    const selectedStreams = this.#accountsToOpen(backupsByAccount, selection, shouldExist);
     const accounts = [...selectedStreams.keys()];
     const { done, failed: accountErrors } = await inEachAccount(
       { signal: this.#signal },
@@ -182,7 +192,7 @@ export class SiteAccounts implements AccountsOfRun {
       const streams = all.filter((stream) => isSelected({ account, stream }, selection));
       const error = new RelightError(
         "SITE_INCOMPLETE",
-        'the account name contains "@", prefix an all-accounts backup treats as a domain separator',
+        'the account name contains "@", which an all-accounts backup treats as a domain separator',
         {
           hint: `Back up this account separately with its own credentials and without ${Flag.allAccounts}. Skip it in this backup with ${Flag.exclude}.`,
         },
@@ -191,11 +201,20 @@ export class SiteAccounts implements AccountsOfRun {
     });
   }
 
+  /** A deleted stream that was restored must exist again, even if no backup has seen it since. */
+  async #readExpectedStreams(lastEntries: readonly StreamEntry[]): Promise<(stream: StreamEntry) => boolean> {
+    const hasDeletedStreams = lastEntries.some(({ vanishedAt }) => vanishedAt);
+    const restoredAt = returnFinder(
+      hasDeletedStreams ? await readRestores(this.#repository, { after: lastEntries }) : [],
+    );
+    return (stream) => !stream.vanishedAt || restoredAt(stream) !== undefined;
+  }
+
   /** The accounts to open, each with the selected streams that it is known to have. */
   #accountsToOpen(
     backupsByAccount: ReadonlyMap<string, readonly StreamEntry[]>,
     selection: BackupSelection,
-    includeVanished: boolean,
+    shouldExist: (stream: StreamEntry) => boolean,
   ): Map<string, string[]> {
     const recordedIds = new Set(this.#recordedSite.accounts.map(({ id }) => id));
     const activeIdentities = this.#recordedSite.accounts.flatMap(({ id, domains, vanishedAt }) =>
@@ -204,9 +223,7 @@ export class SiteAccounts implements AccountsOfRun {
     const selectedStreams = new Map<string, string[]>();
     for (const account of new Set([...activeIdentities, ...backupsByAccount.keys()])) {
       if (!recordedIds.has(splitIdentity(account).account)) continue;
-      const backedUp = (backupsByAccount.get(account) ?? [])
-        .filter((stream) => includeVanished || !stream.vanishedAt)
-        .map(({ stream }) => stream);
+      const backedUp = (backupsByAccount.get(account) ?? []).filter(shouldExist).map(({ stream }) => stream);
       const streams = [...new Set([...this.streamsOf(account), ...backedUp])].filter((stream) =>
         isSelected({ account, stream }, selection),
       );
