@@ -14,7 +14,7 @@ import { ResourceStack } from "../system/resource-stack.ts";
 import { agentLogins } from "./agent-logins.ts";
 import type { Connections } from "./configuration/site.ts";
 
-/** Where the servers of the agent's file are: see `normalizeServerAddress`. Empty if its contexts cannot be read. */
+/** The configured server addresses: see `normalizeServerAddress`. Empty if the contexts cannot be read. */
 export function configuredAddresses(connections: Connections): readonly string[] {
   try {
     const { users, system } = agentLogins(connections);

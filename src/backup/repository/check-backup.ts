@@ -126,7 +126,7 @@ function rangesToRepack({ leaving: repack }: StoreContext, { segments }: StreamR
   return ranges;
 }
 
-/** Also returns the record with new segments in place of those that were unreadable or are being repacked. */
+/** Also returns the record with replacements for the segments that were unreadable or are being repacked. */
 async function compareRanges(
   context: StoreContext,
   { record, info }: BackupAndStream,

@@ -36,7 +36,7 @@ export interface OpenSites {
   readonly showsNames: boolean;
 }
 
-/** Opens all sites, or the one that a name, a snapshot or the agent's file means. Throws as {@link openRepositoryFromFlags}. */
+/** Opens all sites, or the one selected by name, snapshot or configuration. Throws as {@link openRepositoryFromFlags}. */
 export async function openSites(flags: RepositoryFlags, opening: Opening = {}): Promise<OpenSites> {
   const whole = await openWhole(flags, opening);
   const { pickSite, pickSites, sitesWithBackups } = await import("../../repository/sites/pick-sites.ts");

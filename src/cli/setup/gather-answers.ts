@@ -31,7 +31,7 @@ import { type TriedPlace, tryCopy, tryPlace, tryReceivers, tryServer } from "./t
 
 /** What flags and variables say. */
 export interface SetupRequest {
-  /** The absolute path of the agent's file. */
+  /** The absolute path of the configuration file. */
   readonly file: string;
   /** A flag has named that file. */
   readonly isNamed: boolean;
