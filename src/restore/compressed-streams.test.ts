@@ -3,15 +3,17 @@ import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { headers } from "@nats-io/nats-core";
 import { assertSameStream } from "../../test/support/compare-streams.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { fillStream } from "../../test/support/fill.ts";
 import { restoreStreams, type StreamRestoreResult } from "../../test/support/flat-restores.ts";
+import { jsRequest } from "../../test/support/js-request.ts";
 import { MemoryStore } from "../../test/support/memory-store.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
 import { readStream } from "../../test/support/read-stream.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
-import { deleteMessage } from "../../test/support/stream-setup.ts";
+import { createConsumer, deleteMessage } from "../../test/support/stream-setup.ts";
 import { testedCases, widens } from "../../test/support/tested-versions.ts";
 import { UndoScene } from "../../test/support/undo-scene.ts";
 import { readBackup } from "../archive/read-backup.ts";
@@ -19,6 +21,7 @@ import { backupToRepository } from "../backup/repository/backup-to-repository.ts
 import { backupStream } from "../backup/stream/backup-stream.ts";
 import { LocalCluster } from "../drill/servers/local-cluster.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
+import type { ConsumerInfo } from "../jetstream/api-types.ts";
 import type { Session } from "../jetstream/session.ts";
 import { Repository } from "../repository/repository.ts";
 import { directorySources } from "../source/directory-source.ts";
@@ -28,6 +31,7 @@ import type { RestorePlan } from "./plan/restore-plan.ts";
 
 const subject = "S.privatename";
 const encryptionKey = "key of a test";
+const hourNs = 3_600e9;
 
 /** 17 MiB of JSON. With a longer duplicate window, a server would read, and so encrypt, every restored block. */
 async function createFilled(session: Session, config: Readonly<Record<string, unknown>>): Promise<UndoScene> {
@@ -69,6 +73,14 @@ async function inspectStores(servers: readonly LocalServer[]): Promise<{ bytes: 
   }
   return { bytes: Math.max(...sizes), plaintext };
 }
+
+/** A server compresses full blocks in the background. */
+const assertCompressed = (server: LocalServer): Promise<void> =>
+  eventually(async () => {
+    const { bytes, plaintext } = await inspectStores([server]);
+    assert.ok(bytes < 10e6, `${bytes} bytes`);
+    assert.deepEqual(plaintext, []);
+  });
 
 function restoredPlan(result: StreamRestoreResult | undefined): RestorePlan {
   if (result && "error" in result) throw result.error;
@@ -152,6 +164,55 @@ describe("restoring a compressed stream", () => {
       assertSameStream(modified, await eventually(() => readStream(restarted.api.connection, "S")));
     });
   }
+
+  it("V1-83: keeps its size within the duplicate window of an encrypted 2.15.1 server", async () => {
+    await using story = await StoryServer.start("2.15.1", { encryptionKey });
+    const scene = await createFilled(story.session, { compression: "s2", duplicate_window: hourNs });
+    for (const sources of Object.values(await backUpTwice(scene, story.path("backup")))) {
+      await story.session.api.deleteStream("S");
+      const [result] = await restoreStreams(story.session, { sources, ifExists: "fail", tool: "test" });
+      assert.deepEqual(restoredPlan(result).warnings, []);
+      await assertCompressed(story.server);
+    }
+  });
+
+  it("V1-83: still rejects duplicates on 2.15.1, and states the required disk space", async () => {
+    await using story = await StoryServer.start("2.15.1", { encryptionKey });
+    const scene = await createFilled(story.session, { compression: "s2", duplicate_window: hourNs });
+    const withId = headers();
+    withId.set("Nats-Msg-Id", "order-1");
+    const isDuplicate = async (): Promise<boolean> => {
+      const response = await scene.nc.request(subject, "paid", { headers: withId, timeout: 30_000 });
+      return response.json<{ duplicate?: boolean }>().duplicate === true;
+    };
+    assert.equal(await isDuplicate(), false);
+    const backups = await backUpTwice(scene, story.path("backup"));
+    await story.session.api.request("STREAM.PURGE.S");
+    restoredPlan(await scene.undo());
+    assert.equal(await isDuplicate(), true);
+    for (const sources of Object.values(backups)) {
+      await story.session.api.deleteStream("S");
+      const [result] = await restoreStreams(story.session, { sources, ifExists: "fail", tool: "test" });
+      assert.match(restoredPlan(result).warnings.join("\n"), /uncompressed, which requires 17\.\d MiB/);
+      assert.equal(await isDuplicate(), true);
+    }
+  });
+
+  it("V1-83: keeps its size on an encrypted server if the restore changes a consumer", async () => {
+    await using story = await StoryServer.start("2.15", { encryptionKey });
+    const { api } = story.session;
+    const scene = await createFilled(story.session, { compression: "s2" });
+    await createConsumer(scene.nc, "S", { durable_name: "audit", inactive_threshold: hourNs });
+    await scene.consume("audit", 7);
+    for (const sources of Object.values(await backUpTwice(scene, story.path("backup")))) {
+      await api.deleteStream("S");
+      const options = { sources, ifExists: "fail", liftInactiveThreshold: true, tool: "test" } as const;
+      restoredPlan((await restoreStreams(story.session, options))[0]);
+      await assertCompressed(story.server);
+      const { config, ack_floor } = await jsRequest<ConsumerInfo>(scene.nc, "CONSUMER.INFO.S.audit");
+      assert.deepEqual([config.inactive_threshold, ack_floor.stream_seq], [undefined, 7]);
+    }
+  });
 
   it("restores a message above the max_payload of the target", async () => {
     await using source = await StoryServer.start("2.15", { config: "max_payload: 2MB" });

@@ -6,7 +6,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { consumersAhead } from "./consumers-ahead.ts";
 import type { Refusal, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { maxBytesMeanwhile } from "./share-quota.ts";
-import { isCompressed, uncompressedBytes } from "./store-compression.ts";
+import { benefitsFromCompression, isCompressed } from "./store-compression.ts";
 
 /**
  * A server that rebuilds its duplicate window from a v1 archive steps through every missing sequence: too slow beyond
@@ -18,9 +18,6 @@ const largestGapForV1 = 1_000_000;
  * How many missing sequences after the last message the writer records one by one: see formats/archive/v1-writer.ts.
  */
 const writtenOut = 1024;
-
-/** A v2 restore resets the creation time and is not atomic. For a smaller stream, the saved space is not worth that. */
-const minBytesForV2 = 16 * 1024 * 1024;
 
 /**
  * A swap blocks publishers, and with `sync_interval: always` a server syncs each message of a v2 archive to disk. At
@@ -44,17 +41,19 @@ export function duplicatesUntil(facts: ArchiveFacts, config: StreamConfig, now: 
   return now > 0 && until > now ? until : undefined;
 }
 
-/** Chooses the fastest route that restores everything correctly. `isSwap`: a replacement or a merge. Pure. */
-export function chooseRoute(
-  source: RestoreSource,
-  config: StreamConfig,
-  target: RestoreTarget,
-  isSwap: boolean,
-): RestorePlan["route"] {
-  const { facts, now = 0, isStreamed = false } = source;
+/** Only a v1 archive can store the positions in the sources: see formats/archive/source-progress.ts. */
+const needsSourcePositions = (config: StreamConfig, version: ServerVersion): boolean =>
+  versionRules(version).remembersOrigins && (config.sources?.length ?? 0) > 0;
+
+/** Before 2.15.3, a server rebuilds its duplicate window only from a v1 archive. */
+const v2LosesDuplicateWindow = ({ facts, now = 0 }: RestoreSource, config: StreamConfig, version: ServerVersion) =>
+  !versionRules(version).restoresDuplicateWindow && duplicatesUntil(facts, config, now) !== undefined;
+
+/** Chooses the fastest route that restores everything correctly. Pure. */
+export function chooseRoute(source: RestoreSource, config: StreamConfig, target: RestoreTarget): RestorePlan["route"] {
+  const { facts, isStreamed = false } = source;
   const rules = versionRules(target.version);
-  // Only a v1 archive can store the positions in the sources: see formats/archive/source-progress.ts.
-  const saysProgress = rules.remembersOrigins && (config.sources?.length ?? 0) > 0;
+  const saysProgress = needsSourcePositions(config, target.version);
   if (facts.format === "v1") {
     // The name of the stream is part of every checksum.
     if (facts.inside && facts.inside.name !== config.name) return "as-v1";
@@ -77,14 +76,7 @@ export function chooseRoute(
   if (!rules.accepts.includes("v2")) return "as-v1";
   // A server reserves nothing for a v2 archive beyond max_bytes.
   if (target.tight?.has(config.name) && !saysProgress) return "as-is";
-  // Up to 2.15.1, a server rebuilds its duplicate window only from a v1 archive.
-  const losesDuplicateWindow = !rules.restoresDuplicateWindow && duplicatesUntil(facts, config, now) !== undefined;
-  const needsV1 = saysProgress || losesDuplicateWindow;
-  // An encrypted store decompresses the blocks of a v1 archive, but compresses the messages of a v2 archive.
-  const blocksTooLong = isSwap && facts.messages > maxMessagesForV2Swap;
-  const savesSpace = isCompressed(config) && uncompressedBytes(facts) > minBytesForV2;
-  const prefersV2 = savesSpace && !blocksTooLong && !source.isSentAsV1;
-  if (prefersV2 && !needsV1 && acceptsAllAsV2(source, config)) return "as-is";
+  const needsV1 = saysProgress || v2LosesDuplicateWindow(source, config, target.version);
   // Clusters do not keep the creation time, and replicate in the v2 format anyway.
   const v1 =
     !target.clustered ||
@@ -94,6 +86,28 @@ export function chooseRoute(
     needsV1;
   const fits = config.storage !== "memory" && v1;
   return fits && facts.largestGap <= largestGapForV1 ? "as-v1" : "as-is";
+}
+
+/**
+ * Whether to send a compressed stream as v2, although v1 is faster. An encrypted store decompresses the blocks of a v1
+ * archive, but compresses the messages of a v2 archive. `isSwap`: a replacement or a merge. Pure.
+ *
+ * Some obstacles are known only once the messages have been read. A v2 archive is always verified before it is sent, and
+ * the restore is then planned again.
+ */
+export function staysCompressedAsV2(
+  source: RestoreSource,
+  config: StreamConfig,
+  { version }: RestoreTarget,
+  isSwap: boolean,
+): boolean {
+  const { facts } = source;
+  const isV2Possible = facts.format === "v2" && versionRules(version).accepts.includes("v2") && !source.isSentAsV1;
+  if (!isV2Possible || !benefitsFromCompression(config, facts)) return false;
+  if (isSwap && facts.messages > maxMessagesForV2Swap) return false;
+  if (needsSourcePositions(config, version)) return false;
+  if (source.hasMessageIds && v2LosesDuplicateWindow(source, config, version)) return false;
+  return acceptsAllAsV2(source, config);
 }
 
 /**

@@ -369,8 +369,19 @@ describe("the route of a compressed stream", () => {
       facts: { format: "v2", bytes: 30 * 2 ** 20, messages: 50_001, ...change.facts },
     });
 
+  /** One minute after the last message. */
+  const now = Date.parse("2026-01-02T00:01:00Z");
+
   it("V1-83: is v2, which an encrypted store compresses too", () => {
-    for (const change of [{}, { options: { ifExists: "merge" }, facts: { messages: 50_000 } }] as const) {
+    const changes: readonly Change[] = [
+      {},
+      { facts: { bytes: 3 * 2 ** 20 } },
+      { options: { ifExists: "merge" }, facts: { messages: 50_000 } },
+      { version: "2.15.1", source: { now, hasMessageIds: false } },
+      { version: "2.15.1", source: { now: now + 120_000, hasMessageIds: true } },
+      { source: { now, hasMessageIds: true } },
+    ];
+    for (const change of changes) {
       const { route, warnings } = compressed(change);
       assert.deepEqual([route, warnings], ["as-is", []]);
     }
@@ -381,7 +392,7 @@ describe("the route of a compressed stream", () => {
     sources: { config: { sources: [{ name: "ORIGIN" }] } },
     max_msg_size: { config: { max_msg_size: 100 } },
     "TTL headers that the stream ignores": { facts: { ttlMessages: 1 } },
-    "an open duplicate window on 2.15.1": { version: "2.15.1", source: { now: Date.parse("2026-01-02T00:01:00Z") } },
+    "message IDs in an open duplicate window on 2.15.1": { version: "2.15.1", source: { now, hasMessageIds: true } },
     "a merge of many messages": { options: { ifExists: "merge" } },
     "a v1 transfer in progress": { source: { isSentAsV1: true } },
   };
@@ -392,10 +403,6 @@ describe("the route of a compressed stream", () => {
       assert.match(warnings.join("\n"), /encryption at rest .* uncompressed, which requires 30(\.0)? MiB/);
     });
   }
-
-  it("V1-83: is v1 up to 16 MiB, which keeps the creation time", () => {
-    assert.equal(compressed({ facts: { bytes: 16 * 2 ** 20 } }).route, "as-v1");
-  });
 
   it("is v1 without a warning if the stream has a single block, or the server has no compression", () => {
     for (const change of [{ facts: { bytes: 2 ** 20 } }, { version: "2.9.25" }]) {

@@ -5,7 +5,7 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { chooseRoute } from "./choose-route.ts";
+import { chooseRoute, staysCompressedAsV2 } from "./choose-route.ts";
 import { withRoomForConsumers } from "./consumer-fit.ts";
 import { formatConsumerNames } from "./consumer-names.ts";
 import { messageRoute } from "./plan-by-message.ts";
@@ -52,8 +52,10 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
   const outcome = exists || ifExists === "merge" ? ifExists : "create";
 
   const oneByOne = messageRoute(facts, config, target);
-  const quickest = chooseRoute(source, config, target, outcome === "replace" || outcome === "merge");
-  const consumers = planConsumers(facts, config, target, oneByOne === undefined && quickest === "as-v1");
+  const prefersV2 = staysCompressedAsV2(source, config, target, outcome === "replace" || outcome === "merge");
+  const archiveRoute = prefersV2 ? "as-is" : chooseRoute(source, config, target);
+  const isRewritten = oneByOne === undefined && (prefersV2 || archiveRoute === "as-v1");
+  const consumers = planConsumers(facts, config, target, isRewritten);
   const restored = facts.consumers.filter(
     ({ name, config: own }) => !isOwnConsumer(own) && !consumers.leaveOut.some((left) => left.name === name),
   );
@@ -70,9 +72,10 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
     );
   }
   const change = merged([...consumers.change, ...lifetimes.change, ...copies.change]);
+  const changesConsumers = consumers.leaveOut.length + change.length + added.length > 0;
   // The archive of a stream in memory cannot be converted to v1.
-  const changesConsumers = config.storage !== "memory" && consumers.leaveOut.length + change.length + added.length > 0;
-  const route = oneByOne ?? (changesConsumers ? "as-v1" : quickest);
+  const mustStayV2 = prefersV2 || config.storage === "memory";
+  const route = oneByOne ?? (changesConsumers && !mustStayV2 ? "as-v1" : archiveRoute);
 
   const halfMade = existing && (holderOf(existing).leftover ?? target.halfMade?.find(({ name }) => name === stream));
   const found = runChecks(restoreChecks, {

@@ -37,15 +37,15 @@ export async function verifyRestore(given: PreparedRestore, options: VerifyOptio
   prepared = await inWholeBatches(options, prepared);
   const content = await readContent(prepared, options);
   if (!archive || given.edit) return withContent(prepared, content);
-  const { acknowledged, unpublishable } = content;
-  return withContent(prepared, { ...prepared.content, acknowledged, unpublishable });
+  const { acknowledged, unpublishable, hasMessageIds } = content;
+  return withContent(prepared, { ...prepared.content, acknowledged, unpublishable, hasMessageIds });
 }
 
 /** Whether the plan depends on more than verifying an archive shows. */
 function needsMessages({ plan }: PreparedRestore): boolean {
   const { action, route, config, expected } = plan;
   if (action === "refuse" || action === "skip") return false;
-  // A message above max_payload changes the route of a compressed stream.
+  // A message above max_payload, or one with a Nats-Msg-Id, can change the route of a compressed stream.
   if (route === "as-is" && plan.format === "v2" && isCompressed(config)) return true;
   const hasAcknowledged = removesAcknowledged(config) && expected.consumers.length > 0;
   return expected.messages > 0 && (hasAcknowledged || route === "by-message" || route === "through-mirror");
@@ -79,6 +79,7 @@ export class ContentSurvey {
   readonly #objects: ReturnType<typeof objectListFor>;
   #acknowledged: AcknowledgedCounter | undefined;
   #unpublishable: Refusal | undefined;
+  #hasMessageIds: boolean | undefined;
 
   constructor(prepared: PreparedRestore) {
     const { backup, edit } = prepared;
@@ -95,12 +96,13 @@ export class ContentSurvey {
       const restored = consumers.filter(({ name }) => plan.expected.consumers.includes(name));
       this.#acknowledged = new AcknowledgedCounter(restored, retention);
     }
-    const checksMessages =
-      storage === "memory" || (isCompressed(plan.config) && versionRules(target.version).accepts.includes("v2"));
+    const mayStayCompressed = isCompressed(plan.config) && versionRules(target.version).accepts.includes("v2");
+    const checksMessages = storage === "memory" || mayStayCompressed;
     return (batch) => {
       this.#evidence.messages(batch);
       this.#acknowledged?.messages(batch);
       if (checksMessages) this.#unpublishable ??= unpublishable(batch, target.maxPayload);
+      if (mayStayCompressed) this.#hasMessageIds ||= hasMessageId(batch);
       if (this.#objects) for (const message of archivedMessages(batch)) this.#objects.add(message);
     };
   };
@@ -126,11 +128,27 @@ export class ContentSurvey {
       kept,
       acknowledged: this.#acknowledged?.count,
       unpublishable: this.#unpublishable,
+      hasMessageIds: this.#hasMessageIds,
       ...(edit && { changes: editNotes(edit, report) }),
       warnings: brokenObjectWarnings(this.#objects?.objects()),
       edited: plan.route === "as-is" ? edited : undefined,
     };
   }
+}
+
+const messageIdField = Buffer.from("Nats-Msg-Id");
+
+/** Also true if the name occurs in another header. That errs on the side of keeping the duplicate window. */
+function hasMessageId({ kernels, rows, count }: EntryBatch): boolean {
+  const { offset, nameLength, headerLength } = rows;
+  const memory = Buffer.from(kernels.bytes.buffer, kernels.bytes.byteOffset, kernels.bytes.length);
+  for (let row = 0; row < count; row++) {
+    const length = headerLength[row] as number;
+    if (length === 0) continue;
+    const start = (offset[row] as number) + (nameLength[row] as number);
+    if (memory.subarray(start, start + length).includes(messageIdField)) return true;
+  }
+  return false;
 }
 
 /** Finds a message that no client can publish to the server. */

@@ -160,8 +160,8 @@ const checkLimits: RefusalCheck = (one) => {
 
 const checkDuplicates: WarningCheck = ({ source, config, route, rules, now }) => {
   const { facts } = source;
-  const until =
-    route === "by-message" || rules.restoresDuplicateWindow ? undefined : duplicatesUntil(facts, config, now);
+  if (route === "by-message" || rules.restoresDuplicateWindow || source.hasMessageIds === false) return [];
+  const until = duplicatesUntil(facts, config, now);
   const inMemory = config.storage === "memory";
   if (until === undefined || !(inMemory || (route === "as-is" && facts.format === "v2"))) return [];
   const detail = `before ${timeText(new Date(until).toISOString())}`;

@@ -68,6 +68,8 @@ export interface RestoreSource {
   readonly acknowledged?: number | undefined;
   /** Why the messages cannot be published again. */
   readonly unpublishable?: Refusal | undefined;
+  /** Whether any message has a `Nats-Msg-Id`. Undefined: the messages have not been checked. */
+  readonly hasMessageIds?: boolean | undefined;
   /** The version of the server that made the backup, if the manifest says it. */
   readonly serverVersion?: string | undefined;
   /** The names of the live consumers that have workers. A swap looks after those. */

@@ -17,7 +17,7 @@ export const isCompressed = ({ compression, storage }: StreamConfig): boolean =>
   compression === "s2" && storage !== "memory";
 
 /** Whether the stream is compressed, and large enough for that to save disk space. Pure. */
-const benefitsFromCompression = (config: StreamConfig, facts: ArchiveFacts): boolean =>
+export const benefitsFromCompression = (config: StreamConfig, facts: ArchiveFacts): boolean =>
   isCompressed(config) && uncompressedBytes(facts) > singleBlockBytes;
 
 /**
