@@ -45,7 +45,9 @@ export function tarFile(name: string, content: Uint8Array, mtime = 0): Uint8Arra
 
 function headerBlock(name: Uint8Array, file: TarFile, type: "0" | "x"): Uint8Array {
   const block = new Uint8Array(tarBlockBytes);
-  const put = (at: number, text: string): void => block.set(encoder.encode(text), at);
+  const put = (at: number, ascii: string): void => {
+    for (let index = 0; index < ascii.length; index++) block[at + index] = ascii.charCodeAt(index);
+  };
   const octal = (at: number, digits: number, value: number): void => put(at, value.toString(8).padStart(digits, "0"));
   block.set(name.subarray(0, 100));
   octal(100, 7, 0o600);

@@ -1,4 +1,4 @@
-import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject, randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { RelightError } from "../../errors.ts";
 import { freeMemory } from "../../system/free-memory.ts";
@@ -25,7 +25,7 @@ const blockBytes = 33 * 1024 * 1024;
  */
 export class ObjectWriter {
   readonly name: string;
-  readonly #key: Uint8Array;
+  readonly #key: KeyObject;
   readonly #parts: Uint8Array[];
   #bytes: number;
   /** The start of a large object. The parts follow its first `used` bytes. */
@@ -33,7 +33,7 @@ export class ObjectWriter {
 
   private constructor(name: string, key: Uint8Array, head: Uint8Array) {
     this.name = name;
-    this.#key = key;
+    this.#key = createSecretKey(key);
     this.#parts = [head];
     this.#bytes = head.length;
   }
@@ -85,13 +85,14 @@ export class ObjectWriter {
 /** Decrypts the pieces of an object. */
 export class ObjectReader {
   readonly #name: string;
-  readonly #key: Uint8Array;
+  /** With plain bytes as the key, Node takes several times as long to create a cipher. */
+  readonly #key: KeyObject;
   /** Where the first piece begins. */
   readonly start: number;
 
   private constructor(name: string, key: Uint8Array, start: number) {
     this.#name = name;
-    this.#key = key;
+    this.#key = createSecretKey(key);
     this.start = start;
   }
 

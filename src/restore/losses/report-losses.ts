@@ -107,8 +107,8 @@ function lacking(facts: StreamFacts): Part[] {
       : part;
   const parts = losses.flatMap((loss): Part | [] => {
     const { backup, verdict, missing, isRead, seenAt, isPartlyRestored, isOfTail, earlierTail } = loss;
-    const command = suggested`relight undo ${typedName} --at ${verdict === "given-up" ? backup : undefined}`;
-    if (verdict === "given-up") return { reason: "later", backup, command };
+    if (verdict === "given-up")
+      return { reason: "later", backup, command: suggested`relight undo ${typedName} --at ${backup}` };
     const isOpen = facts.isRecorded || seenAt !== undefined || isPartlyRestored === true;
     if (!missing || missing.count === 0) return [];
     const part: Part = {
@@ -116,7 +116,7 @@ function lacking(facts: StreamFacts): Part[] {
       ...missing,
       backup,
       isOpen,
-      command: uncertainKeysCommand(facts) ?? command,
+      command: uncertainKeysCommand(facts) ?? suggested`relight undo ${typedName}`,
     };
     const unreadTail = isRead ? undefined : earlierTail;
     return asHistory(facts, asRead(part, isRead), isOfTail ? facts.tail : unreadTail);
@@ -229,8 +229,9 @@ function unchecked(facts: StreamFacts): Part[] {
     ];
   // Only the backups of its own site tell whether a stream that exists has lost something.
   const isSkipped = !(done ?? plan.merge ?? plan.keys) && !source.canUndo;
+  if (!isSkipped) return [];
   const { words, behind } = restoreCommand(facts, backupTime(facts), "merge");
-  return isSkipped ? [{ reason: "unchecked", command: { words: [...words, Flag.dryRun], behind } }] : [];
+  return [{ reason: "unchecked", command: { words: [...words, Flag.dryRun], behind } }];
 }
 
 function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
