@@ -1,3 +1,4 @@
+import { getHeapSpaceStatistics } from "node:v8";
 import { setV8Flag } from "../system/v8-flags.ts";
 
 /**
@@ -6,6 +7,22 @@ import { setV8Flag } from "../system/v8-flags.ts";
  */
 export function keepHeapSmall(): void {
   setV8Flag("smallYoungSpace");
+}
+
+/** Both halves of the space together. V8 doubles them, so the cap can be exceeded by one step. */
+const youngSpaceCapBytes = 16 * 1024 * 1024;
+
+/**
+ * Like {@link keepHeapSmall}, but first lets the space grow to a moderate size. V8 has no flag for that at run time. With
+ * the initial size, a restore of many small streams spends a tenth of its CPU time on minor collections.
+ */
+export function keepHeapModerate(): void {
+  const timer = setInterval(() => {
+    const youngSpace = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
+    if (youngSpace && youngSpace.space_size < youngSpaceCapBytes) return;
+    clearInterval(timer);
+    keepHeapSmall();
+  }, 20).unref();
 }
 
 /** V8 lets garbage grow to four times what is in use. That is too much beside the plans of thousands of streams or keys. */

@@ -8,7 +8,7 @@ import { exitCodeOfRestore } from "../../results/restore-result-json.ts";
 import { exitCodeOfSite } from "../../results/site-restore-json.ts";
 import { confirmSiteRestore } from "../confirm.ts";
 import { engineOptions } from "../engine-options.ts";
-import { collectSooner, keepHeapSmall } from "../keep-heap-small.ts";
+import { collectSooner, keepHeapModerate, keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { snapshotName } from "../options/moments.ts";
@@ -112,8 +112,11 @@ export function registerRepositoryRestore(parent: Command): void {
 function runRestore(command: Command, args: RestoreArguments, flags: Flags): Promise<void> {
   const { dryRun = false, whatFits = false } = flags;
   const isMerge = flags.ifExists === "merge";
-  keepHeapSmall();
-  if (isMerge) collectSooner();
+  // Merges and sites keep more in memory, so they trade CPU time for a smaller heap.
+  if (isMerge || restoresSite(command)) {
+    keepHeapSmall();
+    collectSooner();
+  } else keepHeapModerate();
   const settings = { validate: () => checkFlags(command, flags), printsMoments: true };
   if (restoresSite(command)) {
     return performCommand(command, {
@@ -218,7 +221,6 @@ async function restoreIntoSite(
   { snapshot, typedSnapshot, streams }: RestoreArguments,
   flags: Flags,
 ): Promise<RestoredAccounts> {
-  collectSooner();
   const { command, signal, use } = context;
   const { at, salvage, whatFits, mapAccount } = flags;
   const openRepository = await restoreSites(context, flags);

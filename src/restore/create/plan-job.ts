@@ -2,7 +2,7 @@ import { basename, resolve } from "node:path";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
-import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
+import { collectEvery } from "../../system/files/garbage-nudge.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { PendingRestore } from "../journal/pending/pending-restore.ts";
 import type { PendingRestores } from "../journal/pending/pending-restores.ts";
@@ -48,9 +48,8 @@ export async function planJob(
   observed: RestoreTarget,
   options: PlanJobOptions,
 ): Promise<PreparedRestore[]> {
-  // Collects garbage every 200 streams. With thousands, V8 would let the heap grow to several times its live size.
-  const garbage = new GarbageNudge({ everyBytes: 200 });
-  const described = await describeBackups(sources, options, garbage);
+  const limitHeap = collectEvery(200);
+  const described = await describeBackups(sources, options, limitHeap);
   const configs = described.map(({ backup }) => backup.config);
   const existingStreams = targetStreams(observed).byName;
   const willRestore = (name: string): boolean => options.ifExists === "replace" || !existingStreams.has(name);
@@ -82,7 +81,7 @@ export async function planJob(
       }
       if (needsEarlyVerification(prepared, options)) prepared = await verifyRestore(prepared, options);
       planned.push(prepared);
-      garbage.used(1);
+      limitHeap();
       target = withPlannedUsage(target, prepared, existingStreams.get(prepared.plan.stream));
     } catch (error) {
       options.onFailure(source.stream || backup.config.name, error);
@@ -95,12 +94,12 @@ export async function planJob(
 async function describeBackups(
   sources: readonly BackupSource[],
   { signal, onFailure }: PlanJobOptions,
-  garbage: GarbageNudge,
+  limitHeap: () => void,
 ): Promise<DescribedBackup[]> {
   const describe = async (source: BackupSource): Promise<DescribedBackup[]> => {
     try {
       signal?.throwIfAborted();
-      garbage.used(1);
+      limitHeap();
       return [{ source, backup: await source.describe(signal) }];
     } catch (error) {
       onFailure(source.stream || basename(source.location), error);

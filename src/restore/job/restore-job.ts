@@ -4,7 +4,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
-import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
+import { collectEvery } from "../../system/files/garbage-nudge.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import type { PendingRestores } from "../journal/pending/pending-restores.ts";
 import { SafetyPlace } from "../journal/safety/safety-place.ts";
@@ -81,8 +81,7 @@ export class RestoreJob implements AsyncDisposable {
   /** By the monotonic clock. */
   readonly openedAt: number;
   readonly #opened = new ResourceStack();
-  /** Triggers a garbage collection every 100 streams. V8 would let the heap grow to several times its live size. */
-  readonly #garbage = new GarbageNudge({ everyBytes: 100 });
+  readonly #limitHeap = collectEvery(100);
   readonly #copyPatience: CopyPatience = { leftMs: 3_000 };
   readonly #reports = new Map<string, LossReport | undefined>();
   #meter: JobMeter | undefined;
@@ -116,7 +115,7 @@ export class RestoreJob implements AsyncDisposable {
     const result = "error" in outcome ? { ...outcome, error: withStoppedStreams(outcome.error) } : outcome;
     this.results.push(result);
     this.options.onResult?.(result);
-    this.#garbage.used(1);
+    this.#limitHeap();
   }
 
   /**

@@ -1,3 +1,4 @@
+import { getHeapStatistics } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { setV8Flag } from "../v8-flags.ts";
 
@@ -34,6 +35,18 @@ export class GarbageNudge {
     collect ??= loadCollector();
     collect({ type: this.#collections++ % majorEvery === 0 ? "major" : "minor" });
   }
+}
+
+/** Below this size, a forced collection costs more CPU time than the memory is worth. */
+const largeHeapBytes = 64 * 1024 * 1024;
+
+/**
+ * Bounds the heap during a job with thousands of streams, where V8 would let it grow to several times its live size.
+ * Returns a function to call once per stream. A small heap is left to V8.
+ */
+export function collectEvery(streams: number): () => void {
+  const nudge = new GarbageNudge({ everyBytes: streams });
+  return () => nudge.used(getHeapStatistics().used_heap_size > largeHeapBytes ? 1 : 0);
 }
 
 /** Frees all garbage now, so that the heap's size says what is in use. */
