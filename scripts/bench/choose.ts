@@ -7,6 +7,7 @@ await runNamed("bench", import.meta.url, {
   directory: ["directory.ts", "backups into directories and their restores, beside the nats CLI"],
   follow: ["follow.ts", "what a follower promises"],
   growth: ["growth.ts", "what a backup costs after thousands of others"],
+  impact: ["impact.ts", "what backups cost a publisher and the server, beside the nats CLI"],
   kernels: ["kernels.ts", "each WebAssembly kernel on one core"],
   page: ["page.ts", "the web page with 10,000 streams"],
   release: ["release.ts", "each kind of restore, beside a release"],

@@ -23,6 +23,12 @@ export interface Traffic {
   readonly streams: number;
 }
 
+interface SiteOptions {
+  readonly version?: string;
+  /** A program that starts each command and replaces itself with it, such as `nice`. */
+  readonly commandPrefix?: readonly string[];
+}
+
 const requestMs = 30;
 
 /** A follower never ends by itself, not even when the benchmark fails. */
@@ -36,6 +42,7 @@ export class Site implements AsyncDisposable {
   readonly server: StoryServer;
   readonly s3: UnrulyS3 | undefined;
   readonly repository: Repository;
+  readonly #commandPrefix: readonly string[];
   #child: ChildProcess | undefined;
   #load: Load | undefined;
   /** How many snapshots the follower has finished. */
@@ -43,21 +50,27 @@ export class Site implements AsyncDisposable {
   /** What it has promised for each stream. */
   readonly promises = new Map<string, Record<"within_ms" | "size_within_ms", number>>();
 
-  private constructor(server: StoryServer, s3: UnrulyS3 | undefined, repository: Repository) {
+  private constructor(
+    server: StoryServer,
+    s3: UnrulyS3 | undefined,
+    repository: Repository,
+    commandPrefix: readonly string[],
+  ) {
+    this.#commandPrefix = commandPrefix;
     this.server = server;
     this.s3 = s3;
     this.repository = repository;
   }
 
-  static async start(kind: StoreKind): Promise<Site> {
-    const server = await StoryServer.start("2.15");
+  static async start(kind: StoreKind, { version = "2.15", commandPrefix = [] }: SiteOptions = {}): Promise<Site> {
+    const server = await StoryServer.start(version);
     const s3 = kind === "s3" ? await UnrulyS3.start() : undefined;
     if (s3) s3.fault = () => sleep(requestMs, undefined);
     const store = await openStore(s3 ? `s3://${s3.bucket}/nats` : server.path("repository"), {
       s3Endpoint: s3?.endpoint,
     });
     // Its objects are encrypted like any others. Only the key file is not.
-    return new Site(server, s3, await Repository.init(store, undefined));
+    return new Site(server, s3, await Repository.init(store, undefined), commandPrefix);
   }
 
   /** Creates the streams "S0", "S1" and so on, and connects their publisher. */
@@ -83,7 +96,15 @@ export class Site implements AsyncDisposable {
   /** The words of a command for this repository. */
   command(...words: readonly string[]): readonly string[] {
     const endpoint = this.s3 ? ["--s3-endpoint", this.s3.endpoint] : [];
-    return [process.execPath, builtRelight, ...words, "-r", this.repository.store.address, ...endpoint];
+    return [
+      ...this.#commandPrefix,
+      process.execPath,
+      builtRelight,
+      ...words,
+      "-r",
+      this.repository.store.address,
+      ...endpoint,
+    ];
   }
 
   /** Resolves when the first stream is followed. */
