@@ -1,7 +1,7 @@
 // npm run bench -- repository: measures repositories beside the `nats` CLI and restic, each figure with its goal.
 // Name cases to run only those; --list shows them. --size N sets how much of what a case counts there is. --rounds N
 // sets how often a comparison with the CLI is repeated. --build path/bin/relight.js measures another build.
-// --release 692f4e61 builds that commit from git, and lets it take turns with this build in the usual cases.
+// --release d20d8b36 builds that commit from git, and lets it take turns with this build in the usual cases.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -11,7 +11,7 @@ import { buildReleased } from "../../test/support/build-released.ts";
 import { NatsCli } from "../../test/support/nats-cli.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
 import { agent } from "./repository/agent.ts";
-import { Bench, type BenchCase, type Ratio, ratioLine } from "./repository/bench.ts";
+import { Bench, type BenchCase, type Ratio, ratioLine, releaseMeans } from "./repository/bench.ts";
 import { besideRestic } from "./repository/beside-restic.ts";
 import { fromS3, noDownload } from "./repository/from-s3.ts";
 import { incremental } from "./repository/incremental.ts";
@@ -88,3 +88,5 @@ for (const name of positionals.length > 0 ? positionals : usual.keys()) {
 }
 if (ratios.length > 0)
   console.log(["\nRelight's time as a multiple of the peer's:", ...ratios.map(ratioLine)].join("\n"));
+if (values.release && ratios.length > 0)
+  console.log(releaseMeans(ratios, values.release).map(ratioLine).join("\n"));

@@ -78,6 +78,15 @@ export const middle = (runs: readonly Run[], of: Time): number => median(runs.ma
 export const ratioLine = ({ what, beside, ratio, goal }: Ratio): string =>
   `${what.padEnd(31)}${beside.padEnd(20)}${ratio.toFixed(2)}${goalText(ratio, goal)}`;
 
+/** The geometric mean of each kind of time, over all jobs that were compared with a release. */
+export function releaseMeans(ratios: readonly Ratio[], commit: string): Ratio[] {
+  return ["wall time", "processor time"].map((kind) => {
+    const compared = ratios.filter(({ what, beside }) => beside === commit && what.endsWith(kind));
+    const meanLog = compared.reduce((sum, { ratio }) => sum + Math.log(ratio), 0) / compared.length;
+    return { what: `geometric mean, ${kind}`, beside: commit, ratio: Math.exp(meanLog), goal: 1.05 };
+  });
+}
+
 export const password = "of the benchmark";
 
 /** Runs commands for a case, and prints each figure beside its goal. */
