@@ -39,7 +39,10 @@ const ofKeys = (name: string, bucket: string, harm: (world: World) => Promise<un
     const raw = new RawBucket(world.client.nc, `KV_${bucket}`);
     const before = Object.keys(await raw.values());
     await harm(world);
-    await followFirst(world, alarm);
+    const output = await followFirst(world, alarm);
+    // An undo skips keys that may have been deleted on purpose, and prints the command that restores them too.
+    const restoreSkipped = /^ *(relight undo \S+ --key .*)$/m.exec(output)?.[1];
+    if (restoreSkipped) await world.expect(0, `${restoreSkipped} --yes`);
     const after = await raw.values();
     assert.deepEqual(
       before.filter((key) => !(key in after)),
