@@ -20,6 +20,12 @@ export interface RestorePair {
   readonly relaunched?: boolean;
 }
 
+/** Between 2.15 servers, a compressed stream above 2 MiB is sent as a v2 archive (V1-83). */
+const staysCompressedAsV2 = ({ info: { config, state } }: StreamContents, { from, to }: RestorePair): boolean =>
+  [from, to].every((version) => versionAtLeast(version, "2.15.0")) &&
+  config.compression === "s2" &&
+  state.bytes > 2 * 1024 * 1024;
+
 /** Lists all permitted differences between a stream and its copy on another server. */
 export function restoreTolerances(before: StreamContents, pair: RestorePair): Tolerances {
   const { from, to, clustered = false, encrypted = false, relaunched = false } = pair;
@@ -42,7 +48,7 @@ export function restoreTolerances(before: StreamContents, pair: RestorePair): To
     // Clusters give a restored stream a new creation time. Other servers keep the old one in memory, but some write the
     // time of the restore to the stream's file, which is visible after a restart. Versions before 2.14 do so when they
     // change the configuration, and all versions when they encrypt it.
-    created: !clustered && !inMemory && !createdLater && !pair.asItIs,
+    created: !clustered && !inMemory && !createdLater && !pair.asItIs && !staysCompressedAsV2(before, pair),
   };
 }
 
@@ -97,8 +103,8 @@ function isOwnState(field: string, before: StreamContents, pair: RestorePair): b
   // The time of an erased message is lost. 2.9 stores it nowhere else. 2.10 and later store it in the index, which
   // older servers cannot read and followers do not get. v2 archives never have it.
   const lastLive = before.messages.sequenceAt(before.messages.length - 1);
-  const indexLost =
-    from.startsWith("2.9.") || !versionAtLeast(to, from) || clustered || (asItIs && versionAtLeast(from, "2.15.0"));
+  const isSentAsV2 = (asItIs && versionAtLeast(from, "2.15.0")) || staysCompressedAsV2(before, pair);
+  const indexLost = from.startsWith("2.9.") || !versionAtLeast(to, from) || clustered || isSentAsV2;
   return indexLost && lastLive < state.last_seq;
 }
 
