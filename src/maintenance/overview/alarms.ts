@@ -131,8 +131,10 @@ export function alarmChanges(before: readonly RaisedAlarm[], found: readonly Ala
   const lasting = now.map((alarm): RaisedAlarm => {
     const told = known.get(alarm.id);
     if (told?.kind === "cluster") return { ...told, ...alarm, since: told.since };
-    // A repair changes what is left to do.
-    if (told?.kind === "damaged")
+    // A repair changes what is left to do. And an alarm can be raised before its cause is known: a timeout may turn out
+    // to be an expired certificate.
+    const hasNewCause = told?.kind !== "history" && alarm.cause !== undefined && alarm.cause !== told?.cause;
+    if (told && (told.kind === "damaged" || hasNewCause))
       return { ...told, text: alarm.text, hint: alarm.hint, ...(alarm.cause && { cause: alarm.cause }) };
     if (told?.kind !== "history") return told ?? { ...alarm, since: began(alarm) };
     // The advice for a loss depends on which others are still open, and its audit event may be stored late.

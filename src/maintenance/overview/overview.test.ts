@@ -320,6 +320,19 @@ describe("alarms", () => {
     const third = alarmChanges(second.lasting, [], at("10:30"));
     assert.deepEqual([third.began, third.ended], [[], first.lasting]);
   });
+
+  it("show a cause that is found later, without being raised again", () => {
+    const failedWith = (text: string) => {
+      const unexpected = [{ account: "APP", stream: "*", code: "failed", text, at: at("10:19") }] as const;
+      const late = facts([entry("ORDERS", "10:00")], { unexpected });
+      return alarmsOf(late, overviewOf(late, new Date(at("10:20"))));
+    };
+    const first = alarmChanges([], failedWith("timed out"), at("10:20"));
+    const { began, ended, lasting } = alarmChanges(first.lasting, failedWith("certificate expired"), at("10:21"));
+    assert.deepEqual([began, ended, lasting.length], [[], [], 1]);
+    assert.match(lasting[0]?.text ?? "", /Cause: certificate expired$/);
+    assert.equal(lasting[0]?.since, first.lasting[0]?.since);
+  });
 });
 
 describe("alarms about the content of backups", () => {
