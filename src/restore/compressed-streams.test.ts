@@ -214,6 +214,23 @@ describe("restoring a compressed stream", () => {
     }
   });
 
+  it("V1-83: keeps its size with max_msg_size, and restores messages above a lowered one", async () => {
+    await using story = await StoryServer.start("2.15", { encryptionKey });
+    const { api } = story.session;
+    const scene = await createFilled(story.session, { compression: "s2", max_msg_size: 64 * 1024 });
+    const restore = async (): Promise<void> => {
+      const original = await readStream(scene.nc, "S");
+      const { repository: sources } = await backUpTwice(scene, await mkdtemp(story.path("backup-")));
+      await api.deleteStream("S");
+      restoredPlan((await restoreStreams(story.session, { sources, ifExists: "fail", tool: "test" }))[0]);
+      assertSameStream(original, await readStream(scene.nc, "S"));
+    };
+    await restore();
+    await assertCompressed(story.server);
+    await api.updateStream({ ...(await api.streamInfo("S")).config, max_msg_size: 100 });
+    await restore();
+  });
+
   it("restores a message above the max_payload of the target", async () => {
     await using source = await StoryServer.start("2.15", { config: "max_payload: 2MB" });
     await using target = await StoryServer.start("2.15");

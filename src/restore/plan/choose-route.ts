@@ -1,5 +1,6 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -46,8 +47,11 @@ const needsSourcePositions = (config: StreamConfig, version: ServerVersion): boo
   versionRules(version).remembersOrigins && (config.sources?.length ?? 0) > 0;
 
 /** Before 2.15.3, a server rebuilds its duplicate window only from a v1 archive. */
-const v2LosesDuplicateWindow = ({ facts, now = 0 }: RestoreSource, config: StreamConfig, version: ServerVersion) =>
-  !versionRules(version).restoresDuplicateWindow && duplicatesUntil(facts, config, now) !== undefined;
+export const v2LosesDuplicateWindow = (
+  { facts, now = 0 }: RestoreSource,
+  config: StreamConfig,
+  version: ServerVersion,
+) => !versionRules(version).restoresDuplicateWindow && duplicatesUntil(facts, config, now) !== undefined;
 
 /** Chooses the fastest route that restores everything correctly. Pure. */
 export function chooseRoute(source: RestoreSource, config: StreamConfig, target: RestoreTarget): RestorePlan["route"] {
@@ -98,7 +102,7 @@ export function chooseRoute(source: RestoreSource, config: StreamConfig, target:
 export function staysCompressedAsV2(
   source: RestoreSource,
   config: StreamConfig,
-  { version }: RestoreTarget,
+  { version, maxPayload }: RestoreTarget,
   isSwap: boolean,
 ): boolean {
   const { facts } = source;
@@ -107,16 +111,20 @@ export function staysCompressedAsV2(
   if (isSwap && facts.messages > maxMessagesForV2Swap) return false;
   if (needsSourcePositions(config, version)) return false;
   if (source.hasMessageIds && v2LosesDuplicateWindow(source, config, version)) return false;
-  return acceptsAllAsV2(source, config);
+  return acceptsAllAsV2(source, config, maxPayload);
 }
 
 /**
  * In a v2 archive, a server rejects messages above `max_payload` or `max_msg_size`, and applies `Nats-TTL` even if TTLs
  * are disabled. It checks none of this in a v1 archive.
  */
-function acceptsAllAsV2({ facts, unpublishable }: RestoreSource, config: StreamConfig): boolean {
+function acceptsAllAsV2(
+  { facts, largestMessage = 0 }: RestoreSource,
+  config: StreamConfig,
+  maxPayload: number,
+): boolean {
   const hasInactiveTtls = facts.ttlMessages > 0 && config.allow_msg_ttl !== true;
-  return !unpublishable && !hasInactiveTtls && Number(config.max_msg_size ?? -1) <= 0;
+  return !hasInactiveTtls && largestMessage <= Math.min(maxPayload, limitOf(config.max_msg_size));
 }
 
 /** The bytes that a server reserves for the archive during the restore, in addition to `max_bytes`. Pure. */

@@ -380,6 +380,7 @@ describe("the route of a compressed stream", () => {
       { version: "2.15.1", source: { now, hasMessageIds: false } },
       { version: "2.15.1", source: { now: now + 120_000, hasMessageIds: true } },
       { source: { now, hasMessageIds: true } },
+      { config: { max_msg_size: 100 }, source: { largestMessage: 100 } },
     ];
     for (const change of changes) {
       const { route, warnings } = compressed(change);
@@ -387,10 +388,17 @@ describe("the route of a compressed stream", () => {
     }
   });
 
+  it("V1-83: states the disk space before it is known whether the messages have IDs", () => {
+    const { route, warnings } = compressed({ version: "2.15.1", source: { now } });
+    assert.equal(route, "as-is");
+    assert.match(warnings.join("\n"), /^if .* have a Nats-Msg-Id, .* uncompressed, which requires 30(\.0)? MiB[^\n]*$/);
+  });
+
   const exceptions: Record<string, Change> = {
     "a v1 backup": { facts: { format: "v1" } },
     sources: { config: { sources: [{ name: "ORIGIN" }] } },
-    max_msg_size: { config: { max_msg_size: 100 } },
+    "a message above max_msg_size": { config: { max_msg_size: 100 }, source: { largestMessage: 101 } },
+    "a message above max_payload": { source: { largestMessage: 64 * 2 ** 20 } },
     "TTL headers that the stream ignores": { facts: { ttlMessages: 1 } },
     "message IDs in an open duplicate window on 2.15.1": { version: "2.15.1", source: { now, hasMessageIds: true } },
     "a merge of many messages": { options: { ifExists: "merge" } },

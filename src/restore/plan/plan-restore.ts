@@ -5,7 +5,7 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { chooseRoute, staysCompressedAsV2 } from "./choose-route.ts";
+import { chooseRoute, staysCompressedAsV2, v2LosesDuplicateWindow } from "./choose-route.ts";
 import { withRoomForConsumers } from "./consumer-fit.ts";
 import { formatConsumerNames } from "./consumer-names.ts";
 import { messageRoute } from "./plan-by-message.ts";
@@ -85,6 +85,8 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
     rules,
     config,
     route,
+    dependsOnMessageIds:
+      prefersV2 && source.hasMessageIds === undefined && v2LosesDuplicateWindow(source, config, target.version),
     existing,
     halfMade,
     outcome,

@@ -76,7 +76,10 @@ interface Closing {
 
 /** What is known of the stream that is to be restored, after the edit. */
 export interface Content
-  extends Pick<RestoreSource, "facts" | "expired" | "acknowledged" | "unpublishable" | "hasMessageIds" | "isSentAsV1"> {
+  extends Pick<
+    RestoreSource,
+    "facts" | "expired" | "acknowledged" | "unpublishable" | "hasMessageIds" | "largestMessage" | "isSentAsV1"
+  > {
   /**
    * `verified`: from reading all of the backup. `described`: from its description, which is enough for a plan.
    * `rough`: the description does not show what the edit leaves.

@@ -37,15 +37,15 @@ export async function verifyRestore(given: PreparedRestore, options: VerifyOptio
   prepared = await inWholeBatches(options, prepared);
   const content = await readContent(prepared, options);
   if (!archive || given.edit) return withContent(prepared, content);
-  const { acknowledged, unpublishable, hasMessageIds } = content;
-  return withContent(prepared, { ...prepared.content, acknowledged, unpublishable, hasMessageIds });
+  const { acknowledged, unpublishable, hasMessageIds, largestMessage } = content;
+  return withContent(prepared, { ...prepared.content, acknowledged, unpublishable, hasMessageIds, largestMessage });
 }
 
 /** Whether the plan depends on more than verifying an archive shows. */
 function needsMessages({ plan }: PreparedRestore): boolean {
   const { action, route, config, expected } = plan;
   if (action === "refuse" || action === "skip") return false;
-  // A message above max_payload, or one with a Nats-Msg-Id, can change the route of a compressed stream.
+  // A message above a size limit, or one with a Nats-Msg-Id, can change the route of a compressed stream.
   if (route === "as-is" && plan.format === "v2" && isCompressed(config)) return true;
   const hasAcknowledged = removesAcknowledged(config) && expected.consumers.length > 0;
   return expected.messages > 0 && (hasAcknowledged || route === "by-message" || route === "through-mirror");
@@ -80,6 +80,7 @@ export class ContentSurvey {
   #acknowledged: AcknowledgedCounter | undefined;
   #unpublishable: Refusal | undefined;
   #hasMessageIds: boolean | undefined;
+  #largestMessage: number | undefined;
 
   constructor(prepared: PreparedRestore) {
     const { backup, edit } = prepared;
@@ -97,12 +98,14 @@ export class ContentSurvey {
       this.#acknowledged = new AcknowledgedCounter(restored, retention);
     }
     const mayStayCompressed = isCompressed(plan.config) && versionRules(target.version).accepts.includes("v2");
-    const checksMessages = storage === "memory" || mayStayCompressed;
     return (batch) => {
       this.#evidence.messages(batch);
       this.#acknowledged?.messages(batch);
-      if (checksMessages) this.#unpublishable ??= unpublishable(batch, target.maxPayload);
-      if (mayStayCompressed) this.#hasMessageIds ||= hasMessageId(batch);
+      if (storage === "memory") this.#unpublishable ??= unpublishable(batch, target.maxPayload);
+      if (mayStayCompressed) {
+        this.#hasMessageIds ||= hasMessageId(batch);
+        this.#largestMessage = Math.max(this.#largestMessage ?? 0, largestMessageIn(batch));
+      }
       if (this.#objects) for (const message of archivedMessages(batch)) this.#objects.add(message);
     };
   };
@@ -129,11 +132,19 @@ export class ContentSurvey {
       acknowledged: this.#acknowledged?.count,
       unpublishable: this.#unpublishable,
       hasMessageIds: this.#hasMessageIds,
+      largestMessage: this.#largestMessage,
       ...(edit && { changes: editNotes(edit, report) }),
       warnings: brokenObjectWarnings(this.#objects?.objects()),
       edited: plan.route === "as-is" ? edited : undefined,
     };
   }
+}
+
+function largestMessageIn({ rows: { headerLength, payloadLength }, count }: EntryBatch): number {
+  let largest = 0;
+  for (let row = 0; row < count; row++)
+    largest = Math.max(largest, (headerLength[row] as number) + (payloadLength[row] as number));
+  return largest;
 }
 
 const messageIdField = Buffer.from("Nats-Msg-Id");

@@ -27,6 +27,8 @@ export interface RestoreCase {
   /** As it would be restored. */
   readonly config: StreamConfig;
   readonly route: RestorePlan["route"];
+  /** The route will change to v1 if the verification finds a `Nats-Msg-Id`. */
+  readonly dependsOnMessageIds: boolean;
   /** The stream that has the name now. */
   readonly existing: StreamInfo | undefined;
   /** What a killed restore left of it. */
@@ -158,9 +160,10 @@ const checkLimits: RefusalCheck = (one) => {
   return limitRefusals(config, size, target.account, replaced, bytesBeyondMaxBytes({ config, route }, facts, target));
 };
 
-const checkDuplicates: WarningCheck = ({ source, config, route, rules, now }) => {
+const checkDuplicates: WarningCheck = ({ source, config, route, rules, now, dependsOnMessageIds }) => {
   const { facts } = source;
-  if (route === "by-message" || rules.restoresDuplicateWindow || source.hasMessageIds === false) return [];
+  const isWindowRestored = route === "by-message" || rules.restoresDuplicateWindow || dependsOnMessageIds;
+  if (isWindowRestored || source.hasMessageIds === false) return [];
   const until = duplicatesUntil(facts, config, now);
   const inMemory = config.storage === "memory";
   if (until === undefined || !(inMemory || (route === "as-is" && facts.format === "v2"))) return [];
@@ -249,7 +252,7 @@ export const restoreChecks: PlanChecks<RestoreCase> = {
     ({ config }) => checkCopying(config, "it is restored"),
     ({ config, target, source, outcome }) =>
       copiedAgainWarnings(config, target.streams, outcome === "merge" && source.facts.consumers.length > 0),
-    ({ config, route, source, target }) => compressionWarnings({ config, route }, source.facts, target.version),
+    (one) => compressionWarnings(one, one.source.facts, one.target.version),
     checkDuplicates,
     checkSources,
     checkPending,

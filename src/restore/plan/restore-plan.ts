@@ -70,6 +70,8 @@ export interface RestoreSource {
   readonly unpublishable?: Refusal | undefined;
   /** Whether any message has a `Nats-Msg-Id`. Undefined: the messages have not been checked. */
   readonly hasMessageIds?: boolean | undefined;
+  /** The headers and payload of the largest message, in bytes. Undefined: the messages have not been checked. */
+  readonly largestMessage?: number | undefined;
   /** The version of the server that made the backup, if the manifest says it. */
   readonly serverVersion?: string | undefined;
   /** The names of the live consumers that have workers. A swap looks after those. */

@@ -33,17 +33,23 @@ export function sendsIndex(config: StreamConfig, version: ServerVersion): boolea
 
 /** States the disk space of a compressed stream that the server may store uncompressed. Pure. */
 export function compressionWarnings(
-  { config, route }: Pick<RestorePlan, "config" | "route">,
+  {
+    config,
+    route,
+    dependsOnMessageIds,
+  }: Pick<RestorePlan, "config" | "route"> & { readonly dependsOnMessageIds: boolean },
   facts: ArchiveFacts,
   version: ServerVersion,
 ): readonly Remark[] {
-  const isSentAsV1 = route === "as-v1" || (route === "as-is" && facts.format === "v1");
-  if (!isSentAsV1 || !benefitsFromCompression(config, facts)) return [];
+  if (!benefitsFromCompression(config, facts)) return [];
   const size = formatBytes(uncompressedBytes(facts));
-  const isConditional = route === "as-v1" && versionRules(version).acceptsCompressedBlocks;
-  const server = isConditional ? "a server with encryption at rest" : `nats-server ${version.text}`;
-  const text = `${server} will store the restored messages uncompressed, which requires ${size} of disk space`;
-  return [
-    { code: "uncompressed", text, detail: isConditional ? `${size} if the server uses encryption at rest` : size },
+  const outcome = `will store the restored messages uncompressed, which requires ${size} of disk space`;
+  const conditional = (condition: string): Remark[] => [
+    { code: "uncompressed", text: `if ${condition}, the server ${outcome}`, detail: `${size} if ${condition}` },
   ];
+  if (dependsOnMessageIds) return conditional("encryption at rest is enabled and messages have a Nats-Msg-Id");
+  if (route === "as-v1" && versionRules(version).acceptsCompressedBlocks)
+    return conditional("encryption at rest is enabled");
+  const isSentAsV1 = route === "as-v1" || (route === "as-is" && facts.format === "v1");
+  return isSentAsV1 ? [{ code: "uncompressed", text: `nats-server ${version.text} ${outcome}`, detail: size }] : [];
 }
