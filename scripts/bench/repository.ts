@@ -88,5 +88,4 @@ for (const name of positionals.length > 0 ? positionals : usual.keys()) {
 }
 if (ratios.length > 0)
   console.log(["\nRelight's time as a multiple of the peer's:", ...ratios.map(ratioLine)].join("\n"));
-if (values.release && ratios.length > 0)
-  console.log(releaseMeans(ratios, values.release).map(ratioLine).join("\n"));
+if (values.release && ratios.length > 0) console.log(releaseMeans(ratios, values.release).map(ratioLine).join("\n"));

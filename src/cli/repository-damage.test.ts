@@ -68,8 +68,9 @@ describe("commands on a damaged repository", () => {
     const status = async (): Promise<string> =>
       (await runRelight(story.server.directory, ["status", "-r", story.store.address])).stdout;
     const afterSalvage = await status();
-    await story.backUp(await story.open());
-    for (const output of [afterSalvage, await status()]) {
+    const backupArgs = ["backup", "BAD", "-r", story.store.address, "-s", story.server.server.url];
+    const nextBackup = (await runRelight(story.server.directory, backupArgs)).stdout;
+    for (const output of [afterSalvage, nextBackup, await status()]) {
       assert.doesNotMatch(output, /relight undo/);
       assert.match(output, /intact copy of the repository.*relight release \S*BAD/s);
     }

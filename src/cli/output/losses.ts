@@ -85,7 +85,13 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[]): void {
   }
   if (losses.length > maxShown) printText(`        and ${countText(losses.length - maxShown, "more stream")}\n`);
   const { tails = [], others = [] } = Object.groupBy(losses, (one) => (isOnlyTails(one) ? "tails" : "others"));
-  printUndoCommands(others);
+  printUndoCommands(others.filter(({ isSalvaged }) => !isSalvaged));
+  const salvaged = others.filter(({ isSalvaged }) => isSalvaged).map(keyOf);
+  if (salvaged.length > 0) {
+    printText(
+      `The readable messages of ${shortNameList(salvaged)} were already salvaged. Restore the rest from an intact copy of the repository.\n`,
+    );
+  }
   printHistoryCommands(tails);
   const command = suggested`relight release ${keyOf(first)} --dry-run`;
   const reminder =

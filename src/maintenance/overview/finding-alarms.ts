@@ -43,7 +43,7 @@ function damageAlarms(damages: readonly Damage[], last: readonly StreamEntry[]):
     streams.length > 0
       ? [
           `the repository is damaged, and backups of ${shortNameList(streams)} may not be restorable`,
-          "The next backup will re-upload any damaged messages that are still on the server. For repair steps, run: relight verify",
+          "Run `relight backup` to re-upload any damaged messages that are still on the server. For further repair steps, run: relight verify",
         ]
       : [
           `${countText(damages.length, "object")} in the repository cannot be read${harmless(objects)}`,

@@ -12,7 +12,6 @@ import { type Alarm, type AlarmCode, type RaisedAlarm, streamAlarmText } from ".
 import type { RepositoryFacts } from "./facts.ts";
 import { type FoundLoss, type Incident, incidentsOf } from "./incidents.ts";
 import type { RepositoryOverview } from "./overview.ts";
-import { findSalvagedStreams } from "./salvaged-streams.ts";
 
 /** The losses of the streams that the agent backs up. Pure. */
 export function coveredLosses(facts: RepositoryFacts, { streams }: RepositoryOverview): readonly UnreleasedLoss[] {
@@ -29,7 +28,7 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
   const chosen = new Set(
     open.flatMap(({ tails = [] }) => tails.flatMap((one) => (one.chosenAt ? tailAlarm(one).id : []))),
   );
-  const salvaged = findSalvagedStreams(open, lossRecordsOf(facts), facts.restores);
+  const salvaged = new Set(open.filter(({ isSalvaged }) => isSalvaged).map(keyOf));
   const incidents = incidentsOf(
     losses.filter((loss) => !chosen.has(loss.alarm.id) && !salvaged.has(keyOf(loss))),
     isWholeSite,

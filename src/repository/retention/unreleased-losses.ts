@@ -3,6 +3,7 @@ import { type RestoreRecord, restoresSince, returnFinder } from "../restores/res
 import { type RestoredTail, restoredTails, tailOf } from "../restores/restored-tails.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
+import { isSalvagedLoss } from "./salvaged-loss.ts";
 
 /** A stream vanished, began again or lost messages. That is neither undone nor released. */
 export interface UnreleasedLoss {
@@ -14,6 +15,8 @@ export interface UnreleasedLoss {
   readonly backups: readonly [string, ...string[]];
   /** Those of the losses that are the history of a restored tail. */
   readonly tails?: readonly RestoredTail[] | undefined;
+  /** Only unreadable messages are missing, so an undo would fail. */
+  readonly isSalvaged?: true | undefined;
 }
 
 /**
@@ -27,6 +30,7 @@ export function unreleasedLosses(
   const since = restoresSince(restores);
   const returnOf = returnFinder(restores);
   const restored = restoredTails(restores);
+  const restoresByStream = Map.groupBy(restores, keyOf);
   return entries.flatMap((entry) => {
     const { account, stream, vanishedAt } = entry;
     const [newest, ...older] = openLosses(entry, since(entry));
@@ -34,6 +38,8 @@ export function unreleasedLosses(
     if (newest === undefined) return [];
     const backups = [newest, ...older] as const;
     const tails = isGone ? [] : backups.flatMap((backup) => tailOf(restored.get(keyOf(entry)), backup) ?? []);
-    return [{ account, stream, isGone, backups, ...(tails.length > 0 && { tails }) }];
+    const loss = { account, stream, isGone, backups, ...(tails.length > 0 && { tails }) };
+    const isSalvaged = isSalvagedLoss(loss, entry.losses ?? [], restoresByStream.get(keyOf(entry)) ?? []);
+    return [isSalvaged ? { ...loss, isSalvaged } : loss];
   });
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
-import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
-import { findSalvagedStreams } from "./salvaged-streams.ts";
+import type { RestoreRecord } from "../restores/restore-records.ts";
+import { isSalvagedLoss } from "./salvaged-loss.ts";
+import type { UnreleasedLoss } from "./unreleased-losses.ts";
 
 const loss: UnreleasedLoss = { account: "APP", stream: "S", isGone: false, backups: ["01:00"] };
 const salvage: RestoreRecord = {
@@ -19,7 +19,7 @@ const salvage: RestoreRecord = {
 };
 
 const isSalvaged = (openLoss: UnreleasedLoss, restores: readonly RestoreRecord[], detectedAt = "02:00"): boolean =>
-  findSalvagedStreams([openLoss], new Map([["APP/S", [{ detectedAt }]]]), restores).has("APP/S");
+  isSalvagedLoss(openLoss, [{ detectedAt }], restores);
 
 describe("a stream counts as salvaged", () => {
   it("after a salvage of its only loss", () => {
