@@ -1,4 +1,5 @@
 import { getHeapSpaceStatistics } from "node:v8";
+import { systemClock } from "../system/clock.ts";
 import { setV8Flag } from "../system/v8-flags.ts";
 
 /**
@@ -17,12 +18,12 @@ const youngSpaceCapBytes = 16 * 1024 * 1024;
  * the initial size, a restore of many small streams spends a tenth of its CPU time on minor collections.
  */
 export function keepHeapModerate(): void {
-  const timer = setInterval(() => {
+  const stopPolling = systemClock.every(20, () => {
     const youngSpace = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
     if (youngSpace && youngSpace.space_size < youngSpaceCapBytes) return;
-    clearInterval(timer);
+    stopPolling();
     keepHeapSmall();
-  }, 20).unref();
+  });
 }
 
 /** V8 lets garbage grow to four times what is in use. That is too much beside the plans of thousands of streams or keys. */
