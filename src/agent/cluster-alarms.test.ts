@@ -160,7 +160,7 @@ describe("an alarm about the cluster", () => {
   it("makes the alarm of a late backup wait while the stream's server is down", () => {
     const alarms = new ClusterAlarms();
     const late = (stream: string): boolean =>
-      alarms.mayExplainSoon({ ...wentBack, kind: "stream-not-backed-up", stream });
+      alarms.mayExplainSoon({ ...wentBack, kind: "stream-not-backed-up", stream }, 1_000);
     alarms.see(down, 0);
     assert.deepEqual(["ONE", "ORDERS"].map(late), [true, false]);
   });
