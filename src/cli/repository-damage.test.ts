@@ -68,9 +68,10 @@ describe("commands on a damaged repository", () => {
     const status = async (): Promise<string> =>
       (await runRelight(story.server.directory, ["status", "-r", story.store.address])).stdout;
     const afterSalvage = await status();
-    const backupArgs = ["backup", "BAD", "-r", story.store.address, "-s", story.server.server.url];
-    const nextBackup = (await runRelight(story.server.directory, backupArgs)).stdout;
-    for (const output of [afterSalvage, nextBackup, await status()]) {
+    const locations = ["-r", story.store.address, "-s", story.server.server.url];
+    const nextBackup = (await runRelight(story.server.directory, ["backup", "BAD", ...locations])).stdout;
+    const listing = (await runRelight(story.server.directory, ["undo", ...locations])).stdout;
+    for (const output of [afterSalvage, nextBackup, listing, await status()]) {
       assert.doesNotMatch(output, /relight undo/);
       assert.match(output, /intact copy of the repository.*relight release \S*BAD/s);
     }

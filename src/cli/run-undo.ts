@@ -81,7 +81,24 @@ export async function listAccidents(
   const unchecked = done.flatMap((one) => one.unchecked);
   const unverifiedQueues = done.reduce((sum, account) => sum + account.unverifiedQueues, 0);
   const lostElsewhere = await findLostElsewhere(repository, new Set(done.map(({ account }) => account)));
-  return { kind: "listed", streams, consumers, failedAccounts, unchecked, unverifiedQueues, lostElsewhere, exitCode };
+  const salvaged = streams.length > 0 ? await findSalvaged(repository) : [];
+  return {
+    kind: "listed",
+    streams,
+    consumers,
+    failedAccounts,
+    unchecked,
+    unverifiedQueues,
+    lostElsewhere,
+    salvaged,
+    exitCode,
+  };
+}
+
+async function findSalvaged(repository: Repository): Promise<readonly string[]> {
+  const entries = [...(await latestEntries(repository)).values()];
+  const losses = unreleasedLosses(entries, await readRestores(repository, { after: entries }));
+  return losses.filter(({ isSalvaged }) => isSalvaged).map(keyOf);
 }
 
 /** The open losses that the repository records in accounts that were not checked, as "ACCOUNT/STREAM". */

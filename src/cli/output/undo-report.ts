@@ -3,7 +3,9 @@ import type { ExitCode, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { type Hint, hintWith } from "../../hints/hint.ts";
 import { loadFailureHint } from "../../hints/load-failure-hint.ts";
+import { salvageHint } from "../../hints/salvage-hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { type Accident, accidentText, isLaterLimit, locateFiles } from "../../restore/choose/accident.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
 import { type ConsumerAccident, consumerAccidentText } from "../../restore/choose/consumer-accident.ts";
@@ -41,6 +43,8 @@ export interface ListedAccidents {
   readonly unchecked: readonly string[];
   /** The streams with open losses in accounts that were not checked. */
   readonly lostElsewhere: readonly string[];
+  /** The streams that lack only unreadable messages, as "ACCOUNT/STREAM". An undo would fail for them. */
+  readonly salvaged: readonly string[];
   /** How many queues lack messages that may have been finished or purged. */
   readonly unverifiedQueues: number;
   readonly exitCode: ExitCode;
@@ -149,14 +153,23 @@ function printListed(result: ListedAccidents): void {
     );
   }
   if (unchecked.length > 0) printText(`Not checked (no response): ${shortNameList(unchecked)}\n`);
-  const { notLoaded = [], streams = [] } = Object.groupBy(listed, ({ accidents }) =>
-    accidents[0]?.kind === "failed-to-load" ? "notLoaded" : "streams",
-  );
+  const lastAccident = ({ accidents }: StreamAccidents): Accident => accidents[0] as Accident;
+  const {
+    notLoaded = [],
+    salvaged = [],
+    streams = [],
+  } = Object.groupBy(listed, (stream) => {
+    const accident = lastAccident(stream);
+    if (accident.kind === "failed-to-load") return "notLoaded";
+    return accident.isPartlyRestored && result.salvaged.includes(keyOf(accident)) ? "salvaged" : "streams";
+  });
   printNotLoaded(notLoaded);
+  for (const stream of salvaged)
+    printText(`${accidentText(lastAccident(stream))}.\n  ${suggest(salvageHint(keyOf(lastAccident(stream))))}\n`);
   const shown = streams.length > fewMerges ? streams.slice(0, 3) : streams;
   for (const one of shown) {
-    const { name, accidents } = one;
-    const last = accidents[0] as Accident;
+    const { name } = one;
+    const last = lastAccident(one);
     const where = name === last.stream ? "" : `Account ${last.account}: `;
     printText(suggest(hintWith`${where}${accidentText(last)}.\n  ${suggested`relight undo ${name}`}\n`));
     printEarlier(one);

@@ -1,4 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
+import { salvageHint } from "../../hints/salvage-hint.ts";
 import { commandText, shellCommand } from "../../hints/shell-command.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { historyCommand, tailText } from "../../repository/restores/restore-text.ts";
@@ -126,10 +127,6 @@ const orRelease = (command: string): string => `If the change was intentional, c
 
 const hintOf = (key: string): string =>
   `Restore the lost messages with \`${shellCommand`relight undo ${key}`}\`. ${orRelease(shellCommand`relight release ${key}`)}`;
-
-const salvageHint = (key: string): string =>
-  "The backup is damaged, and its readable messages were already salvaged. Restore the rest from an intact copy of the repository. " +
-  `If there is none, accept the data loss with \`${shellCommand`relight release ${key}`}\`.`;
 
 const orGiveUp = (command: string): string =>
   `If you do not need the older messages, clear the alarm with \`${command}\`.`;
