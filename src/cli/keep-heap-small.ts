@@ -10,12 +10,12 @@ export function keepHeapSmall(): void {
   setV8Flag("smallYoungSpace");
 }
 
-/** Both halves of the space together. V8 doubles them, so the cap can be exceeded by one step. */
-const youngSpaceCapBytes = 16 * 1024 * 1024;
+/** The space takes twice this much memory, because V8 copies between two halves. */
+const youngSpaceCapBytes = 8 * 1024 * 1024;
 
 /**
- * Like {@link keepHeapSmall}, but first lets the space grow to a moderate size. V8 has no flag for that at run time. With
- * the initial size, a restore of many small streams spends a tenth of its CPU time on minor collections.
+ * Like {@link keepHeapSmall}, but first lets the space grow to a moderate size. V8 has no flag for that at run time.
+ * With the initial size, a restore of many small streams spends a tenth of its CPU time on minor collections.
  */
 export function keepHeapModerate(): void {
   const stopPolling = systemClock.every(20, () => {
