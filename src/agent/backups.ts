@@ -42,6 +42,8 @@ interface BackupsOptions {
   readonly site?: SiteWatch | undefined;
   /** Whether this agent does the work for the whole repository. Default: always. */
   readonly isLeading?: () => boolean;
+  /** Called when the accounts of a round have told their names, before any of them is backed up. */
+  readonly onAccountsNamed?: () => Promise<void>;
 }
 
 /** The backups of a scheduler, and why some of them wait. */
@@ -52,6 +54,7 @@ export class Backups {
   readonly #purges: PurgeWatch | undefined;
   readonly #site: SiteWatch | undefined;
   readonly #isLeading: () => boolean;
+  readonly #onAccountsNamed: BackupsOptions["onAccountsNamed"];
   /** Accounts whose cluster is in trouble, since when, and whether that was said. */
   readonly #troubled = new Map<AgentAccount, { readonly since: number; isSaid: boolean }>();
   /** Large streams whose first backup is under way. */
@@ -66,7 +69,9 @@ export class Backups {
   restsUntil = 0;
 
   /** `begin`: begins a job beside this one. */
-  constructor(context: JobContext, begin: BeginJob, { following, purges, site, isLeading }: BackupsOptions = {}) {
+  constructor(context: JobContext, begin: BeginJob, options: BackupsOptions = {}) {
+    const { following, purges, site, isLeading, onAccountsNamed } = options;
+    this.#onAccountsNamed = onAccountsNamed;
     this.#following = following;
     this.#purges = purges;
     this.#site = site;
@@ -175,6 +180,7 @@ export class Backups {
         this.#purges?.subscribe();
         await this.#following?.prepare(confirmed);
         if (!this.#isLeading()) return;
+        await this.#onAccountsNamed?.();
         const streams = nextNewStreams(view.facts, listed, view.now.toISOString());
         if (streams) await ifWritable(reportOf(repository, "new-streams", { streams }));
       },

@@ -10,6 +10,7 @@ import { unfinishedDrills } from "../maintenance/overview/drill-attempts.ts";
 import { streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
 import { readRecordedPolicy } from "../maintenance/retention/recorded-policy.ts";
 import { listReports, writeReport } from "../repository/reports/reports.ts";
+import { readTargets, type Targets } from "../repository/reports/targets.ts";
 import { systemClock } from "../system/clock.ts";
 import { AgentAccounts } from "./agent-accounts.ts";
 import { Backups } from "./backups.ts";
@@ -93,6 +94,18 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     assert.deepEqual((await readRecordedPolicy(story.repository))?.perStream, [{ match: "ORDERS", yearly: 7 }]);
     assert.match(prepared.log.join("\n"), /^warning: .*1\.2\.0 and earlier cannot open/m);
     assert.match(written.join(" "), /^snapshots\/99991231\S+ reports\/\S+-retention-policy /);
+  });
+
+  it("stores the account's name before its first backup, for an agent that takes over", async () => {
+    await using story = await startStory();
+    let accountsAtFirstBackup: Targets["accounts"] | undefined;
+    await using prepared = await prepareScheduler(story, "", async ({ name, kind }, work) => {
+      const isBackupData = kind === "put" && name.startsWith("packs/");
+      if (isBackupData) accountsAtFirstBackup ??= (await readTargets(story.repository))?.accounts;
+      return await work();
+    });
+    await prepared.runUntil(/^backup: /m);
+    assert.deepEqual(accountsAtFirstBackup, [{ label: story.server.server.url, name: "$G" }]);
   });
 
   it("raises an alarm while the store hangs", async () => {

@@ -59,6 +59,9 @@ export class Scheduler implements AgentWork {
       purges: this.#purges,
       site: this.#site,
       isLeading: () => this.#whole !== undefined,
+      // The stored targets link each configured account to its backups. Without the name, an agent that takes over
+      // after the first backup would report that the account has none.
+      onAccountsNamed: async () => await this.#whole?.promise(),
     });
   }
 
