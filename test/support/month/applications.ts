@@ -27,18 +27,22 @@ export const keys = (prefix: string, count: number): string[] =>
 
 /**
  * Publishes and finishes jobs in rounds, so that backups see a backlog that moves. Every fifth delivery is retried later,
- * and a few cancelled jobs are purged each day. On every seventh day, the workers finish the whole backlog at once.
+ * and a few cancelled jobs are purged. On every seventh day, the workers finish the whole backlog at once instead.
+ *
+ * The agent reads a queue's size shortly after a purge. A purge right before the queue runs empty therefore counts as a
+ * purge of everything, and raises an alarm by design: see "Detect purges" in docs/agent.md.
  */
 async function workBusily(client: Client, day: number, name: string, consumers: readonly string[]): Promise<void> {
   const takeJobs = (options: TakeOptions): Promise<unknown> =>
     Promise.all(consumers.map((consumer) => client.take(name, consumer, options)));
   if (day % 7 === 0) await client.publish(`${name}.job`, 200);
-  await client.publish(`${name}.cancelled`, 3);
+  const drainsBacklog = day % 7 === 6;
+  if (!drainsBacklog) await client.publish(`${name}.cancelled`, 3);
   for (let round = 0; round < 5; round++) {
     await Promise.all([client.publish(`${name}.job`, 20), takeJobs({ batch: 25, retryEvery: 5 }), sleep(dayMs / 10)]);
   }
-  await client.api(`STREAM.PURGE.${name}`, { filter: `${name}.cancelled` });
-  if (day % 7 === 6) await takeJobs({});
+  if (drainsBacklog) await takeJobs({});
+  else await client.api(`STREAM.PURGE.${name}`, { filter: `${name}.cancelled` });
 }
 
 export const applications: readonly Application[] = [
