@@ -71,6 +71,10 @@ describe("commands on a damaged repository", () => {
     const locations = ["-r", story.store.address, "-s", story.server.server.url];
     const nextBackup = (await runRelight(story.server.directory, ["backup", "BAD", ...locations])).stdout;
     const listing = (await runRelight(story.server.directory, ["undo", ...locations])).stdout;
+    const undone = await runRelight(story.server.directory, ["undo", "BAD", "--yes", ...locations]);
+    assert.equal(undone.code, 13);
+    assert.match(undone.stderr, /intact copy of the repository.*relight release \S*BAD/s);
+    assert.equal((await api.streamInfo("BAD")).state.messages, 512 - messages);
     for (const output of [afterSalvage, nextBackup, listing, await status()]) {
       assert.doesNotMatch(output, /relight undo/);
       assert.match(output, /intact copy of the repository.*relight release \S*BAD/s);

@@ -10,10 +10,10 @@ import type { Session } from "../jetstream/session.ts";
 import { newestEntries } from "../repository/log/latest-followed.ts";
 import type { Repository } from "../repository/repository.ts";
 import { readRestores } from "../repository/restores/restore-records.ts";
-import { unreleasedLosses } from "../repository/retention/unreleased-losses.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../repository/retention/unreleased-losses.ts";
 import { withAccountKeys } from "../repository/sites/site-records.ts";
 import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts";
-import { hasOpenLoss, type StreamEntry } from "../repository/snapshots/snapshot.ts";
+import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { type Accident, accidentText, toldAccident } from "../restore/choose/accident.ts";
 import { chooseBackups, limitsWithoutRoom, optionsToRestore } from "../restore/choose/choose-backups.ts";
 import { consumerAccidents, consumerAccidentText } from "../restore/choose/consumer-accident.ts";
@@ -80,8 +80,10 @@ export async function listAccidents(
   const consumers = done.flatMap((one) => one.consumers);
   const unchecked = done.flatMap((one) => one.unchecked);
   const unverifiedQueues = done.reduce((sum, account) => sum + account.unverifiedQueues, 0);
-  const lostElsewhere = await findLostElsewhere(repository, new Set(done.map(({ account }) => account)));
-  const salvaged = streams.length > 0 ? await findSalvaged(repository) : [];
+  const openLosses = await readOpenLosses(repository);
+  const checkedAccounts = new Set(done.map(({ account }) => account));
+  const lostElsewhere = openLosses.filter(({ account }) => !checkedAccounts.has(account)).map(keyOf);
+  const salvaged = openLosses.filter(({ isSalvaged }) => isSalvaged).map(keyOf);
   return {
     kind: "listed",
     streams,
@@ -95,17 +97,10 @@ export async function listAccidents(
   };
 }
 
-async function findSalvaged(repository: Repository): Promise<readonly string[]> {
+/** The open losses that the repository records, in all accounts. */
+async function readOpenLosses(repository: Repository): Promise<readonly UnreleasedLoss[]> {
   const entries = [...(await latestEntries(repository)).values()];
-  const losses = unreleasedLosses(entries, await readRestores(repository, { after: entries }));
-  return losses.filter(({ isSalvaged }) => isSalvaged).map(keyOf);
-}
-
-/** The open losses that the repository records in accounts that were not checked, as "ACCOUNT/STREAM". */
-async function findLostElsewhere(repository: Repository, checked: ReadonlySet<string>): Promise<readonly string[]> {
-  const others = [...(await latestEntries(repository)).values()].filter(({ account }) => !checked.has(account));
-  if (!others.some(hasOpenLoss)) return [];
-  return unreleasedLosses(others, await readRestores(repository, { after: others })).map(keyOf);
+  return unreleasedLosses(entries, await readRestores(repository, { after: entries }));
 }
 
 /** The flags of a site lead to every account, so a command has to name it. */

@@ -8,7 +8,7 @@ import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import { parseRfc3339 } from "../formats/rfc3339.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import { Flag } from "../hints/flag.ts";
-import { hintWith } from "../hints/hint.ts";
+import { type Hint, hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
 import { newestEntries } from "../repository/log/latest-followed.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -199,7 +199,7 @@ export class RepositorySource implements BackupSource {
       throw new RelightError(error.code, `cannot read messages ${first} to ${last} of "${stream}": ${error.message}`, {
         context: { ...error.context, stream, first, last },
         cause: error,
-        hint: hintWith`Use restore with ${Flag.salvage} to recover the readable messages (not supported by undo). List the affected snapshots with: ${suggested`relight verify --read-data`}`,
+        hint: damageHint(this.state),
       });
     }
     this.#unreadable = this.#unreadable.union(SequenceRanges.from(lost.messages > 0 ? [[first, last]] : []));
@@ -207,6 +207,12 @@ export class RepositorySource implements BackupSource {
     this.#reportedStarts.push(first);
     this.#onLost(lost);
   }
+}
+
+function damageHint({ entry, restoredParts }: StreamState): Hint {
+  const salvage = hintWith`Use restore with ${Flag.salvage} to recover the readable messages (not supported by undo). List the affected snapshots with: ${suggested`relight verify --read-data`}`;
+  if (restoredParts === undefined) return salvage;
+  return hintWith`Part of this backup was already restored. Restore the rest from an intact copy of the repository. If there is none, recover any remaining readable messages with restore ${Flag.salvage}, unless you already have. Then preview accepting the data loss with: ${suggested`relight release ${keyOf(entry)} --dry-run`}`;
 }
 
 /**
