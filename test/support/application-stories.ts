@@ -91,6 +91,7 @@ async function watcherGoesOn(setting: Setting): Promise<boolean> {
     return await stage.expect(0, ...undo(setting, "conf"));
   });
   assert.match(said, /restart the bucket's watchers/);
+  assert.match(said, /revisions resume after a large gap/);
   await eventually(() => bucket.put("b", "afterwards"));
   await expectAll(watcher, ["afterwards"]);
   return true;

@@ -181,7 +181,7 @@ function planWithSwap(draft: Draft, prepared: PreparedRestore): RestorePlan {
 }
 
 function swapWarnings(
-  { facts, target, additions, resultingStream }: Draft,
+  { facts, target, outcome, additions, resultingStream }: Draft,
   { plan, facts: archive }: PreparedRestore,
 ): string[] {
   const { live, currentConfig: configBeforeFlags, config: configAfterFlags, interrupted: earlierRun } = facts;
@@ -193,6 +193,8 @@ function swapWarnings(
     ...fullWarnings(plan.config, size, followsLiveMessages(additions, resultingStream)),
     ...facts.warnings.controllers,
   ];
+  if (outcome === "lost-with-gap")
+    warnings.push("the bucket's revisions resume after a large gap, so that no revision number is reused");
   if (live) {
     warnings.push(...republishedWarnings(live.info, streams), ...keptForCopiesWarnings(configAfterFlags, streams));
     if (!versionRules(version).copiesByDurable) warnings.push(...queueOriginWarnings(configBeforeFlags, streams));
