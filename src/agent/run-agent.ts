@@ -3,6 +3,7 @@ import { unexplained } from "../backup/follow/lagging-streams.ts";
 import type { Stall } from "../backup/follow/watchdog.ts";
 import { type Whereabouts, withWhereabouts } from "../hints/suggested-commands.ts";
 import { noFacts, type RepositoryFacts } from "../maintenance/overview/facts.ts";
+import { rememberLocation } from "../repository/known-locations.ts";
 import { namesKey } from "../repository/not-encrypted.ts";
 import { strictestLossMs } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -32,7 +33,6 @@ import type { AgentLease } from "./optional-lease.ts";
 import { RepositoryView } from "./repository-view.ts";
 import { Scheduler } from "./scheduler.ts";
 import { workOfShards } from "./shard-mailbox.ts";
-import { rememberPlace } from "./store-faults.ts";
 import { waitAtStart } from "./wait-at-start.ts";
 import { workUnderLease } from "./work-under-lease.ts";
 
@@ -116,7 +116,7 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
   // Unlike all other writes, those of the lease and the list of sites cannot wait for the lease.
   let store = opened;
   const whole = await open(settings.repository, (unguarded) => (store = unguarded));
-  await rememberPlace(store);
+  await rememberLocation(store);
   const site = await AgentSite.find(running, whole, settings, {
     report,
     onChange: (why) => changed.abort(why),

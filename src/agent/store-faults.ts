@@ -1,14 +1,10 @@
-import { createHash } from "node:crypto";
-import { existsSync } from "node:fs";
-import { mkdir, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
 import { asRelightError, type ErrorCode, RelightError } from "../errors.ts";
+import { isKnownLocation } from "../repository/known-locations.ts";
 import { notEncrypted } from "../repository/not-encrypted.ts";
 import { fateOf, lostRepository, Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
 import { type Context, clockOf } from "../system/context.ts";
 import { endsWithin } from "../system/ends-within.ts";
-import { stateDirectory } from "../system/state-directory.ts";
 
 const answerMs = 10_000;
 const againMs = 5_000;
@@ -46,18 +42,5 @@ export const silentStore = ({ address }: Store): RelightError =>
 
 function lastingFault(store: Store, error: RelightError | undefined): RelightError | undefined {
   if (error?.code !== "REPOSITORY_NOT_FOUND") return error && passing.includes(error.code) ? error : undefined;
-  return existsSync(markOf(store)) ? lostRepository(store, undefined, fateOf(error)) : undefined;
+  return isKnownLocation(store) ? lostRepository(store, undefined, fateOf(error)) : undefined;
 }
-
-/** Only this mark tells a volume that is not mounted from a mistyped address. Without it, the agent ends at both. */
-export async function rememberPlace(store: Store): Promise<void> {
-  try {
-    await mkdir(dirname(markOf(store)), { recursive: true });
-    await writeFile(markOf(store), "");
-  } catch {
-    // A host may have no home, or a read-only one.
-  }
-}
-
-const markOf = ({ address }: Store): string =>
-  join(stateDirectory(), "repositories", createHash("sha256").update(address).digest("hex"));

@@ -25,10 +25,17 @@ it("an agent whose repository is gone puts nothing in its place, and goes on whe
   await eventually(() => assert.ok(agent.lines.some(({ text }) => /no longer contains a repository/.test(text))));
   // Lease renewals run independently of the jobs.
   await agent.says("trouble", /^cannot (?:write to|list) \S+leases: .* no longer contains a repository/);
-  const status = await runRelight(server.directory, ["status", "-r", store.address]);
-  assert.equal(status.code, 10);
-  assert.match(status.stderr, /network share is mounted/);
-  assert.doesNotMatch(status.stderr, /relight init/);
+  const commands = [
+    { args: ["status", "-r", store.address], exitCode: 10 },
+    { args: ["backup", "-r", store.address, "-s", server.server.url], exitCode: 10 },
+    { args: ["agent", "--check", "--config", server.path("relight.yaml")], exitCode: 3 },
+  ];
+  for (const { args, exitCode } of commands) {
+    const { code, stdout, stderr } = await runRelight(server.directory, args);
+    assert.equal(code, exitCode, stdout + stderr);
+    assert.match(stdout + stderr, /network\s+share\s+is\s+mounted/);
+    assert.doesNotMatch(stdout + stderr, /relight init/);
+  }
   assert.deepEqual(readdirSync(store.address), []);
 
   rmdirSync(store.address);

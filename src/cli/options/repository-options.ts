@@ -5,6 +5,7 @@ import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { writingCommands } from "../../hints/suggested-commands.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
+import { isKnownLocation } from "../../repository/known-locations.ts";
 import { namesKey, notEncrypted } from "../../repository/not-encrypted.ts";
 import type { KeyHolder, Unlock } from "../../repository/packs/keys.ts";
 import type { FileTargets } from "../../repository/reports/targets.ts";
@@ -118,10 +119,16 @@ export async function openWhole(
   const store = wrap(await storeOf(flags));
   const { encryption } = await Repository.readConfig(store).catch((error: unknown) => {
     if (!isRelightError(error, "REPOSITORY_NOT_FOUND") || fateOf(error)) throw error;
-    if (isForBackups || isStoreUrl(store.address)) throw error;
-    // This command needs existing backups. The default hint would have the operator run `init` in a bare mount point.
+    const hadRepository = isKnownLocation(store);
+    const mayBeNew = isForBackups && !hadRepository;
+    if (mayBeNew || isStoreUrl(store.address)) throw error;
+    // The default hint would have the operator run `init` in a bare mount point.
     const hint = "Check that the repository location is correct and that its disk or network share is mounted.";
-    throw new RelightError(error.code, error.message, { cause: error, hint });
+    throw new RelightError(error.code, error.message, {
+      cause: error,
+      hint,
+      ...(hadRepository && { context: { hadRepository } }),
+    });
   });
   if (encryption === "none") {
     if (isForBackups && (namesKey(flags) || flags.hasConfiguredKey)) throw notEncrypted(store);
