@@ -36,7 +36,10 @@ export interface OpenSites {
   readonly showsNames: boolean;
 }
 
-/** Opens all sites, or the one selected by name, snapshot or configuration. Throws as {@link openRepositoryFromFlags}. */
+/**
+ * Opens all sites, or the one selected by name, snapshot or configuration. Throws what
+ * {@link openRepositoryFromFlags} throws.
+ */
 export async function openSites(flags: RepositoryFlags, opening: Opening = {}): Promise<OpenSites> {
   const whole = await openWhole(flags, opening);
   const { pickSite, pickSites, sitesWithBackups } = await import("../../repository/sites/pick-sites.ts");

@@ -7,6 +7,7 @@ import { isMoved, type Renumbering } from "../../source/merge/renumbering.ts";
 import { systemClock } from "../../system/clock.ts";
 import { copyName, type LiveCopy } from "./live-copies.ts";
 import type { PlannedCopy, RestorePlan, RestoreTarget } from "./restore-plan.ts";
+import { isSentAsV1 } from "./sent-format.ts";
 
 /** A stream that is restored while others copy from it. */
 export interface CopiedStream {
@@ -31,8 +32,8 @@ export function highestSeen(copies: readonly LiveCopy[], existing: StreamInfo | 
 }
 
 /** Whether the restored stream gets the creation time of its backup. Pure. */
-export const keepsCreated = ({ route, format }: RestorePlan, { clustered }: RestoreTarget): boolean =>
-  !clustered && (route === "as-v1" || (route === "as-is" && format === "v1"));
+export const keepsCreated = (plan: RestorePlan, { clustered }: RestoreTarget): boolean =>
+  !clustered && isSentAsV1(plan);
 
 /** A source asks for a new consumer when its origin's heartbeats, one a second, have been missing for 10 s. */
 const unnoticedMs = 8_000;

@@ -1,73 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
-import type { AccountInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
-import { planRestore } from "./plan-restore.ts";
-import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
-
-const facts: ArchiveFacts = {
-  format: "v1",
-  decodedBytes: 1_000_000,
-  messages: 100,
-  firstSequence: 1,
-  lastSequence: 100,
-  firstTime: "2026-01-01T00:00:00.000000000Z",
-  lastTime: "2026-01-02T00:00:00.000000000Z",
-  streamLastSequence: 100,
-  largestGap: 0,
-  ttlMessages: 0,
-  resurrects: 0,
-  lastSequenceBefore210: 100,
-  needsIndex: false,
-  indexMatches: true,
-  trailingZeros: false,
-  acknowledged: 0,
-  samples: [1, 100],
-  consumers: [],
-};
-const config: StreamConfig = { name: "ORDERS", subjects: ["orders.>"], storage: "file", num_replicas: 1 };
-const account: AccountInfo = {
-  memory: 0,
-  storage: 0,
-  streams: 0,
-  consumers: 0,
-  limits: { max_memory: -1, max_storage: -1, max_streams: -1, max_consumers: -1 },
-};
-
-function version(text: string): ServerVersion {
-  const parsed = parseServerVersion(text);
-  assert.ok(parsed);
-  return parsed;
-}
-
-function plan(change: {
-  readonly source?: Partial<RestoreSource>;
-  readonly facts?: Partial<ArchiveFacts>;
-  readonly config?: Partial<StreamConfig>;
-  readonly target?: Partial<RestoreTarget>;
-  readonly options?: Partial<RestoreOptions>;
-  readonly version?: string;
-}): RestorePlan {
-  return planRestore(
-    {
-      config: { ...config, ...change.config },
-      facts: { ...facts, ...change.facts },
-      expired: 0,
-      ...change.source,
-    },
-    {
-      version: version(change.version ?? "2.14.6"),
-      clustered: false,
-      account,
-      streams: [],
-      missing: [],
-      maxPayload: 1_048_576,
-      ...change.target,
-    },
-    { ifExists: "fail", ...change.options },
-  );
-}
+import { account, config, planOrders } from "../../../test/support/plan-orders.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 
 const stream = (name: string, subjects: readonly string[]): StreamInfo => ({
   config: { name, subjects },
@@ -84,8 +18,8 @@ const stream = (name: string, subjects: readonly string[]): StreamInfo => ({
 });
 
 /** Codes of the refusals. Without any, the restore is allowed. */
-function refused(change: Parameters<typeof plan>[0]): string[] {
-  const made = plan(change);
+function refused(change: Parameters<typeof planOrders>[0]): string[] {
+  const made = planOrders(change);
   assert.equal(made.action === "refuse", made.refusals.length > 0);
   for (const { hint } of made.refusals) assert.ok(hint.length > 0);
   return made.refusals.map(({ code }) => code);
@@ -93,7 +27,7 @@ function refused(change: Parameters<typeof plan>[0]): string[] {
 
 describe("the plan of a restore", () => {
   it("creates the stream if there is no refusal", () => {
-    const made = plan({});
+    const made = planOrders({});
     assert.equal(made.action, "create");
     assert.deepEqual(made.changes, []);
     assert.equal(made.expected.atLeast, 100);
@@ -103,14 +37,14 @@ describe("the plan of a restore", () => {
   it("follows --if-exists for an existing stream", () => {
     const streams = [stream("ORDERS", ["orders.>"])];
     assert.deepEqual(refused({ target: { streams } }), ["exists"]);
-    assert.equal(plan({ target: { streams }, options: { ifExists: "skip" } }).action, "skip");
-    assert.equal(plan({ target: { streams }, options: { ifExists: "replace" } }).action, "replace");
+    assert.equal(planOrders({ target: { streams }, options: { ifExists: "skip" } }).action, "skip");
+    assert.equal(planOrders({ target: { streams }, options: { ifExists: "replace" } }).action, "replace");
     assert.deepEqual(refused({ target: { missing: ["ORDERS"] }, options: { ifExists: "replace" } }), ["offline"]);
   });
 
   it("converts archives that the server would not read correctly, and refuses only if no archive can work", () => {
-    const route = (given: Parameters<typeof plan>[0]): string => {
-      const made = plan(given);
+    const route = (given: Parameters<typeof planOrders>[0]): string => {
+      const made = planOrders(given);
       assert.deepEqual(made.refusals, []);
       return made.route;
     };
@@ -136,17 +70,17 @@ describe("the plan of a restore", () => {
 
   it("renames a stream without overlapping subjects, and finds a free name for side-by-side", () => {
     const original = stream("ORDERS", ["orders.>"]);
-    const renamed = plan({ options: { as: "CHECK" } });
+    const renamed = planOrders({ options: { as: "CHECK" } });
     assert.deepEqual([renamed.stream, renamed.config.subjects, renamed.action], ["CHECK", ["orders.>"], "create"]);
-    const beside = plan({ options: { as: "CHECK" }, target: { streams: [original] } });
+    const beside = planOrders({ options: { as: "CHECK" }, target: { streams: [original] } });
     assert.deepEqual([beside.stream, beside.config.subjects, beside.refusals], ["CHECK", undefined, []]);
     assert.match(beside.changes.join(), /no subjects, because they would overlap with stream "ORDERS"/);
     const taken = [original, stream("ORDERS_restored", ["other"])];
     assert.equal(
-      plan({ options: { ifExists: "side-by-side" }, target: { streams: taken } }).stream,
+      planOrders({ options: { ifExists: "side-by-side" }, target: { streams: taken } }).stream,
       "ORDERS_restored_2",
     );
-    assert.equal(plan({ options: { ifExists: "side-by-side" } }).stream, "ORDERS");
+    assert.equal(planOrders({ options: { ifExists: "side-by-side" } }).stream, "ORDERS");
     const both = { as: "ORDERS", ifExists: "side-by-side" } as const;
     assert.deepEqual(refused({ options: both, target: { streams: [original] } }), ["exists"]);
   });
@@ -156,7 +90,7 @@ describe("the plan of a restore", () => {
       { name: "a/b", config: {} },
       { name: "groups", config: { priority_groups: ["g"] } },
     ];
-    const made = plan({ facts: { consumers }, version: "2.10.26" });
+    const made = planOrders({ facts: { consumers }, version: "2.10.26" });
     assert.deepEqual([made.route, made.expected.consumers, made.refusals], ["as-v1", ["groups"], []]);
     assert.deepEqual(
       made.consumerEdit.leaveOut.map(({ name }) => name),
@@ -171,13 +105,13 @@ describe("the plan of a restore", () => {
     assert.deepEqual(refused({ config: { storage: "memory" }, version: "2.15.1" }), ["memory-storage"]);
     const v2 = { facts: { format: "v2" }, config: { storage: "memory" }, version: "2.15.1" } as const;
     assert.deepEqual(refused(v2), []);
-    assert.equal(plan(v2).route, "as-is");
+    assert.equal(planOrders(v2).route, "as-is");
   });
 
   it("refuses several replicas on a standalone server, unless --replicas 1 is set", () => {
     assert.deepEqual(refused({ config: { num_replicas: 3 } }), ["replicas"]);
     assert.deepEqual(refused({ config: { num_replicas: 3 }, target: { clustered: true } }), []);
-    const made = plan({ config: { num_replicas: 3 }, options: { replicas: 1 } });
+    const made = planOrders({ config: { num_replicas: 3 }, options: { replicas: 1 } });
     assert.equal(made.action, "create");
     assert.deepEqual(made.changes, ["num_replicas: 3 → 1"]);
   });
@@ -198,25 +132,25 @@ describe("the plan of a restore", () => {
   it("warns how many messages max_age would remove, and refuses if it would remove all", () => {
     const old = { max_age: 3_600_000_000_000 };
     assert.deepEqual(refused({ config: old, source: { expired: 100 } }), ["max-age"]);
-    const some = plan({ config: old, source: { expired: 40 } });
+    const some = planOrders({ config: old, source: { expired: 40 } });
     assert.equal(some.action, "create");
     assert.match(some.warnings.join(), /delete 40 of 100 messages/);
     assert.equal(some.expected.atLeast, 60);
-    const lifted = plan({ config: old, source: { expired: 0 }, options: { liftMaxAge: true } });
+    const lifted = planOrders({ config: old, source: { expired: 0 }, options: { liftMaxAge: true } });
     assert.equal(lifted.config.max_age, 0);
   });
 
   it("leaves out first_seq if it would empty the stream, and reports it", () => {
-    const on210 = plan({ config: { first_seq: 1 }, version: "2.10.26" });
+    const on210 = planOrders({ config: { first_seq: 1 }, version: "2.10.26" });
     assert.ok(!("first_seq" in on210.config));
     assert.match(on210.changes.join(), /first_seq: removed \(1 /);
-    assert.equal(plan({ config: { first_seq: 1 }, version: "2.14.6" }).config.first_seq, 1);
-    assert.ok(!("first_seq" in plan({ config: { first_seq: 2 }, version: "2.14.6" }).config));
+    assert.equal(planOrders({ config: { first_seq: 1 }, version: "2.14.6" }).config.first_seq, 1);
+    assert.ok(!("first_seq" in planOrders({ config: { first_seq: 2 }, version: "2.14.6" }).config));
   });
 
   it("sends only fields that the server knows, and lists the others", () => {
     const newer = { allow_msg_counter: true, allow_batched: false, metadata: { "_nats.level": "2", team: "a" } };
-    const made = plan({ config: newer, version: "2.11.11" });
+    const made = planOrders({ config: newer, version: "2.11.11" });
     assert.ok(!("allow_msg_counter" in made.config));
     assert.ok(!("allow_batched" in made.config));
     assert.deepEqual(made.config.metadata, { team: "a" });
@@ -226,49 +160,52 @@ describe("the plan of a restore", () => {
 
   it("converts archives of 2.15 to v1 for a standalone server, unless gaps are huge", () => {
     const v2 = { facts: { format: "v2" }, version: "2.15.1" } as const;
-    assert.equal(plan(v2).route, "as-v1");
-    assert.equal(plan({ ...v2, target: { clustered: true } }).route, "as-is");
-    assert.equal(plan({ ...v2, facts: { format: "v2", largestGap: 5_000_000_000 } }).route, "as-is");
+    assert.equal(planOrders(v2).route, "as-v1");
+    assert.equal(planOrders({ ...v2, target: { clustered: true } }).route, "as-is");
+    assert.equal(planOrders({ ...v2, facts: { format: "v2", largestGap: 5_000_000_000 } }).route, "as-is");
   });
 
   it("rewrites a v1 archive if only its index knows the deleted messages, except from 2.9 to 2.9", () => {
-    assert.equal(plan({}).route, "as-is");
-    assert.equal(plan({ facts: { needsIndex: true } }).route, "as-v1");
-    assert.equal(plan({ facts: { needsIndex: true }, target: { clustered: true } }).route, "as-v1");
-    assert.equal(plan({ facts: { needsIndex: true }, version: "2.9.25" }).route, "as-is");
+    assert.equal(planOrders({}).route, "as-is");
+    assert.equal(planOrders({ facts: { needsIndex: true } }).route, "as-v1");
+    assert.equal(planOrders({ facts: { needsIndex: true }, target: { clustered: true } }).route, "as-v1");
+    assert.equal(planOrders({ facts: { needsIndex: true }, version: "2.9.25" }).route, "as-is");
   });
 
   it("refuses sources that the server would copy differently", () => {
     const transforms = [{ src: "a.>", dest: "b.>" }];
     const sourced = { sources: [{ name: "A", subject_transforms: transforms }] };
-    const on29 = plan({ config: sourced, version: "2.9.25" });
+    const on29 = planOrders({ config: sourced, version: "2.9.25" });
     assert.deepEqual(
       on29.refusals.map(({ code }) => code),
       ["source-fields"],
     );
     assert.match(on29.refusals[0]?.text ?? "", /sources\.subject_transforms/);
-    assert.deepEqual(plan({ config: sourced, version: "2.10.26" }).refusals, []);
-    assert.deepEqual(plan({ options: { config }, config: sourced, version: "2.9.25" }).refusals, []);
+    assert.deepEqual(planOrders({ config: sourced, version: "2.10.26" }).refusals, []);
+    assert.deepEqual(planOrders({ options: { config }, config: sourced, version: "2.9.25" }).refusals, []);
   });
 
   it("warns about consumers that would receive other messages, and sources that are copied again", () => {
     const both = { durable_name: "both", filter_subjects: ["a", "b"], metadata: { "_nats.level": "1" } };
     const consumers = [{ name: "both", config: both }];
-    const warnings = plan({ facts: { consumers }, version: "2.9.25" }).warnings.join();
+    const warnings = planOrders({ facts: { consumers }, version: "2.9.25" }).warnings.join();
     assert.match(warnings, /"both": filter_subjects .* all subjects/);
-    assert.deepEqual(plan({ facts: { consumers }, version: "2.10.26" }).warnings, []);
+    assert.deepEqual(planOrders({ facts: { consumers }, version: "2.10.26" }).warnings, []);
     const sources = { config: { sources: [{ name: "A" }] }, target: { clustered: true } };
-    assert.match(plan({ ...sources, version: "2.15.1" }).warnings.join(), /re-copies all its messages/);
+    assert.match(planOrders({ ...sources, version: "2.15.1" }).warnings.join(), /re-copies all its messages/);
     assert.match(
-      plan({ ...sources, version: "2.15.1" }).warnings.join(),
+      planOrders({ ...sources, version: "2.15.1" }).warnings.join(),
       /Restore the stream and its sources in one run/,
     );
-    assert.doesNotMatch(plan({ ...sources, version: "2.14.6" }).warnings.join(), /re-cop(y|ies) all its messages/);
+    assert.doesNotMatch(
+      planOrders({ ...sources, version: "2.14.6" }).warnings.join(),
+      /re-cop(y|ies) all its messages/,
+    );
     // The archives for such streams cannot contain the positions in the sources.
     const memory = { config: { ...sources.config, storage: "memory" as const }, facts: { format: "v2" as const } };
     const gap = { config: sources.config, facts: { format: "v2" as const, largestGap: 2_000_000 } };
     for (const target of [{ clustered: true }, { clustered: false }]) {
-      const told = [memory, gap].map((one) => plan({ ...one, target, version: "2.15.1" }).warnings.join());
+      const told = [memory, gap].map((one) => planOrders({ ...one, target, version: "2.15.1" }).warnings.join());
       assert.match(told[0] ?? "", /re-copy all its messages.* pass --storage file/);
       assert.match(told[1] ?? "", /very large sequence gaps.* re-copy all its messages/);
       assert.doesNotMatch(told.join(), /sources in one run/);
@@ -276,23 +213,26 @@ describe("the plan of a restore", () => {
   });
 
   it("expects fewer messages if acknowledgements, limits or TTLs remove them", () => {
-    const work = plan({ config: { retention: "workqueue" }, facts: { acknowledged: 7 } });
+    const work = planOrders({ config: { retention: "workqueue" }, facts: { acknowledged: 7 } });
     assert.equal(work.expected.atLeast, 93);
-    assert.equal(plan({ facts: { ttlMessages: 5 } }).expected.atLeast, 95);
-    assert.equal(plan({ config: { max_msgs: 10 } }).expected.atLeast, 10);
+    assert.equal(planOrders({ facts: { ttlMessages: 5 } }).expected.atLeast, 95);
+    assert.equal(planOrders({ config: { max_msgs: 10 } }).expected.atLeast, 10);
     const tighter = { ...config, max_bytes: 100 };
-    assert.equal(plan({ options: { config: tighter } }).expected.atLeast, 0);
+    assert.equal(planOrders({ options: { config: tighter } }).expected.atLeast, 0);
   });
 });
 
 it("MG-55: the plan of a work queue says which finished jobs it keeps or hands out again", () => {
   const queue = { ...config, retention: "workqueue" } as const;
   const source = { acknowledged: 60 };
-  assert.match(plan({ source, options: { config: queue } }).warnings.join(), /retain 60 completed jobs.*up to 40 jobs/);
-  assert.deepEqual(plan({ config: queue }).warnings, [
+  assert.match(
+    planOrders({ source, options: { config: queue } }).warnings.join(),
+    /retain 60 completed jobs.*up to 40 jobs/,
+  );
+  assert.deepEqual(planOrders({ config: queue }).warnings, [
     "the work queue will deliver up to 100 jobs. Jobs that were completed after the backup will be delivered again",
   ]);
-  assert.deepEqual(plan({ source }).warnings, []);
+  assert.deepEqual(planOrders({ source }).warnings, []);
 });
 
 describe("a consumer that has had no delivery", () => {
@@ -300,7 +240,7 @@ describe("a consumer that has had no delivery", () => {
     const delivered = { consumer_seq: deliveries, stream_seq: 0 };
     const state = { delivered, ack_floor: delivered, pending: 0 };
     const consumers = [{ name: "C", config: { durable_name: "C", ack_policy: "explicit", deliver_policy }, state }];
-    return plan({ facts: { consumers }, target: { clustered }, version }).consumerEdit.change;
+    return planOrders({ facts: { consumers }, target: { clustered }, version }).consumerEdit.change;
   };
 
   it("keeps its start and its policy in a cluster before 2.15", () => {
@@ -338,7 +278,10 @@ describe("a live stream", () => {
 
   it("is neither replaced nor merged if the restore would be rejected", () => {
     for (const ifExists of ["replace", "merge"] as const)
-      assert.equal(plan({ config: { num_replicas: 3 }, target: { streams }, options: { ifExists } }).action, "refuse");
+      assert.equal(
+        planOrders({ config: { num_replicas: 3 }, target: { streams }, options: { ifExists } }).action,
+        "refuse",
+      );
   });
 
   it("needs a possible rollback, unless it is itself left over from an interrupted restore", () => {
@@ -356,67 +299,5 @@ describe("a live stream", () => {
     assert.deepEqual(refusalsWithLeftover("ORDERS", "replace"), []);
     assert.deepEqual(refusalsWithLeftover("ORDERS_2", "skip"), []);
     assert.deepEqual(refusalsWithLeftover("ORDERS", "skip"), ["half-made"]);
-  });
-});
-
-describe("the route of a compressed stream", () => {
-  type Change = Parameters<typeof plan>[0];
-  const compressed = (change: Change): RestorePlan =>
-    plan({
-      version: "2.15.3",
-      ...change,
-      config: { compression: "s2", ...change.config },
-      facts: { format: "v2", bytes: 30 * 2 ** 20, messages: 50_001, ...change.facts },
-    });
-
-  /** One minute after the last message. */
-  const now = Date.parse("2026-01-02T00:01:00Z");
-
-  it("V1-83: is v2, which an encrypted store compresses too", () => {
-    const changes: readonly Change[] = [
-      {},
-      { facts: { bytes: 3 * 2 ** 20 } },
-      { options: { ifExists: "merge" }, facts: { messages: 50_000 } },
-      { version: "2.15.1", source: { now, hasMessageIds: false } },
-      { version: "2.15.1", source: { now: now + 120_000, hasMessageIds: true } },
-      { source: { now, hasMessageIds: true } },
-      { config: { max_msg_size: 100 }, source: { largestMessage: 100 } },
-    ];
-    for (const change of changes) {
-      const { route, warnings } = compressed(change);
-      assert.deepEqual([route, warnings], ["as-is", []]);
-    }
-  });
-
-  it("V1-83: states the disk space before it is known whether the messages have IDs", () => {
-    const { route, warnings } = compressed({ version: "2.15.1", source: { now } });
-    assert.equal(route, "as-is");
-    assert.match(warnings.join("\n"), /^if .* have a Nats-Msg-Id, .* uncompressed, which requires 30(\.0)? MiB[^\n]*$/);
-  });
-
-  const exceptions: Record<string, Change> = {
-    "a v1 backup": { facts: { format: "v1" } },
-    sources: { config: { sources: [{ name: "ORIGIN" }] } },
-    "a message above max_msg_size": { config: { max_msg_size: 100 }, source: { largestMessage: 101 } },
-    "a message above max_payload": { source: { largestMessage: 64 * 2 ** 20 } },
-    "TTL headers that the stream ignores": { facts: { ttlMessages: 1 } },
-    "message IDs in an open duplicate window on 2.15.1": { version: "2.15.1", source: { now, hasMessageIds: true } },
-    "a merge of many messages": { options: { ifExists: "merge" } },
-    "a v1 transfer in progress": { source: { isSentAsV1: true } },
-  };
-  for (const [name, change] of Object.entries(exceptions)) {
-    it(`V1-83: is v1 for ${name}, and the plan states the disk space`, () => {
-      const { route, warnings } = compressed(change);
-      assert.equal(route, "as-v1");
-      assert.match(warnings.join("\n"), /encryption at rest .* uncompressed, which requires 30(\.0)? MiB/);
-    });
-  }
-
-  it("is v1 without a warning if the stream has a single block, or the server has no compression", () => {
-    for (const change of [{ facts: { bytes: 2 ** 20 } }, { version: "2.9.25" }]) {
-      const { route, warnings } = compressed(change);
-      assert.equal(route, "as-v1");
-      assert.doesNotMatch(warnings.join("\n"), /requires/);
-    }
   });
 });

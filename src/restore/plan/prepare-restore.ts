@@ -26,6 +26,7 @@ import { planRedeliveries } from "./plan-redeliveries.ts";
 import { planRestore } from "./plan-restore.ts";
 import { planTail, tailWarnings } from "./plan-tail.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
+import { isSentAsV1 } from "./sent-format.ts";
 import { maxBytesMeanwhile } from "./share-quota.ts";
 import { pinToHomeCluster, withAddresses } from "./stream-address.ts";
 
@@ -204,9 +205,7 @@ export const inHomeCluster = ({ plan, target }: PreparedRestore, config: StreamC
 
 /** Whether the server creates the stream with all its messages, or not at all. Pure. */
 export function isAtomic(prepared: PreparedRestore): boolean {
-  const { route, format } = prepared.plan;
-  const isSentAsV1 = route === "as-v1" || (route === "as-is" && format === "v1");
-  return isSentAsV1 && !prepared.target.clustered && prepared.firstMaxBytes === undefined;
+  return isSentAsV1(prepared.plan) && !prepared.target.clustered && prepared.firstMaxBytes === undefined;
 }
 
 /** Restores the stream without its subjects, which fences off publishers. This survives replanning. Pure. */

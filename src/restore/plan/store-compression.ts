@@ -5,6 +5,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { formatBytes } from "../../text/text.ts";
 import type { Remark } from "./remarks.ts";
 import type { RestorePlan } from "./restore-plan.ts";
+import { isSentAsV1 } from "./sent-format.ts";
 
 /** The block size of an encrypted store. A server never compresses a stream's last block. */
 const singleBlockBytes = 2 * 1024 * 1024;
@@ -50,6 +51,6 @@ export function compressionWarnings(
   if (dependsOnMessageIds) return conditional("encryption at rest is enabled and messages have a Nats-Msg-Id");
   if (route === "as-v1" && versionRules(version).acceptsCompressedBlocks)
     return conditional("encryption at rest is enabled");
-  const isSentAsV1 = route === "as-v1" || (route === "as-is" && facts.format === "v1");
-  return isSentAsV1 ? [{ code: "uncompressed", text: `nats-server ${version.text} ${outcome}`, detail: size }] : [];
+  if (!isSentAsV1({ route, format: facts.format })) return [];
+  return [{ code: "uncompressed", text: `nats-server ${version.text} ${outcome}`, detail: size }];
 }
