@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import { readFile, writeFile } from "node:fs/promises";
+import { cp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { checkedJson } from "../../test/support/checked-json.ts";
+import { readStream } from "../../test/support/read-stream.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 
@@ -81,6 +82,30 @@ describe("commands on a damaged repository", () => {
     }
     await relight(0, "release", "BAD", "-r", story.store.address);
     assert.doesNotMatch(await status(), /relight release/);
+  });
+
+  it("the backup after a salvage and a merge from an intact copy does not reuse the damaged pack", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { directory, server, session } = story.server;
+    const relight = checkedJson(directory, schemaOf);
+    const copy = story.server.path("copy");
+    await story.server.fill("BAD", 8);
+    const [entry = assert.fail()] = (await story.backUp()).snapshot.streams;
+    const original = await readStream(story.server.nc, "BAD");
+    await cp(story.store.address, copy, { recursive: true });
+    const [, { pack, offset } = assert.fail()] = (await story.repository.readRecord(entry.record)).segments;
+    await flip(story, `packs/${pack}`, offset);
+    const locations = ["-r", story.store.address, "-s", server.url];
+
+    await session.api.deleteStream("BAD");
+    await relight(3, "restore", "latest", "--salvage", ...locations);
+    await relight(0, "restore", "latest", "--if-exists", "merge", "--yes", "-r", copy, "-s", server.url);
+    await relight(0, "backup", ...locations);
+    await relight(0, "release", "BAD", "-r", story.store.address);
+
+    await session.api.deleteStream("BAD");
+    await relight(0, "restore", "latest", ...locations);
+    assert.deepEqual((await readStream(story.server.nc, "BAD")).messages, original.messages);
   });
 
   it("RP-37: the advice of verify ends the alarm and keeps every snapshot, and new damage alarms again", async () => {

@@ -45,6 +45,8 @@ export interface LostMessages {
   readonly first: number;
   readonly last: number;
   readonly messages: number;
+  /** The pack that holds the segment. */
+  readonly pack: string;
   readonly error: RelightError;
 }
 
@@ -307,7 +309,7 @@ export class StreamReader {
           if (!onLost || !isDamage(error)) throw error;
           const segment = segments[segmentIndex++] as Segment;
           const { first, last, count } = selected.above(segment.first - 1).upTo(segment.last);
-          onLost({ stream: this.record.stream, first, last, messages: count, error });
+          onLost({ stream: this.record.stream, first, last, messages: count, pack: segment.pack, error });
         }
       }
     }

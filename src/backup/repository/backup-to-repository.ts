@@ -245,6 +245,7 @@ async function loadRunContext(
     damagedPacks(repository, reports, run.shard),
     readSuspects(repository, reports),
   ]);
+  const salvaged = restores.records.flatMap((restore) => restore.damagedPacks ?? []);
   const followed = await FollowedLosses.read(repository, run.known, run.shard);
   const auditEvents = await readAuditEvents(repository, reports);
 
@@ -260,7 +261,7 @@ async function loadRunContext(
     isSafety: options.isSafety,
     run,
     progress,
-    damaged: new Set([...damaged, ...run.archived, ...run.missing]),
+    damaged: new Set([...damaged, ...salvaged, ...run.archived, ...run.missing]),
     packUsage: new PackUsage(repository, run),
     lasting: run.newWriter(),
     mergeBudget: isForRestore(options) ? undefined : new MergeBudget(),

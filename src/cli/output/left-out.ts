@@ -11,7 +11,13 @@ import { printMessage, printText, printWarning } from "./print-text.ts";
 export const exitCodeOfSalvage = (lost: readonly LostMessages[]): ExitCode =>
   lost.length > 0 ? ExitCode.incomplete : ExitCode.ok;
 
-export const lostJson = ({ error, ...range }: LostMessages): LostJson[number] => ({ ...range, text: error.message });
+export const lostJson = ({ stream, first, last, messages, error }: LostMessages): LostJson[number] => ({
+  stream,
+  first,
+  last,
+  messages,
+  text: error.message,
+});
 
 export function printGone(entries: readonly Pick<StreamEntry, "stream">[]): void {
   const names = nameList(entries.map(({ stream }) => stream));

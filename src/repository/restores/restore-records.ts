@@ -77,6 +77,8 @@ export interface RestoredStream {
   readonly backups: readonly string[];
   /** The backups before losses that were not fully restored. Undefined in the records of release 1.1 and earlier. */
   readonly compared?: readonly ComparedBackup[] | undefined;
+  /** The packs that a salvage could not fully read. Later backups must not refer to them. */
+  readonly damagedPacks?: readonly string[] | undefined;
   /** The latest backup was requested. If a newer one appears, as after a restore from a lagging copy, that is a loss. */
   readonly isOfLatest?: true | undefined;
   /** Set if its backups were those of another account, as with `--map-account`. */
