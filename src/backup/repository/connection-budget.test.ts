@@ -10,6 +10,7 @@ import { publishAll } from "../../../test/support/publish.ts";
 import { runRelight, startRelight } from "../../../test/support/relight-process.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 
@@ -133,12 +134,18 @@ describe("a backup of an account with 5 of 10 connections free", () => {
     assert.equal(await peakWithFlags("--system-creds", systemCreds), 1);
   });
 
-  it("completes with only two free connections", async () => {
+  it("completes with only two free connections, and so does its restore", async () => {
     await connectApplications(1);
     const repository = join(home.path, "last-connection");
     await Repository.init(new DiskStore(repository), undefined);
     const login = ["-s", server.url, "--creds", creds, "--system-creds", systemCreds];
     const run = await runRelight(home.path, ["backup", "-r", repository, ...login]);
     assert.equal(run.code, 0, run.stderr);
+
+    for (const name of streams) await jsRequest(client, `STREAM.DELETE.${name}`);
+    const restore = await runRelight(home.path, ["restore", "latest", "-r", repository, ...login]);
+    assert.equal(restore.code, 0, restore.stderr);
+    for (const name of streams)
+      assert.equal((await jsRequest<StreamInfo>(client, `STREAM.INFO.${name}`)).state.messages, 4);
   });
 });

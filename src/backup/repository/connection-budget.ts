@@ -1,4 +1,4 @@
-import { countFreeConnections } from "../../jetstream/accounts/free-connections.ts";
+import { countSpareConnections } from "../../jetstream/accounts/free-connections.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
@@ -39,8 +39,8 @@ export class ConnectionBudget {
   #semaphore(session: Session, accountId: string): Promise<Turns | undefined> {
     const semaphore =
       this.#semaphores.get(accountId) ??
-      countFreeConnections(this.#context, session, accountId).then((free) =>
-        free === undefined ? undefined : inTurns(Math.max(1, Math.floor(free / 2))),
+      countSpareConnections(this.#context, session, accountId).then((spare) =>
+        spare === undefined ? undefined : inTurns(spare),
       );
     this.#semaphores.set(accountId, semaphore);
     return semaphore;

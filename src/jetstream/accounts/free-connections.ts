@@ -13,10 +13,11 @@ interface AccountReport {
 const quietMs = 200;
 
 /**
- * How many more connections an account may open. Undefined if it has no limit, or if the limit is unknown: servers
- * report only the limit in an account's JWT, and only to the system account. Never throws a RelightError.
+ * How many more connections Relight should open in an account: half of the free ones, so that applications can still
+ * connect, and at least one. Undefined if the account has no limit, or if the limit is unknown: servers report only the
+ * limit in an account's JWT, and only to the system account. Never throws a RelightError.
  */
-export async function countFreeConnections(
+export async function countSpareConnections(
   { signal, clock }: Context,
   { api, borrowSystem }: Session,
   account: string,
@@ -25,7 +26,8 @@ export async function countFreeConnections(
   await using borrowed = await borrowSystem({ signal, clock }).catch(ignoring());
   if (!borrowed) return undefined;
   const link = { system: borrowed.connection, timeoutMs: api.timeoutMs, signal, clock };
-  return await queryServers(link, api.connection.info?.server_id ?? "", account).catch(ignoring());
+  const free = await queryServers(link, api.connection.info?.server_id ?? "", account).catch(ignoring());
+  return free === undefined ? undefined : Math.max(1, Math.floor(free / 2));
 }
 
 async function queryServers(link: SystemLink, serverId: string, account: string): Promise<number | undefined> {

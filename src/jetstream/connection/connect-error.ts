@@ -72,8 +72,7 @@ async function diagnose({ server, error }: DialFailure, dialling: Dialling): Pro
     return { code: "AUTH_FAILED", reason: text, hint: operatorHint(settings, credentials) };
   }
   if (/maximum (account active )?connections exceeded/i.test(text)) {
-    const hint =
-      "Raise the connection limit or close unused connections. Relight requires at least two connections per account.";
+    const hint = `Raise the connection limit or close unused connections. Relight requires at least two connections per account. A backup or restore uses fewer with ${Flag.parallel} 1.`;
     return { code: "CONNECT_FAILED", reason: text, hint };
   }
   // A failed WebSocket gives no reason, but a plain connection to the same address does.

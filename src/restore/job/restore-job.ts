@@ -1,8 +1,11 @@
 import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
+import { countSpareConnections } from "../../jetstream/accounts/free-connections.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { collectEvery } from "../../system/files/garbage-nudge.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
@@ -125,7 +128,15 @@ export class RestoreJob implements AsyncDisposable {
   async conclude(ended: EndedStream, restored?: LoggedStream): Promise<void> {
     const { report, compared } = (await this.review?.of(ended, restored !== undefined)) ?? {};
     this.#reports.set(ended.plan.stream, report);
-    if (restored) this.log.add({ ...restored, compared: compared?.length ? compared : undefined });
+    if (!restored) return;
+    const damagedPacks = ended.sources.flatMap((source) =>
+      source instanceof RepositorySource ? source.damagedPacks : [],
+    );
+    this.log.add({
+      ...restored,
+      compared: compared?.length ? compared : undefined,
+      ...(damagedPacks.length > 0 && { damagedPacks }),
+    });
   }
 
   /** The results, each with the report of its stream. */
@@ -152,14 +163,14 @@ export class RestoreJob implements AsyncDisposable {
 
   /** Executes the work. Throws what its `begin` and `end` throw. */
   async run(work: Work): Promise<void> {
-    const { dryRun, parallel = work.capacity } = this.choices;
     try {
       const tasks = await work.begin();
+      const capacity = await this.#chooseCapacity(work, tasks.length);
       const earlierResultCount = this.results.length;
       this.#listing = undefined;
       this.#meter = new JobMeter(transferSizes(tasks), this.options.onProgress);
       const streamsInJob = new Set(tasks.map(({ plan }) => plan.stream));
-      await runTasks(tasks, { capacity: dryRun ? 1 : parallel, work: (task) => this.#runTask(task, streamsInJob) });
+      await runTasks(tasks, { capacity, work: (task) => this.#runTask(task, streamsInJob) });
       const newResults = this.results.splice(earlierResultCount);
       for (const result of inTaskOrder(newResults, tasks)) this.results.push(result);
     } finally {
@@ -169,6 +180,17 @@ export class RestoreJob implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.#opened.disposeAsync();
+  }
+
+  /** Each running task needs a connection, so the account's connection limit bounds the concurrency. */
+  async #chooseCapacity(work: Work, taskCount: number): Promise<number> {
+    const { dryRun, parallel = work.capacity } = this.choices;
+    if (dryRun) return 1;
+    const isConcurrent = parallel > 1 && taskCount > 1;
+    if (!isConcurrent || !this.session.borrowSystem) return parallel;
+    const { account } = splitIdentity(await this.log.account().catch(() => ""));
+    const spare = await countSpareConnections(this.context, this.session, account);
+    return Math.min(parallel, spare ?? parallel);
   }
 
   async #runTask({ plan, run, awaySince }: StreamTask, streamsInJob: ReadonlySet<string>): Promise<void> {
