@@ -3,6 +3,7 @@ import { copySite, otherNameText } from "../maintenance/copy/copy-sites.ts";
 import { copyReport, reportOf } from "../maintenance/overview/facts.ts";
 import { hasStreamRules, recordPolicy } from "../maintenance/retention/recorded-policy.ts";
 import { resolveAccountNames } from "../maintenance/retention/resolve-names.ts";
+import { rememberLocation } from "../repository/known-locations.ts";
 import { ifWritable } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
 import { readSites } from "../repository/sites/site-list.ts";
@@ -122,8 +123,9 @@ export class Copies {
   async #open(name: string, settings: RepositorySettings): Promise<Repository> {
     const { repository, openRepository } = this.#context;
     const whole = this.#opened.get(name) ?? (await openCopy(repository, settings, openRepository));
-    this.#opened.set(name, whole);
     await whole.checkPlace();
+    if (!this.#opened.has(name)) await rememberLocation(whole.store);
+    this.#opened.set(name, whole);
     return whole;
   }
 

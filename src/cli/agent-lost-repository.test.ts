@@ -5,6 +5,8 @@ import { AgentProcess } from "../../test/support/agent-process.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { Repository } from "../repository/repository.ts";
+import { DiskStore } from "../repository/store/disk/disk-store.ts";
 
 it("an agent whose repository is gone puts nothing in its place, and goes on when it is back", async () => {
   await using story = await RepositoryStory.start("2.15", { encrypted: false });
@@ -42,4 +44,25 @@ it("an agent whose repository is gone puts nothing in its place, and goes on whe
   renameSync(`${store.address}-away`, store.address);
   await agent.says("backup", /\(1 changed,/, agent.lines.length);
   assert.equal((await story.restored({})).messages.length, 64 + 5);
+});
+
+it("an off-site copy whose share is unmounted gets no suggestion to create a repository", async () => {
+  await using story = await RepositoryStory.start("2.15", { encrypted: false });
+  const { server } = story;
+  await server.fill("ORDERS", 1);
+  const offsite = server.path("offsite");
+  await Repository.init(new DiskStore(offsite), undefined);
+  const settings = [
+    ...[`server: ${server.server.url}`, "repository: repository", "listen: 127.0.0.1:0", "drill: {every: never}"],
+    `copies: { offsite: { repository: ${offsite} } }`,
+  ];
+  await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), settings);
+  await agent.says("copy", /^copied/);
+  await agent.stop();
+
+  renameSync(offsite, `${offsite}-away`);
+  mkdirSync(offsite);
+  const { stdout } = await runRelight(server.directory, ["agent", "--check", "--config", server.path("relight.yaml")]);
+  assert.match(stdout, /no repository found at \S+offsite\s+Check .* is mounted/s);
+  assert.doesNotMatch(stdout, /relight init/);
 });
