@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { account, config, planOrders } from "../../../test/support/plan-orders.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { RestoreOptions } from "./restore-plan.ts";
 
 const stream = (name: string, subjects: readonly string[]): StreamInfo => ({
   config: { name, subjects },
@@ -114,6 +115,14 @@ describe("the plan of a restore", () => {
     const made = planOrders({ config: { num_replicas: 3 }, options: { replicas: 1 } });
     assert.equal(made.action, "create");
     assert.deepEqual(made.changes, ["num_replicas: 3 → 1"]);
+  });
+
+  it("warns that a recreated bucket reuses revisions, unless it is merged or renamed", () => {
+    const warns = (options: Partial<RestoreOptions>): boolean =>
+      planOrders({ config: { name: "KV_conf", subjects: ["$KV.conf.>"] }, options }).warnings.some((warning) =>
+        warning.includes("revision numbers"),
+      );
+    assert.deepEqual([warns({}), warns({ ifExists: "merge" }), warns({ as: "KV_copy" })], [true, false, false]);
   });
 
   it("refuses subjects of another stream", () => {

@@ -151,6 +151,15 @@ const checkLaterJobs: WarningCheck = ({ source, config, outcome }) => {
   return [{ code: "work-queue", text, detail }];
 };
 
+/** A merge leaves a gap in the revisions instead, and a replacement has its own warning. */
+const checkReusedRevisions: WarningCheck = ({ source, config, outcome }) => {
+  const recreatesBucket = outcome === "create" && config.name === source.config.name && config.name.startsWith("KV_");
+  if (!recreatesBucket || config.mirror) return [];
+  return [
+    `revision numbers issued after the backup will be reused. Restart the bucket's clients, or restore with ${Flag.ifExists} merge to skip those numbers`,
+  ];
+};
+
 const checkLimits: RefusalCheck = (one) => {
   const { config, source, target, outcome, existing, route } = one;
   const { facts } = source;
@@ -258,6 +267,7 @@ export const restoreChecks: PlanChecks<RestoreCase> = {
     checkPending,
     checkFinishedJobs,
     checkLaterJobs,
+    checkReusedRevisions,
     checkMessageRoute,
     checkLeftovers,
   ],
