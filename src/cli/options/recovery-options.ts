@@ -24,7 +24,8 @@ export interface BackupSourceFlags extends RepositoryFlags {
 /** Adds `-r`, and the options that open a repository. */
 export function addRepositorySource(command: Command): Command {
   const option = addRepositoryOptions(command).options.find(({ long }) => long === Flag.repository);
-  if (option) option.description = `restore from the latest backups in this repository: ${addressForms}`;
+  if (option)
+    option.description = `restore from the latest backups in this repository: ${addressForms} ($RELIGHT_REPOSITORY is ignored)`;
   return command;
 }
 

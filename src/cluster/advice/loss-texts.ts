@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { capitalized, countText, nameList, readableTimes, shortNameList, timeText } from "../../text/text.ts";
 import { heldAfter } from "../apply/recovery-losses.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
@@ -44,7 +45,10 @@ export function diskLossTexts(
     return `${namesOf(streams)} ${verb} stored only on ${nameList(homesOf(streams))}${note}`;
   };
   const stopped = shared.filter(({ kind }) => kind === "below-quorum");
-  const lack = view.request.backups.length === 0 ? "No backups were found" : "No matching backup was found";
+  const lack =
+    view.request.backups.length === 0
+      ? `No backups were found (pass -r or ${Flag.backups})`
+      : "No matching backup was found";
   return [
     ...(saved.length > 0 ? [`${onlyThere(saved)}. ${ifDisksLost(saved)}, ${afterBackupText(view, saved)}.`] : []),
     ...(unsaved.length > 0 ? [`${onlyThere(unsaved)}. ${lack}.`] : []),
