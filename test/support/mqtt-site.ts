@@ -95,7 +95,8 @@ export class MqttSite implements AsyncDisposable {
   /** Returns all that the command prints. */
   async relight(code: number, ...args: readonly string[]): Promise<string> {
     const server = ["status", "drill"].includes(args[0] ?? "") ? [] : ["-s", this.url];
-    const run = await runRelight(this.directory, [...args, ...server, "-r", join(this.directory, "repository")]);
+    const repository = args[0] === "cluster" ? [] : ["-r", join(this.directory, "repository")];
+    const run = await runRelight(this.directory, [...args, ...server, ...repository]);
     return printed(run, code);
   }
 
