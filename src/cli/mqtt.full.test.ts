@@ -22,9 +22,9 @@ const whenLed = (site: MqttSite): Promise<void> =>
 async function followSteps(site: MqttSite, steps: string): Promise<void> {
   await site.restart({ mqtt: false });
   await whenLed(site);
-  const result = await site.paste(3, steps);
+  await site.paste(3, steps);
   // A restart could otherwise elect a replica that lacks restored messages.
-  if (result.includes("relight cluster verify")) await eventually(() => site.relight(0, "cluster", "verify"), 1_000);
+  await site.awaitReplicas();
   await site.restart();
   await whenLed(site);
   assert.match(await site.relight(0, "undo"), /Nothing to undo/);

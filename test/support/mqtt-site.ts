@@ -52,8 +52,18 @@ export class MqttSite implements AsyncDisposable {
         routes.length > 1 ? `cluster { name: C, listen: "127.0.0.1:${route}", routes: ${JSON.stringify(routes)} }` : "",
       ].join("\n");
       const storeDirectory = join(this.directory, "stores", String(at));
-      this.#servers.push(await LocalServer.start({ version, name: `n${at}`, port, storeDirectory, config }));
+      this.#servers.push(await LocalServer.start({ version, name: `n${at}`, port, storeDirectory, config, monitor: true }));
     }
+  }
+
+  /** Waits until all servers store the same number of messages. */
+  async awaitReplicas(): Promise<void> {
+    const countMessages = async ({ monitorUrl }: LocalServer): Promise<number> =>
+      ((await (await fetch(`${monitorUrl}/jsz`)).json()) as { readonly messages: number }).messages;
+    await eventually(async () => {
+      const counts = await Promise.all(this.#servers.map(countMessages));
+      assert.equal(new Set(counts).size, 1, `the servers have ${counts} messages`);
+    });
   }
 
   connect(id: string, options?: { readonly clean: boolean }): Promise<MqttClient> {
@@ -95,8 +105,7 @@ export class MqttSite implements AsyncDisposable {
   /** Returns all that the command prints. */
   async relight(code: number, ...args: readonly string[]): Promise<string> {
     const server = ["status", "drill"].includes(args[0] ?? "") ? [] : ["-s", this.url];
-    const repository = args[0] === "cluster" ? [] : ["-r", join(this.directory, "repository")];
-    const run = await runRelight(this.directory, [...args, ...server, ...repository]);
+    const run = await runRelight(this.directory, [...args, ...server, "-r", join(this.directory, "repository")]);
     return printed(run, code);
   }
 
