@@ -56,7 +56,7 @@ for (const version of versions) {
         const where =
           version === "2.15"
             ? /expected at least 768 messages in the archive but found 767 .*; missing: 6$/
-            : /^the .*: msgs\/1\.blk: the record at /;
+            : /^the .*: msgs\/1\.blk: checksum mismatch in the record at /;
         assert.match(error.message, where);
         assert.match(error.hint, /data on the server is damaged/);
         return true;
