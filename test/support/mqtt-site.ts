@@ -52,7 +52,9 @@ export class MqttSite implements AsyncDisposable {
         routes.length > 1 ? `cluster { name: C, listen: "127.0.0.1:${route}", routes: ${JSON.stringify(routes)} }` : "",
       ].join("\n");
       const storeDirectory = join(this.directory, "stores", String(at));
-      this.#servers.push(await LocalServer.start({ version, name: `n${at}`, port, storeDirectory, config, monitor: true }));
+      this.#servers.push(
+        await LocalServer.start({ version, name: `n${at}`, port, storeDirectory, config, monitor: true }),
+      );
     }
   }
 

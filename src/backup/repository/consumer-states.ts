@@ -9,6 +9,7 @@ import { encodeConsumerState } from "../../formats/filestore/consumer-state.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { snapshotStream } from "../../jetstream/snapshot.ts";
+import { snapshotDesyncsQueue } from "../../jetstream/snapshot-hazards.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import { type Context, clockOf } from "../../system/context.ts";
@@ -36,6 +37,7 @@ export async function readConsumerStates(
 ): Promise<readonly StoredConsumer[]> {
   const inexact = consumers.filter(lacksExactState);
   if (inexact.length === 0 || !snapshotHasStates(context.session, info, info.cluster?.name)) return consumers;
+  if (snapshotDesyncsQueue(info.config, context.session.api.serverVersion)) return consumers;
   if (info.state.bytes > mediumBytes) return await refreshLargeStream(context, info, consumers);
   const maxBytes = inexact.some(hasAcksAboveFloor) ? mediumBytes : smallBytes;
   // If nothing has moved, the last run has already tried to get the exact states.

@@ -13,7 +13,7 @@ import { readBlocks, suitsBlocks } from "./read-blocks.ts";
 import { type MessageSink, readFromSequence } from "./read-messages.ts";
 
 /** The maximum number of passes if messages vanish before they are read. Each pass is shorter than the last. */
-const maxReadings = 8;
+const defaultMaxPasses = 8;
 
 export interface ExactReading extends Context {
   /** The first sequence to read. */
@@ -21,6 +21,7 @@ export interface ExactReading extends Context {
   /** The last backup of the stream. */
   readonly known?: Pick<StreamRecord, "live" | "through"> | undefined;
   readonly sink: MessageSink;
+  readonly maxPasses?: number | undefined;
   /** Returns all stored sequences, including those that the sink has received. */
   readonly stored: () => SequenceRanges;
   /** The time now, by the store's clock; RFC 3339. */
@@ -48,12 +49,12 @@ export interface ExactState extends SeenStream {
 export async function readExactly(
   session: Session,
   first: SeenStream,
-  { from, known, sink, stored, now, signal, clock }: ExactReading,
+  { from, known, sink, stored, now, signal, clock, maxPasses = defaultMaxPasses }: ExactReading,
 ): Promise<ExactState | undefined> {
   let observed = first;
   let next = from;
   let earliest: ExactState | undefined;
-  for (let reading = 0; reading < maxReadings; reading++) {
+  for (let reading = 0; reading < maxPasses; reading++) {
     if (reading > 0) observed = await seeStream(session, first.info.config.name, now, { signal, clock });
     const exact = await exactState(session, observed, { known, now });
     if (exact === undefined) return undefined;

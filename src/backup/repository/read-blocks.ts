@@ -6,10 +6,10 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { snapshotStream } from "../../jetstream/snapshot.ts";
+import { snapshotDisturbsDeletes } from "../../jetstream/snapshot-hazards.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import type { MessageSink } from "./read-messages.ts";
-import { snapshotDisturbsDeletes } from "./state-budget.ts";
 
 /** For a smaller stream, the server saves less than a tenth of a second. */
 const minStreamBytes = 64 * 1024 * 1024;
@@ -27,7 +27,7 @@ export function suitsBlocks(
   // Behind a leaf connection, the version is that of another server.
   if (writes !== "v1" || !hasFlowControl || topology === "unknown" || config.storage === "memory") return false;
   const isCheaper = state.bytes >= minStreamBytes && state.bytes / state.messages <= maxMessageBytes;
-  return isCheaper && !snapshotDisturbsDeletes({ config }, serverVersion);
+  return isCheaper && !snapshotDisturbsDeletes(config, serverVersion);
 }
 
 /** After these errors the caller reads by sequence, which either works or fails with a better message. */

@@ -1,7 +1,6 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
-import { versionRules } from "../../jetstream/version-rules.ts";
+import { snapshotDisturbsDeletes } from "../../jetstream/snapshot-hazards.ts";
 import { countUnrecordedAcks } from "../../repository/snapshots/carried-state.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 
@@ -27,13 +26,5 @@ export function isWorthRefreshing(
   if (state.bytes > maxStreamBytes || config.retention === "workqueue") return false;
   const avoided = consumers.reduce((sum, consumer) => sum + countUnrecordedAcks(consumer), 0);
   const isWorthIt = avoided >= Math.max(minAvoidedRedeliveries, state.bytes / bytesPerAvoidedRedelivery);
-  return isWorthIt && !snapshotDisturbsDeletes(info, serverVersion);
-}
-
-/** Whether the server would refuse deletions during a snapshot, with lasting effects. Pure. */
-export function snapshotDisturbsDeletes({ config }: Pick<StreamInfo, "config">, serverVersion: ServerVersion): boolean {
-  const deletesItself = removesAcknowledged(config) || Boolean(config.allow_msg_ttl || config.allow_msg_schedules);
-  // Only the leader would refuse a deletion, so its replicas would differ afterwards.
-  const mayDiverge = (config.num_replicas ?? 1) > 1 && !config.deny_delete;
-  return versionRules(serverVersion).snapshotBlocksDeletes && (deletesItself || mayDiverge);
+  return isWorthIt && !snapshotDisturbsDeletes(config, serverVersion);
 }

@@ -8,6 +8,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { chooseMethods } from "../../jetstream/capture/choose-method.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
+import { snapshotDesyncsQueue } from "../../jetstream/snapshot-hazards.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { ContinuityCheck, compareEnd, continuationOf, fromTheStart, otherStream } from "./continue-stream.ts";
 import { exactState, readExactly, type SeenStream, undelivered } from "./live-messages.ts";
@@ -117,7 +118,7 @@ export async function readIntoSegments(
   startState: SeenStream,
   request: ReadRequest,
 ): Promise<ReadStream> {
-  if (!isSnapshotFaster(context, startState.info, request.from)) {
+  if (!prefersSnapshot(context, startState.info, request.from)) {
     const result = await unlessTooLarge(readBySequence(context, startState, request));
     if (result) return result;
   }
@@ -154,7 +155,11 @@ async function readBySequence(
 ): Promise<ReadStream | undefined> {
   const { session, signal, now } = context;
   const sink = openSink();
+  // A busy queue never matches one of its states, and normally falls back to a snapshot. Where that would harm it, one
+  // pass is enough: the jobs that vanish meanwhile are finished, and their results are read later (see `readOrder`).
+  const dropsFinishedJobs = snapshotDesyncsQueue(startState.info.config, session.api.serverVersion);
   const exact = await readExactly(session, startState, {
+    maxPasses: dropsFinishedJobs ? 1 : undefined,
     from,
     known: lastBackup,
     sink,
@@ -167,18 +172,20 @@ async function readBySequence(
   const through = exact.info.state.last_seq;
   const result = { ...exact, sink, through, live: exact.live.difference(missing) };
   if (missing.count === 0) return await readTrailingWrites(context, result, { hasMissed: false });
-  // Some messages did not arrive. Reading on helps only if they were requested, and newer values can have replaced
-  // them.
-  if (!overwritesMessages(exact.info.config) || missing.first < from) return undefined;
-  // A message that did not arrive was overwritten only if the leader no longer has it.
+  // Some messages did not arrive. That is acceptable only if they were requested, and can have been overwritten or
+  // acknowledged.
+  const mayBeRemoved = dropsFinishedJobs || overwritesMessages(exact.info.config);
+  if (!mayBeRemoved || missing.first < from) return undefined;
+  // A message that did not arrive was removed only if the leader no longer has it.
   const stillOnLeader = await undelivered(context, exact.info, { arrived: result.live, through });
   if (stillOnLeader === undefined || stillOnLeader.count > 0) return undefined;
   return await readTrailingWrites(context, result, { hasMissed: true });
 }
 
-/** A snapshot is faster if no consumer may read the stream, and most of it is new. */
-function isSnapshotFaster({ session: { api } }: StoreContext, info: StreamInfo, from: number): boolean {
+/** A snapshot is faster if no consumer may read the stream, and most of it is new. It must also be harmless. */
+function prefersSnapshot({ session: { api } }: StoreContext, info: StreamInfo, from: number): boolean {
   const { bytes, messages, last_seq: last } = info.state;
   const [method] = chooseMethods(info, api.serverVersion, { imported: false, exact: false });
-  return method !== "consumer" && bytes > smallBytes && last - from > messages / 2;
+  const isFaster = method !== "consumer" && bytes > smallBytes && last - from > messages / 2;
+  return isFaster && !snapshotDesyncsQueue(info.config, api.serverVersion);
 }
