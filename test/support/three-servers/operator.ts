@@ -2,7 +2,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Facts } from "./failures.ts";
 import { Hands } from "./hands.ts";
 import { type Installation, leaderOf } from "./installation.ts";
-import { asksForOneAtATime, type Condition, givesAdvice, type Instruction, instructionsIn } from "./wording.ts";
+import {
+  asksForConfirmation,
+  asksForOneAtATime,
+  type Condition,
+  givesAdvice,
+  type Instruction,
+  instructionsIn,
+} from "./wording.ts";
 
 /** More than this for one failure is a dead end. */
 const maxCommands = 12;
@@ -75,7 +82,7 @@ export class Operator {
     transcript.note(`$ ${command}`);
     const { code, stdout: output } = await paste(command);
     transcript.tell(`exit code ${code}`, output);
-    return { code, output };
+    return asksForConfirmation(output) && !this.hasGivenUp ? await this.#type(`${command} --yes`) : { code, output };
   }
 }
 

@@ -76,6 +76,9 @@ export function instructionsIn(text: string): readonly Instruction[] {
 /** Whether servers are to be started one after the other. */
 export const asksForOneAtATime = (text: string): boolean => /one server at a time/.test(text);
 
+/** Whether a command has stopped at the question that it would ask in a terminal. */
+export const asksForConfirmation = (output: string): boolean => output.includes("Rerun the command with --yes");
+
 /** Whether a command is typed for the advice that it prints. */
 export const givesAdvice = (command: string): boolean => /^relight cluster (?:status|plan|verify)\b/.test(command);
 
