@@ -160,7 +160,7 @@ async function fullDisk(setting: Setting): Promise<boolean> {
   if (setting.size === 3) {
     await using stage = await UndoStage.start(setting);
     await purged(stage, 100, 1);
-    assert.match(await stage.expect(0, ...undo(setting, "S")), /cannot check free disk space, only JetStream limits/);
+    assert.match(await stage.expect(0, ...undo(setting, "S")), /Cannot check free disk space, only JetStream limits/);
     return true;
   }
   using disk = SmallDisk.mount(20);

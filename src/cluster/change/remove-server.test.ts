@@ -111,7 +111,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
       await at.reconnect();
       const refused = await removeSettled(next);
       assert.deepEqual([refused.status, codes(refused)], ["refused", ["comes-first"]]);
-      assert.match(refused.blockers[0]?.text ?? "", /add-node/);
+      assert.match(refused.blockers[0]?.text ?? "", /"add server capacity" must run first/);
       const { lock } = recoveryPlaces(at.at("ledger.json"));
       const locked: boolean[] = [];
       const onEvent: RecoveryOptions["onEvent"] = ({ kind }) => {
