@@ -102,6 +102,19 @@ describe("an alarm about the cluster", () => {
     assert.deepEqual(alarms.open(raised, 101_000), []);
   });
 
+  it("no longer suggests the recovery once the loss is handled, while a stream is still unhealthy", () => {
+    const alarms = new ClusterAlarms(["-r", "backups"]);
+    alarms.see(emptied, 0);
+    const { lasting } = alarmChanges([], alarms.open([], 0), "2026-01-01T12:00:00Z");
+    alarms.see({ ...well, unsettled: ["APP/ONE"] }, 1_000);
+    const changes = alarmChanges(lasting, alarms.open(lasting, 1_000), "2026-01-01T12:01:00Z");
+    assert.deepEqual([changes.began, changes.ended], [[], []]);
+    assert.deepEqual(
+      changes.lasting.flatMap(({ hint }) => commandsIn(hint)),
+      ["relight cluster plan -r backups"],
+    );
+  });
+
   it("does not begin anew for a loss whose restore is under way", () => {
     const alarms = new ClusterAlarms();
     alarms.see(down, 0);

@@ -116,15 +116,18 @@ export class ClusterAlarms {
     // The alarm stays open until its streams work again. An election or a restore may still be under way.
     if ((isReplaced && !isOfLoss(alarm)) || !streams.some((key) => unsettled.includes(key))) return [];
     const left = faults.find(({ subject, name }) => subject === "server" || streams.includes(name));
-    return left === undefined || isOfLoss(alarm) ? [alarm] : worded(left);
+    if (left !== undefined && !isOfLoss(alarm)) return worded(left);
+    // The original hint addressed a cause that is gone, such as a loss that the operator has accepted since.
+    return [{ ...alarm, hint: `Some affected streams are not healthy yet. ${this.#planHint()}` }];
+  }
+
+  #planHint(): string {
+    return `List the recovery options: ${shellCommand`relight cluster plan ${{ typed: this.#typed }}`}`;
   }
 
   #wordsOf({ subject, name, reason, advice, streams = [] }: ClusterFault): Pick<Alarm, "text" | "hint" | "streams"> {
-    if (advice === undefined) {
-      const plan = shellCommand`relight cluster plan ${{ typed: this.#typed }}`;
-      const text = `${headingOf({ subject, name })}: ${reason}`;
-      return { text, hint: `List the recovery options: ${plan}`, streams };
-    }
+    if (advice === undefined)
+      return { text: `${headingOf({ subject, name })}: ${reason}`, hint: this.#planHint(), streams };
     // The second way gives something up, so a person should read about it first.
     const otherWay = advice.otherwise
       ? [{ text: "List other recovery options", command: suggested`relight cluster plan` }]
