@@ -58,7 +58,7 @@ export class Operator {
     ]);
   }
 
-  /** Returns whether it has restored a stream. Throws unless it ends with 0, or with 3 and names what is wrong. */
+  /** Returns whether it has restored a stream. Throws unless it exits with 0, or with 3 and names a fault or asks for a time. */
   async undo(words: readonly string[]): Promise<boolean> {
     const all = [...words, "--json", ...this.#flags];
     const { child, ended } = startRelight(await this.#home(), all, undefined, answeringLate);
@@ -123,7 +123,9 @@ export class Operator {
   #checkUndo(words: readonly string[], run: RelightRun): void {
     const [faults] = /"faults":\[\{.*?\}\]/.exec(run.stdout) ?? [];
     this.hadNoRoom = run.stdout.includes('"code":"NO_ROOM_LEFT"');
-    this.#check(words, run, [faults || this.hadNoRoom ? 3 : 0]);
+    // Once a run has planned to restore messages, the operator must not be asked for a time any more.
+    const asksForTime = run.stdout.includes('"unproven":{') && !this.hasPlanned;
+    this.#check(words, run, [faults || this.hadNoRoom || asksForTime ? 3 : 0]);
     if (faults) this.story.push(`  ${faults}`);
     this.faults += faults ?? (this.hadNoRoom ? errorsIn(run.stdout).split('"hint"')[0] : "");
   }
