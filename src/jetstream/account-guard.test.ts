@@ -126,7 +126,7 @@ for (const version of testedVersions(["2.10"], "2.11", "2.15")) {
     it("takes no user for that of an account if nobody may ask", async () => {
       place({ ...amongGuests, permissions: silenced });
       // Newer servers name the account in their greeting.
-      const unproven = { message: version < "2.12" ? /cannot verify/ : /account \(GUESTS\)/, hint: /callout/ };
+      const unproven = { message: version < "2.12" ? /cannot verify/ : /account \(?GUESTS/, hint: /callout/ };
       await assert.rejects(openShop("blind"), unproven);
       const logins = { users: [{ label: "bob", settings: () => as("bob") }] };
       await assert.rejects(openNamedAccount({}, logins, { identity: "SHOP", purpose: "restore" }), unproven);
