@@ -294,3 +294,17 @@ describe("a loss", () => {
     }
   });
 });
+
+describe("the check after a restore from a directory", () => {
+  it("gives no start time for the data loss if the backup never had a message", async () => {
+    const scene = new MergeScene();
+    const description = await scene.source(await scene.backUp()).describe();
+    const facts = { ...description.facts, lastTime: "0001-01-01T00:00:00Z" };
+    const directory = { location: "backup/ORDERS", describe: async () => ({ ...description, facts }) } as BackupSource;
+    const { report } = await review(scene, directory, { returned: 1 });
+    assert.deepEqual(
+      report?.inNoBackup.map(({ from }) => from),
+      [null],
+    );
+  });
+});

@@ -1,5 +1,6 @@
 import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { noTime } from "../../jetstream/config-fields.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { ComparedBackup } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
@@ -179,11 +180,13 @@ export class LossCheck implements LossReview {
     [oldest]: readonly BackupSource[],
   ): Promise<StreamFacts["source"]> {
     const directory = repositoryBackup ? undefined : await newestSource.describe().catch(ignoring());
+    const lastTime = directory?.facts.lastTime ?? null;
     return {
       location: newestSource.location,
       state: repositoryBackup?.state,
       oldest: oldest instanceof RepositorySource ? oldest.state.entry.takenAt : undefined,
-      lastTime: directory?.facts.lastTime ?? null,
+      // A server reports the year 1 as the last time of a stream that has never had a message.
+      lastTime: lastTime === noTime ? null : lastTime,
       canUndo: isLocal,
       sites: repositoryBackup && crossSiteNames(repositoryBackup.repository),
       isAlone: !repositoryBackup && this.#backups.kind !== "read",
