@@ -126,13 +126,16 @@ export async function fetchConsumerNames(
   }
 }
 
-/** One consumer, or why it does not answer; undefined: it no longer exists, which is normal for ephemeral ones. */
+/**
+ * One consumer, or why it does not answer. "deleted" is normal for ephemeral consumers. "not-found": the cluster still
+ * lists it, but no server has it.
+ */
 export async function askConsumer(
   api: JetStreamApi,
   stream: string,
   name: string,
   timeoutMs: number,
-): Promise<Known<ConsumerInfo> | undefined> {
+): Promise<Known<ConsumerInfo> | "deleted" | "not-found"> {
   // `askEach` checks a "not found" response against the list of names before it treats the consumer as deleted.
   const inventory = {
     names: () => api.consumerNames(stream, { timeoutMs }),
@@ -140,7 +143,8 @@ export async function askConsumer(
   };
   try {
     const answer = (await askEach(inventory, [name])).get(name);
-    return answer instanceof Error ? apiUnknown(answer) : answer;
+    if (!(answer instanceof Error)) return answer ?? "deleted";
+    return answer.context.errCode === ApiErrorCode.consumerNotFound ? "not-found" : apiUnknown(answer);
   } catch (error) {
     return apiUnknown(error);
   }

@@ -13,6 +13,8 @@ import type { ConsumerDetail, GroupAnswer } from "./server-answers.ts";
 /** Consumers asked at a time. Those on a dead server are waited for together. */
 const concurrency = 128;
 
+const notFound: Unknown = { unseen: "refused", detail: "consumer not found" };
+
 /** What one server, or the account, reports of a consumer. */
 export interface ConsumerReport {
   /** Empty: the server that answered did not give its name. */
@@ -63,8 +65,10 @@ async function describeOrAsk(
   const observed = toObservedConsumer(name, settings, reports, { unseen: "no-answer" }, streamConfig);
   if (!api || (isKnown(observed.leader) && observed.leader !== null)) return observed;
   const info = await askConsumer(api, stream, name, timeoutMs);
-  if (info === undefined) return undefined;
-  if (isUnknown(info)) return reports.length > 0 ? observed : toObservedConsumer(name, settings, [], info);
+  if (info === "deleted") return undefined;
+  if ((info === "not-found" || isUnknown(info)) && reports.length > 0) return observed;
+  if (info === "not-found") return { ...toObservedConsumer(name, settings, [], notFound), isNotFound: true };
+  if (isUnknown(info)) return toObservedConsumer(name, settings, [], info);
   return toObservedConsumer(
     name,
     settings,

@@ -41,7 +41,25 @@ const lagging = (ms: number): PlanRow["situation"] => {
   };
 };
 
+const notFound: ObservedConsumer = { ...consumer([]), leader: { unseen: "refused" }, isNotFound: true };
+
 const rows: readonly PlanRow[] = [
+  {
+    story: "CP-67: a consumer that is listed but not found is left to a person",
+    situation: { servers: three, streams: [{ ...whole(), consumers: [notFound] }] },
+    outlook: "blocked",
+    steps: ["ask:consumer:APP/ORDERS > work blocked"],
+  },
+  {
+    story: "CP-67: a consumer that only the later probe does not find may just have been created",
+    situation: {
+      servers: three,
+      streams: [{ ...whole(), consumers: [notFound] }],
+      earlier: (probe) => ({ ...probe, accounts: [{ name: "APP", inventory: "complete", streams: [whole()] }] }),
+    },
+    outlook: "whole",
+    steps: [],
+  },
   {
     story: "CP-67: a replica of a consumer that is behind is waited for",
     situation: lagging(30_000),

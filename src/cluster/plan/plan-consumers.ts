@@ -165,6 +165,30 @@ function consumerBefore(view: View, stream: StreamHealth, name: string): Observe
   return before === undefined ? undefined : knownOr(before.consumers, []).find((consumer) => consumer.name === name);
 }
 
+/**
+ * Consumers that are listed but not found in both probes. A server that rejoins with an empty disk can fail to create
+ * the consumers of a stream that was once restored. Streams with a step in `planned` are checked after that step.
+ */
+export function planConsumersNotFound(view: View, planned: readonly PlanStep[]): readonly PlanStep[] {
+  return view.streams.flatMap((stream) => {
+    const { account, name, key, seen, leader, remembered } = stream;
+    const consumers = seen === null || leader === null ? [] : knownOr(seen.consumers, []);
+    const notFound = consumers.filter((one) => one.isNotFound && consumerBefore(view, stream, one.name)?.isNotFound);
+    if (notFound.length === 0 || planned.some(({ target }) => target.account === account && target.stream === name)) {
+      return [];
+    }
+    return notFound.map(({ name: consumer }) => {
+      const floor = remembered?.consumers.find((one) => one.name === consumer)?.ackFloor;
+      return askOperatorStep(
+        `consumer:${key} > ${consumer}`,
+        `consumer ${key} > ${consumer} is listed, but no server has it, so it is not delivering messages`,
+        `Delete the consumer and recreate it${floor ? ` with opt_start_seq ${floor + 1}` : ""}.`,
+        { target: { account, stream: name, consumer } },
+      );
+    });
+  });
+}
+
 /** Consumers that a restored stream had, and still lacks. The stream is not whole without them. */
 export function planPendingConsumers(view: View): readonly PlanStep[] {
   return [...view.memory.values()].flatMap(({ account, name: stream, owedConsumers = [] }) => {

@@ -2,7 +2,7 @@ import { streamKey } from "../state/ledger.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { distinctSteps, verifications, waitStep } from "./make-step.ts";
 import { MissingServers } from "./missing-servers.ts";
-import { planConsumerSteps, planPendingConsumers } from "./plan-consumers.ts";
+import { planConsumerSteps, planConsumersNotFound, planPendingConsumers } from "./plan-consumers.ts";
 import { planDrains } from "./plan-drains.ts";
 import { planFaults } from "./plan-faults.ts";
 import { planLosses } from "./plan-losses.ts";
@@ -41,7 +41,7 @@ export function planWithMetaLeader(view: View): readonly PlanStep[] {
     ...planPendingConsumers(view),
     ...drains,
   ];
-  return distinctSteps([...steps, ...planUncertainLosses(view, steps)]);
+  return distinctSteps([...steps, ...planConsumersNotFound(view, steps), ...planUncertainLosses(view, steps)]);
 }
 
 /** Removes lost servers. Once the Raft groups have healed, scales streams up and restores lost ones. */

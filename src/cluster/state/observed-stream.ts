@@ -144,6 +144,8 @@ export interface ObservedConsumer {
   readonly ackPending: Known<number>;
   /** Only for a durable consumer with a leader that can lose its position while its stream survives. */
   readonly progress?: ConsumerProgress;
+  /** The cluster lists it, but no server has it. */
+  readonly isNotFound?: true;
 }
 
 /** Living replicas of a stream or consumer that are behind its leader. */

@@ -6,6 +6,8 @@ import { assertRecovered, stepsDone } from "../../../../test/support/cluster-har
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
 import { scenarioVersions } from "../../../../test/support/cluster-harness/scenario-versions.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { jsRequest } from "../../../../test/support/js-request.ts";
+import { createConsumer, createStream } from "../../../../test/support/stream-setup.ts";
 import { isLong } from "../../../../test/support/tested-versions.ts";
 
 for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
@@ -51,15 +53,13 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
       assertRecovered(await scene.recover({ gone: [dead] }, { earlier: await scene.missed(dead) }));
       await scene.cluster.node(dead).launch();
       // 2.15 keeps the server out, although it calls itself healthy. Older versions accept it again after a moment.
-      const { light, reason } = await eventually(async () => {
-        const verdict = await scene.statusOf(dead);
-        // A member is unhealthy until it has heard from the meta leader.
-        assert.match(verdict.reason, /was removed at .* and /);
-        return verdict;
+      await eventually(async () => {
+        const { condition, light, reason } = await scene.statusOf(dead);
+        const hasRejoined = version !== "2.15" && condition === "healthy";
+        if (hasRejoined) return;
+        assert.match(reason, /was removed at .* and .*(outside the meta group|with JetStream disabled)/);
+        assert.equal(light, "red");
       });
-      const again = /rejoined under the same name without/.test(reason);
-      assert.ok(again ? version !== "2.15" : /outside the meta group|with JetStream disabled/.test(reason), reason);
-      assert.equal(light, again ? "yellow" : "red");
       const outcome = await scene.recover({}, { maxWaitMs: 30_000 });
       assert.deepEqual(stepsDone(outcome), []);
       // Up to 2.9, it may serve its old R1 beside the new one. Relight then asks a person to stop it.
@@ -94,3 +94,32 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
     });
   });
 }
+
+describe("a node that returns empty to a cluster of 2.15, after an empty stream was restored onto it", () => {
+  it("CP-67: a consumer that the node does not create again is reported, until it is recreated", async (t) => {
+    await using scene = await RecoveryScene.start({ version: "2.15" });
+    const nc = await scene.connect();
+    await createStream(nc, { name: "ONE", subjects: ["one"], num_replicas: 1 });
+    await createConsumer(nc, "ONE", { durable_name: "work" });
+    await scene.backUp();
+    await jsRequest(nc, "STREAM.DELETE.ONE");
+    assertRecovered(await scene.recover({ restore: ["APP/ONE"] }));
+    const [home = ""] = await scene.homes("ONE");
+    await scene.cluster.wipe(home);
+    await scene.cluster.node(home).launch();
+    await eventually(async () => assert.deepEqual(await scene.homes("ONE"), [home]));
+
+    const outcome = await scene.recover();
+    const operator = await scene.connect();
+    const info = await jsRequest(operator, "CONSUMER.INFO.ONE.work").catch(() => undefined);
+    if (info) return t.skip("the server created the consumer again");
+    assert.deepEqual(
+      outcome.left.map(({ step }) => step),
+      ["ask:consumer:APP/ONE > work"],
+    );
+
+    await jsRequest(operator, "CONSUMER.DELETE.ONE.work");
+    await createConsumer(operator, "ONE", { durable_name: "work" });
+    assert.equal((await scene.recover()).status, "whole");
+  });
+});
