@@ -184,7 +184,7 @@ const entries = {
   SOURCE_CHANGED: {
     exit: ExitCode.failed,
     meaning: "The stream was deleted or recreated during the backup, or its leader changed.",
-    hint: "Run the backup again.",
+    hint: "Run the command again.",
   },
 
   // Archives and directories
