@@ -176,3 +176,7 @@ export const waitStep = (draft: Omit<StepDraft, "kind" | "safe">): PlanStep =>
 
 /** The precondition of nearly every change. */
 export const oneMetaLeader = condition("one-meta-leader", "there is exactly one meta leader");
+
+/** Whether one of the steps targets this stream. */
+export const hasStepFor = (steps: readonly PlanStep[], account: string, stream: string): boolean =>
+  steps.some(({ target }) => target.account === account && target.stream === stream);

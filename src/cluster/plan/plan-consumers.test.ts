@@ -45,7 +45,7 @@ const notFound: ObservedConsumer = { ...consumer([]), leader: { unseen: "refused
 
 const rows: readonly PlanRow[] = [
   {
-    story: "CP-67: a consumer that is listed but not found is left to a person",
+    story: "CP-67: a consumer that is listed but not found requires operator action",
     situation: { servers: three, streams: [{ ...whole(), consumers: [notFound] }] },
     outlook: "blocked",
     steps: ["ask:consumer:APP/ORDERS > work blocked"],

@@ -8,7 +8,7 @@ import { laggards, type ObservedConsumer } from "../state/observed-stream.ts";
 import { quorumOf } from "../state/quorum.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { findLostPositions } from "./lost-positions.ts";
-import { makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
+import { hasStepFor, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import { askOperatorStep } from "./simple-steps.ts";
 import type { View } from "./view.ts";
 
@@ -174,9 +174,7 @@ export function planConsumersNotFound(view: View, planned: readonly PlanStep[]):
     const { account, name, key, seen, leader, remembered } = stream;
     const consumers = seen === null || leader === null ? [] : knownOr(seen.consumers, []);
     const notFound = consumers.filter((one) => one.isNotFound && consumerBefore(view, stream, one.name)?.isNotFound);
-    if (notFound.length === 0 || planned.some(({ target }) => target.account === account && target.stream === name)) {
-      return [];
-    }
+    if (notFound.length === 0 || hasStepFor(planned, account, name)) return [];
     return notFound.map(({ name: consumer }) => {
       const floor = remembered?.consumers.find((one) => one.name === consumer)?.ackFloor;
       return askOperatorStep(

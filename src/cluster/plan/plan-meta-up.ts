@@ -1,6 +1,6 @@
 import { streamKey } from "../state/ledger.ts";
 import type { PlanStep } from "./cluster-plan.ts";
-import { distinctSteps, verifications, waitStep } from "./make-step.ts";
+import { distinctSteps, hasStepFor, verifications, waitStep } from "./make-step.ts";
 import { MissingServers } from "./missing-servers.ts";
 import { planConsumerSteps, planConsumersNotFound, planPendingConsumers } from "./plan-consumers.ts";
 import { planDrains } from "./plan-drains.ts";
@@ -115,8 +115,7 @@ function planMissingReplicas(view: View, missingServers: MissingServers): readon
  */
 function planUncertainLosses(view: View, planned: readonly PlanStep[]): readonly PlanStep[] {
   return view.regressions.flatMap(({ certain, account, stream, consumer, text }) => {
-    const hasStep = planned.some(({ target }) => target.account === account && target.stream === stream);
-    if (certain || hasStep) return [];
+    if (certain || hasStepFor(planned, account, stream)) return [];
     return [
       waitStep({
         id: `sign:${streamKey(account, stream)}${consumer === null ? "" : ` > ${consumer}`}`,

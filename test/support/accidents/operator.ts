@@ -58,7 +58,7 @@ export class Operator {
     ]);
   }
 
-  /** Returns whether it has restored a stream. Throws unless it exits with 0, or with 3 and names a fault or asks for a time. */
+  /** Returns whether the undo restored a stream. Throws on an unexpected exit code. */
   async undo(words: readonly string[]): Promise<boolean> {
     const all = [...words, "--json", ...this.#flags];
     const { child, ended } = startRelight(await this.#home(), all, undefined, answeringLate);
