@@ -5,6 +5,7 @@ import { describe, it } from "node:test";
 import { releaseStream } from "../../src/maintenance/release/release-stream.ts";
 import { ConsumerScene } from "../support/consumer-stories.ts";
 import { eventually } from "../support/eventually.ts";
+import { runRelight } from "../support/relight-process.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { testedCases, widens } from "../support/tested-versions.ts";
 
@@ -66,8 +67,25 @@ for (const version of testedCases(["2.12"], "2.10")) {
       await scene.send(4);
       await scene.relight(16, "backup");
       await scene.send(2);
-      await scene.relight(0, "restore", "latest", "--if-exists", "merge", "--yes");
+      const { stdout } = await scene.relight(0, "restore", "latest", "--if-exists", "merge", "--yes");
+      assert.match(stdout, /Done in.*will resume at sequence 21\.\n +Up to 16 messages may be delivered twice/s);
       assert.deepEqual(await scene.consumeAll("ship", 16), scene.sent.slice(20));
+      await scene.assertUntouched();
+    });
+
+    it("CU-12: keeps its position if no backup saw it ahead, until the suggested command is run", async () => {
+      await using story = await RepositoryStory.start(version, { encrypted: false });
+      const scene = await afterPowerCut(story, 0);
+      await scene.send(43);
+      assert.deepEqual(await scene.consumeAll("ship", 3), scene.sent.slice(70));
+      await scene.relight(16, "backup");
+      const { stdout } = await scene.relight(0, "undo", "ORDERS", "--yes");
+      assert.deepEqual(await scene.consumeAll("ship", 10), scene.sent.slice(20, 30));
+      const [, command = ""] = /note: cannot verify that consumer "ship".*: relight (undo .*)/.exec(stdout) ?? [];
+      const words = command.replaceAll("'", "").split(" ");
+      const replay = await runRelight(story.server.directory, [...words, "--yes"]);
+      assert.match(replay.stdout, /53 messages will be redelivered/, replay.stderr);
+      assert.deepEqual(await scene.consumeAll("ship", 53), scene.sent.slice(20));
       await scene.assertUntouched();
     });
 

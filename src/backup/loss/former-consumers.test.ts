@@ -153,7 +153,7 @@ describe("the positions that consumers have lost", () => {
     const ahead = { consumers: [consumer({ position: 260 })], ahead: ["ship"] };
     const passed = { consumers: [consumer({ position: 280 })], at: 60 * 24 * 60 };
     const [one, ...more] = remembered([old], ahead, ahead, passed);
-    assert.deepEqual([one?.position, one?.next?.start, one?.deliveries, more], [150, { sequence: 261 }, 110, []]);
+    assert.deepEqual([one?.position, one?.next?.start, more], [150, { sequence: 261 }, []]);
     assert.deepEqual(told([old], { ...ahead, isContinued: false }), ["ahead 150"]);
     assert.deepEqual(told(ahead.consumers, ahead), ["ahead 0"], "a backup in which it is ahead has no position");
     assert.deepEqual(told([old], ahead, { consumers: [consumer({ created: 25, position: 3 })] }), ["created-anew 150"]);

@@ -148,9 +148,8 @@ export function beforeSkipping(
   const old = before?.record.consumers.find((one) => one.name === name);
   const isUsable = before && old && !wasAhead(old, before, consumer);
   const known = isUsable ? sighting(old, before) : { name, config: withoutHold(config), created, position: 0 };
-  const since = isUsable && old.ack_floor.consumer_seq <= delivered.consumer_seq ? old.ack_floor.consumer_seq : 0;
   const next = { created, start: { sequence: delivered.stream_seq + 1 } };
-  return { ...known, cause: "ahead", foundAt, next, deliveries: delivered.consumer_seq - since };
+  return { ...known, cause: "ahead", foundAt, next };
 }
 
 /** Earlier releases have stored a consumer that was ahead without a remark. It has not moved since. */

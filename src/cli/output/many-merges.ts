@@ -41,7 +41,7 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
   );
   // The plan shows only the streams that change, so the warnings about the others appear here.
   for (const warning of manyMergesWarnings(skipped)) printText(`  warning: ${warning}\n`);
-  for (const note of foldedRemarks(notes)) printText(`  note: ${note}\n`);
+  for (const note of foldedRemarks(notes)) printText(`  note: ${suggest(note)}\n`);
   for (const { plan, outcome } of done)
     printText(
       faultLines(outcome, `${plan.stream}: `)

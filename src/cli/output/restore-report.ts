@@ -27,7 +27,9 @@ export function printRestoreResult(result: StreamRestoreResult): void {
   }
   if (merge && !("error" in result)) {
     printText(
-      result.status === "restored" ? mergeResultText(result.done, merge, true) : mergePlanText(result.plan, merge),
+      result.status === "restored"
+        ? suggest(mergeResultText(result.done, merge, true))
+        : mergePlanText(result.plan, merge),
     );
     if (result.status === "planned") printText("Nothing was changed.\n");
     if (result.status !== "restored") return;

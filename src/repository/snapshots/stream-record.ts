@@ -115,7 +115,7 @@ export interface FormerConsumer {
   readonly backlog?: { readonly messages: number; readonly last: number } | undefined;
   /** The consumer that has the name next. */
   readonly next?: { readonly created: string; readonly start: ConsumerStart } | undefined;
-  /** Of one that is ahead: it has had so many deliveries since that position. */
+  /** Written by earlier releases, and ignored: a count that has gone back with a disk bounds no duplicates. */
   readonly deliveries?: number | undefined;
   /** With the cause `ahead`: the stream is intact, but a server lost the consumer's state and restarted it further on. */
   readonly isStateLost?: true | undefined;

@@ -44,6 +44,8 @@ export interface MergeFacts {
   /** Everything that the backups have and `newer` lacks. */
   readonly difference: Merge;
   readonly moved: PlannedMoves | undefined;
+  /** For the result. Their commands apply only once the merge has finished. */
+  readonly notes: readonly string[];
   /** The stream's configuration before any flag changes it. */
   readonly currentConfig: StreamConfig;
   /** The same with the flags that decide how many messages fit. */

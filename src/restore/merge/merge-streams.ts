@@ -194,7 +194,7 @@ export class StreamMerges implements Work {
       planned = approved;
       done = { ...done, ...placeFields(savedEarly), plan: { ...approved.prepared.plan, expected: done.plan.expected } };
     }
-    const notes = [...done.outcome.notes];
+    const notes = [...done.outcome.notes, ...planned.notes];
     await this.#endSwap(planned, done, notes);
     this.#job.restored.set(stream, done.plan.expected.streamLastSequence);
     return { stream, status: "restored", plan: done.plan, done: { ...done, outcome: { ...done.outcome, notes } } };

@@ -162,7 +162,21 @@ export function withLateRepeats(summary: MergePlan, deleted: readonly DeletedCon
     for (const { name, twice, gets } of outcomes) add(name, twice - gets);
   }
   const consumers = summary.consumers.map((one) => ({ ...one, twice: one.twice + (more.get(one.name) ?? 0) }));
-  return { ...summary, consumers };
+  return withMoveDuplicates({ ...summary, consumers });
+}
+
+/**
+ * A merge can repeat more messages than a move alone. This raises each move's `again + unsure` to its consumer's `twice`,
+ * so that every view states the same bound. Pure.
+ */
+export function withMoveDuplicates(summary: MergePlan): MergePlan {
+  const { moved, consumers } = summary;
+  if (!moved) return summary;
+  const moves = moved.moves.map((move) => {
+    const twice = consumers.find(({ name }) => name === move.name)?.twice ?? 0;
+    return { ...move, unsure: Math.max(move.unsure, twice - move.again) };
+  });
+  return { ...summary, moved: { ...moved, moves } };
 }
 
 export const spanOf = ({ count, first, last }: SequenceRanges): MessageSpan => ({

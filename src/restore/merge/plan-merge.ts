@@ -19,7 +19,7 @@ import { appendCaseOf, chooseMergeMethod } from "./choose-merge-method.ts";
 import { decideMerge, type MergeDecision } from "./decide-merge.ts";
 import type { MergeFacts, MergeOrder, PlanMergeOptions } from "./merge-facts.ts";
 import type { MergeSteps } from "./merge-steps.ts";
-import { mergeWarnings, purgedUnseen, spanOf, summaryOf } from "./merge-summary.ts";
+import { mergeWarnings, purgedUnseen, spanOf, summaryOf, withMoveDuplicates } from "./merge-summary.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import { readMerge } from "./read-merge.ts";
 import { blockRefusals, unreadRefusals, withSuccessorHint } from "./swap-checks.ts";
@@ -111,6 +111,7 @@ function toPlannedMerge(draft: Draft, prepared: PreparedRestore): PlannedMerge {
     keepOrder: additions.keepOrder,
     moved: consumerNeedsNoMove ? undefined : findConsumerMoves(facts),
     reset: findConsumerReset(draft),
+    notes: facts.notes,
     backups: facts.backups,
     work: draft.work,
     live: facts.live,
@@ -140,12 +141,12 @@ function summarize({ facts, target, outcome, additions, resultingStream }: Draft
   const consumed = outcome === "consumed" ? difference.returning.count : 0;
   const inNoBackup = facts.canCountUnsaved ? purgedUnseen(additions, live, steps.endBeforeLoss) : null;
   const consumerMoves = findConsumerMoves(facts);
-  return {
+  return withMoveDuplicates({
     ...summaryOf({ merge: additions, merged: resultingStream, live, fromCopies, consumed, inNoBackup }, target),
     // An earlier restore has left out the missing messages, so no client has deleted them.
     ...(facts.isPartlyRestored && { deletedSingly: spanOf(new SequenceRanges()) }),
     ...(consumerMoves && { moved: consumerMoves }),
-  };
+  });
 }
 
 /** The plan for a stream that is only reopened to publishers, has one consumer reset, or is left alone. */

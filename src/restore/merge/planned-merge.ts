@@ -18,6 +18,8 @@ export interface PlannedMerge extends BegunSwap {
   readonly append?: PlannedAppend | undefined;
   /** Set if the server resets one consumer, in place of a swap. */
   readonly reset?: ConsumerMove | undefined;
+  /** For the result. Their commands apply only once the merge has finished. */
+  readonly notes: readonly string[];
   /** An earlier append has left its journal on the server. */
   readonly hasReceipts: boolean;
   /** Undefined if there is none, or only what a killed merge left half-made. */

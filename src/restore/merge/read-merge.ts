@@ -22,7 +22,7 @@ import { workerWarnings } from "../plan/workers-in-use.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
 import { fetchLeaderInfo } from "../swap/leader-info.ts";
 import type { KnownAppends } from "./append/earlier-appends.ts";
-import { type PlannedMoves, readMoves } from "./consumers/read-moves.ts";
+import { type PlannedMoves, readMoves, readUnverifiedNotes } from "./consumers/read-moves.ts";
 import { decideMerge, type MergeSituation, mayBeConsumed } from "./decide-merge.ts";
 import { findOmittedMessages } from "./left-out.ts";
 import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
@@ -75,6 +75,7 @@ export async function readMerge(
     newer,
     difference,
     moved: consumerMoves,
+    notes: live ? await readUnverifiedNotes({ merge: lostContent, live, backups }, consumerMoves?.moves ?? []) : [],
     currentConfig,
     config,
     steps,

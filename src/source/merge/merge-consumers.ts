@@ -228,9 +228,9 @@ function isIdle(
 ): boolean {
   if (older.past?.get(name)?.goesBack) return false;
   const then = before?.state ?? fresh;
-  return (
-    then.pending.length === 0 && delivered.consumer === (relation === "created-anew" ? 0 : then.delivered.consumer)
-  );
+  // After a rollback, the count may have gone back too, and have reached its old value again.
+  const idleCount = relation === "continued" ? then.delivered.consumer : 0;
+  return then.pending.length === 0 && delivered.consumer === idleCount;
 }
 
 const start = { consumer: 0, stream: 0 };

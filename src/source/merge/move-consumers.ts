@@ -5,28 +5,34 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
 import { type MergedConsumer, type MergedConsumers, pendingOf, stateAt } from "./merge-consumers.ts";
 
-/**
- * Puts consumers of a merged stream where their moves say. They may have gone on since the moves were planned.
- * `sequences`: the stream's messages. Pure.
- */
+interface MergedSequences {
+  /** All messages of the merged stream. */
+  readonly sequences: SequenceRanges;
+  /** Those that the merge restores. */
+  readonly returning: SequenceRanges;
+}
+
+/** Puts consumers of a merged stream where their moves say. They may have gone on since the moves were planned. Pure. */
 export function withMoves(
   merged: MergedConsumers,
   moves: readonly ConsumerMove[],
-  { sequences, returning }: { readonly sequences: SequenceRanges; readonly returning: SequenceRanges },
+  { sequences, returning }: MergedSequences,
 ): MergedConsumers {
   const consumers = new Map(merged.consumers.map((one) => [one.name, one]));
   const outcomes = new Map(merged.outcomes.map((one) => [one.name, one]));
   const past = new Map(merged.past);
   for (const move of moves) {
-    const { name, config, position } = move;
+    const { name, config, position, kept } = move;
     const live = consumers.get(name);
     const consumer = live ?? { name, config: { name, ...config } };
-    const state = withStartPosition(stateAt(consumer, ...placeOf(consumer, move, sequences)), consumer.config);
+    const [delivered, pending] = placeOf(consumer, move, { sequences, returning });
+    const state = withStartPosition(stateAt(consumer, delivered, pending), consumer.config);
     consumers.set(name, { ...consumer, state });
-    // The move counts from its own position, but older messages that the merge owes can put the consumer further back.
-    const belowPosition = sequences.upTo(position).above(state.delivered.stream).count;
-    const twice = move.again + move.unsure + belowPosition;
-    const gets = Math.min(outcomes.get(name)?.gets ?? 0, returning.above(position).count);
+    // The move has counted its own deliveries, but restored messages that the merge owes can come on top of those.
+    const upcoming = sequences.above(delivered).union(pending);
+    const uncounted = upcoming.upTo(kept?.least ?? position).difference(SequenceRanges.from(kept?.pending ?? []));
+    const twice = move.again + move.unsure + uncounted.count;
+    const gets = Math.min(outcomes.get(name)?.gets ?? 0, returning.intersection(upcoming).count);
     outcomes.set(name, { name, from: outcomes.get(name)?.from ?? "backup", gets, twice } satisfies MergedConsumer);
     past.set(name, {
       deliveries: 0,
@@ -45,12 +51,15 @@ export function withMoves(
 function placeOf(
   { state }: ArchivedConsumer,
   { position, kept, cause }: ConsumerMove,
-  sequences: SequenceRanges,
+  { sequences, returning }: MergedSequences,
 ): [number, SequenceRanges] {
-  // The merge may owe it still older messages.
-  const floor = cause === "ahead" && state ? Math.min(position, effectiveFloor(state)) : position;
-  if (!kept) return [floor, new SequenceRanges()];
+  // Only a consumer that was ahead is moved by a merge that also restores messages. Its state has those that it is owed.
+  const owed = cause === "ahead" ? state : undefined;
+  if (!kept) return [owed ? Math.min(position, effectiveFloor(owed)) : position, new SequenceRanges()];
   const pending = SequenceRanges.from(kept.pending).intersection(sequences);
+  if (owed && returning.count > 0) {
+    return [owed.delivered.stream, pending.union(pendingOf(owed)).upTo(owed.delivered.stream)];
+  }
   // A replay discards the progress since the backup.
   if (cause === "time") return [kept.least, pending];
   const inFlight = state ? pendingOf(state).above(kept.least) : new SequenceRanges();

@@ -1,7 +1,8 @@
 // Turns the restore engine's result into a step's evidence (the lines of its report), manual checks and loss report.
 
 import { RelightError } from "../../../errors.ts";
-import { deliveryLines, moveText } from "../../../restore/merge/report/move-lines.ts";
+import { commandsIn } from "../../../hints/read-hint.ts";
+import { consumerResultLines } from "../../../restore/merge/report/merge-report.ts";
 import { configuredOrigins } from "../../../restore/plan/copying-rules.ts";
 import { notesWithFaults } from "../../../restore/plan/fault.ts";
 import type { MergePlan } from "../../../restore/plan/restore-plan.ts";
@@ -62,10 +63,10 @@ export function restoreEvidenceOrThrow(result: StreamRestoreResult | undefined, 
     merge
       ? warningMark + mergedText(merge, messages)
       : `${matchingConsumers} of ${outcome.consumers.length} consumer positions match the backup`,
-    ...(merge?.moved?.moves ?? []).map(
-      (move) => warningMark + [`${moveText(move)}.`, ...deliveryLines(move)].join(" "),
-    ),
-    ...notesWithFaults(outcome),
+    ...(merge ? consumerResultLines(merge) : []).map((text) => warningMark + text),
+    ...notesWithFaults({ faults: outcome.faults }),
+    // Only marked lines reach the final report, and the operator must see a note that suggests a command.
+    ...outcome.notes.map((note) => (commandsIn(note).length > 0 ? warningMark + note : note)),
     // The number of replicas is changed only until the next step.
     ...[...warnings, ...changes.filter((text) => !/replicas/.test(text))].map((text) => warningMark + text),
   ];

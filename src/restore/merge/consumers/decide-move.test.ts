@@ -46,6 +46,13 @@ describe("where an undo puts a consumer", () => {
     assert.deepEqual(told({ live: fromNew, config }), { ...counts, again: 10, because: "max_ack_pending" });
   });
 
+  it("CU-13: counts each missed message as a possible duplicate", () => {
+    const former = [{ after: 0, position: 150, mayHaveReached: 0 }];
+    const counts = { way: "swap", position: 150, missed: 50, unsure: 50 };
+    assert.deepEqual(told({ cause: "ahead", former, live: fromNew }), { ...counts, pending: [[151, 200]] });
+    assert.deepEqual(told({ cause: "time", former, live: fromNew }), { ...counts, again: 10 });
+  });
+
   it("CU-03: delivers again all that was acknowledged since a time, and counts what is gone", () => {
     const former = [{ after: 0, position: 150, mayHaveReached: 160 }];
     const live = { after: 0, position: 205, delivered: 205 };

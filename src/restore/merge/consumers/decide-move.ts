@@ -44,7 +44,7 @@ export interface MoveSituation {
 
 /** What a move means for the messages. The sets include sequences that the consumer's filter excludes. */
 export interface MoveSets {
-  /** Passed without delivery, and delivered after the move. */
+  /** Passed without a known delivery, and delivered after the move. These also count as `unsure`. */
   readonly missed: SequenceRanges;
   /** Delivered a second time. */
   readonly again: SequenceRanges;
@@ -259,7 +259,8 @@ function predictEffects(situation: MoveSituation, progress: Progress, redelivers
   } = progress;
   const replayed = outstandingBehindLive.intersection(receivedByLive);
   const afterBackups = unionOf(former.map((tenure) => between(tenure.position, tenure.mayHaveReached)));
-  const maybeReceived = outstanding.intersection(afterBackups).difference(receivedByLive);
+  // Nothing proves that a missed message was never delivered: delivery counts restart or go back with a lost disk.
+  const maybeReceived = outstanding.intersection(afterBackups).union(outstandingBehindLive).difference(receivedByLive);
   const keptAcks = redelivers ? acknowledged : acknowledged.upTo(targetFloor);
   // The jobs that a work queue lacks were most likely finished.
   const countsGone = !isWorkQueue || cause === "time";

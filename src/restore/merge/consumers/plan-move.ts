@@ -103,7 +103,7 @@ export async function planMove(undo: ConsumerUndo, context: MoveContext): Promis
       kept: decision.kept,
       missed: counts.missed,
       again: counts.again,
-      unsure: Math.min(counts.unsure, maxPossibleDuplicates(former, live)),
+      unsure: counts.unsure,
       skipped: counts.skipped,
       gone: Math.max(decision.gone.count, countDroppedBacklog(former, stream)),
       mayBeFewerGone: isFiltered || former.some(({ backlog }) => backlog),
@@ -183,13 +183,6 @@ function countDroppedBacklog(former: readonly FormerConsumer[], { sequences }: H
   return dropped;
 }
 
-/** Duplicates cannot outnumber the deliveries that may have happened. */
-function maxPossibleDuplicates(former: readonly FormerConsumer[], live: MoveSituation["live"]): number {
-  const formerDeliveries = former.reduce((sum, { deliveries = Number.POSITIVE_INFINITY }) => sum + deliveries, 0);
-  const liveAboveFloor = live ? live.delivered - live.position : 0;
-  return formerDeliveries + liveAboveFloor;
-}
-
 function isTooLargeToCount({ count }: SequenceRanges, { description, sequences }: History): boolean {
   const bytesEach = (description.facts.bytes ?? 0) / Math.max(1, sequences.count);
   return count > maxCounted.messages || count * bytesEach > maxCounted.bytes;
@@ -204,10 +197,11 @@ async function readFormerTenure(
   const { stream } = context;
   // After a rollback, new messages reuse sequences. An old position is valid only for messages that the backup saw.
   const lastBackedUpSequence = await lastSequenceBefore(stream, (parseRfc3339(consumer.lastTime ?? "") ?? 0n) + 1n);
-  // A consumer that is "ahead" of a rolled-back stream is still running. Any other tenure had ended by the time its
-  // successor was created, or a backup detected the lost position.
+  // The tenure of a consumer that was "ahead" ends at the position where it was found. Any other had ended by the time
+  // its successor was created, or a backup detected the lost position.
   const endTime = consumer.cause === "ahead" ? undefined : parseRfc3339(consumer.next?.created ?? consumer.foundAt);
-  const sequenceAtEnd = endTime === undefined ? stream.lastSequence : await lastSequenceBefore(stream, endTime);
+  const sequenceAtEnd =
+    endTime === undefined ? successor.sequenceBeforeStart : await lastSequenceBefore(stream, endTime);
   return {
     after: sequenceBeforeStart,
     position: Math.min(await findFloor(consumer, context), lastBackedUpSequence),

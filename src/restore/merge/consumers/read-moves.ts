@@ -2,6 +2,7 @@ import { stillValid } from "../../../backup/loss/former-consumers.ts";
 import type { ServerVersion } from "../../../jetstream/server-version.ts";
 import type { ConsumerMoves } from "../../../repository/restores/consumer-move.ts";
 import { readRestores, restoresSince } from "../../../repository/restores/restore-records.ts";
+import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import type { FormerConsumer } from "../../../repository/snapshots/stream-record.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import { applyMerge, type Merge } from "../../../source/merge/merge-histories.ts";
@@ -11,6 +12,7 @@ import type { Choices, ConsumerUndo } from "../../plan/choices.ts";
 import type { LiveHistory } from "../live-history.ts";
 import { type MoveContext, type PlannedMove, planMove } from "./plan-move.ts";
 import { type SeenRecord, skippingConsumers } from "./skipping-consumers.ts";
+import { findUnverifiedConsumers, unverifiedNote } from "./unverified-consumers.ts";
 
 export interface PlannedMoves extends ConsumerMoves {
   /** `none`: the consumer that the operator has named needs no move. */
@@ -87,19 +89,41 @@ function findRedeliveryObstacle({ startsAtFloors, alignment }: Merge): MoveConte
   return renumbersLiveMessages ? "late-acks" : undefined;
 }
 
-async function findSkipping({ merge, live, backups }: MovesInput, now: Date): Promise<readonly ConsumerUndo[]> {
+async function findSkipping({ live, backups }: MovesInput, now: Date): Promise<readonly ConsumerUndo[]> {
   if (live.reported.length === 0) return [];
   const sources = backups.filter((backup) => backup instanceof RepositorySource);
   const source = sources.findLast(({ state }) => state.isBeforeLoss) ?? sources.at(-1);
-  const { last: shift, firstMoved } = merge.alignment.newer;
   return skippingConsumers({
     consumers: live.reported,
     lastSequence: live.lastSequence,
     known: source ? await readUnresolvedPositions(source) : [],
     backup: source && (await readBackupRecord(source)),
-    firstReused: shift > 0 ? Math.max(1, firstMoved) : undefined,
     now: now.toISOString(),
   });
+}
+
+/** Notes about the consumers that keep their positions, but may have skipped messages. Throws the errors of the repository. */
+export async function readUnverifiedNotes(
+  { merge, live, backups }: Omit<MovesInput, "version">,
+  moves: ConsumerMoves["moves"],
+): Promise<readonly string[]> {
+  const { last: shift, firstMoved } = merge.alignment.newer;
+  const consumers = live.reported.filter(({ name }) => !moves.some((move) => move.name === name));
+  // The backups of another site or stream describe other consumers.
+  const sources = backups
+    .filter((backup) => backup instanceof RepositorySource)
+    .filter(
+      ({ repository, state }) => repository.target === repository && state.entry.stream === live.info.config.name,
+    );
+  const entry = sources.at(-1)?.state.entry;
+  if (shift === 0 || consumers.length === 0 || !entry) return [];
+  const unverified = findUnverifiedConsumers({
+    consumers,
+    sequences: live.sequences,
+    firstReused: Math.max(1, firstMoved),
+    backups: await Array.fromAsync(sources, readBackupRecord),
+  });
+  return unverified.map((consumer) => unverifiedNote(keyOf(entry), consumer));
 }
 
 const readBackupRecord = async ({ repository, state: { entry } }: RepositorySource): Promise<SeenRecord> => ({

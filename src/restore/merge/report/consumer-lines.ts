@@ -93,6 +93,13 @@ export const orderResultLines = (consumers: readonly MergedConsumer[]): string[]
         : [`Consumer "${name}" will receive ${countText(redelivered, "restored message")} after newer messages.`],
   );
 
+/** One line for each consumer that may receive duplicates, for a report that has shown no plan. Pure. */
+export const duplicateLines = (consumers: readonly MergedConsumer[]): string[] =>
+  shown(
+    consumers.filter(({ twice }) => twice > 0),
+    ({ name, twice }) => [`Up to ${countText(twice, "message")} may be delivered twice to consumer "${name}".`],
+  );
+
 /** What a plan says of the consumers of many streams. Pure. */
 export function manyConsumersLines(consumers: readonly MergedConsumer[]): string[] {
   const back = consumers.flatMap(({ goesBack }) => goesBack ?? []);

@@ -10,8 +10,8 @@ import { tailLines } from "../../plan/plan-tail.ts";
 import { roomText } from "../../plan/required-space.ts";
 import type { MergePlan, MessageSpan, RestorePlan } from "../../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../send/execute-restore.ts";
-import { consumerLines, orderResultLines, runningWorkersLines } from "./consumer-lines.ts";
-import { deliveryLines, goneLine, moveText, skippedLine } from "./move-lines.ts";
+import { consumerLines, duplicateLines, orderResultLines, runningWorkersLines } from "./consumer-lines.ts";
+import { deliveryLines, goneLine, moveText, repeatLines, skippedLine } from "./move-lines.ts";
 
 const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan): string =>
   sequenceRangeText(first, last, groupDigits);
@@ -41,7 +41,7 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
       ({ limit }) =>
         `The skipped messages will not be restored, but the data loss will be marked as resolved. To restore them, raise ${limit} first.`,
     ),
-    ...moves.flatMap((move) => [`${moveText(move)}.`, ...deliveryLines(withMergeDuplicates(move, merge))]),
+    ...moves.flatMap((move) => [`${moveText(move)}.`, ...deliveryLines(move)]),
     ...consumerLines(unmoved(merge)),
     ...(isAppend ? appendLines : []),
     ...(isAppend || found === "missing" ? [] : swapLines(merge)),
@@ -55,11 +55,11 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
   ]);
 }
 
-/** A merge can repeat more messages than the move alone. */
-function withMergeDuplicates(move: ConsumerMove, { consumers }: MergePlan): ConsumerMove {
-  const twice = consumers.find(({ name }) => name === move.name)?.twice ?? 0;
-  return { ...move, unsure: Math.max(move.unsure, twice - move.again) };
-}
+/** Where each consumer will resume, and how many duplicates it may receive. */
+export const consumerResultLines = (merge: MergePlan): string[] => [
+  ...(merge.moved?.moves ?? []).map((move) => [`${moveText(move, true)}.`, ...deliveryLines(move)].join(" ")),
+  ...duplicateLines(unmoved(merge)),
+];
 
 const unmoved = ({ consumers, moved }: MergePlan): MergePlan["consumers"] =>
   consumers.filter(({ name }) => !moved?.moves.some((move) => move.name === name));
@@ -162,7 +162,7 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
     messages > 0
       ? `Restored ${countText(messages, "message")} to stream "${plan.stream}"${total}`
       : `Stream "${plan.stream}" contains ${countText(info.state.messages, "message")}`;
-  const moves = (merge.moved?.moves ?? []).map((move) => `${moveText(move, true)}.`);
+  const moves = (merge.moved?.moves ?? []).flatMap((move) => [`${moveText(move, true)}.`, ...repeatLines(move)]);
   const head = (merge.moved?.isAlone && moves.shift()) || `${result}.`;
   return block(`Done in ${formatSeconds(seconds)}. ${head}`, [
     ...moves,
@@ -173,7 +173,7 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
     // Workers go on after the plan, so the swap may have had to choose another way.
     ...(isPlanShown
       ? orderResultLines(merge.consumers)
-      : [...leftOutLines(merge), ...consumerLines(merge.consumers, true)]),
+      : [...leftOutLines(merge), ...consumerLines(unmoved(merge), true)]),
     ...(refusedSeconds === undefined || isAppend
       ? []
       : [`Publishes were rejected for ${formatSeconds(refusedSeconds)}.`]),

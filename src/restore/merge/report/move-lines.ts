@@ -33,8 +33,7 @@ const amount = (count: number, isBound: boolean, noun = "message"): string =>
 
 /** What the consumer gets because of its move. Pure. */
 export function deliveryLines(move: ConsumerMove): string[] {
-  const { missed, again, unsure, isEstimate, kept, because } = move;
-  const repeats = `${capitalized(amount(again, isEstimate))} will be redelivered.`;
+  const { missed, isEstimate, kept } = move;
   return [
     ...(missed > 0
       ? [
@@ -44,6 +43,14 @@ export function deliveryLines(move: ConsumerMove): string[] {
     ...(missed > 0 && kept?.pending.length
       ? [`Missed messages will arrive after newer messages. To preserve the order, add ${Flag.keepOrder}.`]
       : []),
+    ...repeatLines(move),
+  ];
+}
+
+/** The bound on the consumer's duplicates. Pure. */
+export function repeatLines({ again, unsure, isEstimate, because }: ConsumerMove): string[] {
+  const repeats = `${capitalized(amount(again, isEstimate))} will be redelivered.`;
+  return [
     ...(again > 0 ? [repeats, ...reasonLines(because)] : []),
     ...(unsure > 0
       ? [`${capitalized(amount(unsure, true))} may be delivered twice (delivery status not in any backup).`]
