@@ -34,7 +34,7 @@ export interface ConsumerMove {
   readonly missed: number;
   /** Messages that will be delivered a second time. */
   readonly again: number;
-  /** An upper bound on additional duplicates: messages that may have been delivered after the backup. */
+  /** An upper bound on additional duplicates: `missed`, and other messages that may have been delivered after the backup. */
   readonly unsure: number;
   /** Messages that were about to be delivered again, and will now be skipped. */
   readonly skipped: number;

@@ -293,6 +293,15 @@ describe("merged histories", () => {
     assert.ok((published.past?.get("C")?.twice ?? 0) >= 1_499, "a consumer that is created by request goes back");
   });
 
+  it("CU-12: do not rewind a filtered consumer whose count has restarted and reached its old value", async () => {
+    const numbered = (count: number, firstId: number): Modelled[] =>
+      Array.from({ length: count }, (_, index) => ({ sequence: index + 1, id: firstId + index }));
+    const backup = historyOf({ created: 1, messages: numbered(8, 1), last: 8, floor: 4 });
+    const live = historyOf({ created: 1, messages: numbered(4, 21), last: 4, floor: 4 });
+    const { consumers, outcomes } = applyMerge(await findMerge(backup, live), live);
+    assert.deepEqual([consumers[0]?.state?.delivered.stream, outcomes[0]?.redelivered], [12, 2]);
+  });
+
   it("MG-03: see the same stream in a queue whose messages are taken while it is read", async () => {
     const queueOf = (ids: readonly number[], last: number): History =>
       historyOf({ created: 1, messages: ids.map((id) => ({ sequence: id, id })), last, floor: 0 });

@@ -4,10 +4,14 @@ import { describe, it } from "node:test";
 import { failWith, scriptStep, streamStep } from "../../../../test/support/scripted-steps.ts";
 import { backup, mirrorOf, type Situation, whole } from "../../../../test/support/sketch-situation.ts";
 import { type ErrorCode, RelightError } from "../../../errors.ts";
+import { unverifiedNote } from "../../../restore/merge/consumers/unverified-consumers.ts";
+import { withMoveDuplicates } from "../../../restore/merge/merge-summary.ts";
 import { emptyReport } from "../../../restore/plan/loss-report.ts";
+import type { MergePlan } from "../../../restore/plan/restore-plan.ts";
 import type { RestoreStreamsOptions, StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import type { Ledger } from "../../state/ledger.ts";
+import { warningMark } from "../recovery-request.ts";
 import { describeRestoredLoss, restoreEvidenceOrThrow } from "./describe-restore.ts";
 import { restoreLost } from "./restore-lost.ts";
 import type { StepContext } from "./step-context.ts";
@@ -150,6 +154,27 @@ describe("the result of a restore", () => {
       );
     assert.match(evidence("changed").join(), /restored 2 values/);
     assert.throws(() => evidence("changed", "failed"), { code: "RESTORE_FAILED" });
+  });
+
+  it("CU-13: shows each consumer's bound on duplicates, and notes that suggest a command", () => {
+    const move = { name: "ship", cause: "ahead", backup: null, from: 40, position: 20, missed: 9, again: 0, unsure: 9 };
+    const merge = withMoveDuplicates({
+      moved: { moves: [move] },
+      consumers: [
+        { name: "ship", twice: 12 },
+        { name: "bill", twice: 3 },
+      ],
+      removedAgain: [],
+      fromCopies: [],
+    } as unknown as MergePlan);
+    const notes = ["a detail", unverifiedNote("APP/ONE", { name: "bill", backup: "2026-01-01T00:00:00.000Z" })];
+    const done = { outcome: { consumers: [], notes }, seconds: 1, info: { state: { messages: 40, last_seq: 40 } } };
+    const result = { ...success({ merge, warnings: [], changes: [] }), status: "restored", done };
+    const evidence = restoreEvidenceOrThrow(result as unknown as StreamRestoreResult, "b");
+    const shown = evidence.filter((line) => line.startsWith(warningMark)).join("\n");
+    assert.match(shown, /"ship".*Up to 12 messages may be delivered twice.*\n.*Up to 3 messages.*"bill"/);
+    assert.match(shown, /relight undo APP\/ONE --consumer bill --at 2026-01-01T00:00:00.000Z$/);
+    assert.doesNotMatch(shown, /a detail/);
   });
 
   it("overrides the estimated loss only where it knows better", () => {
