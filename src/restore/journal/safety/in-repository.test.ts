@@ -26,7 +26,8 @@ describe("the read-back of a safety snapshot", () => {
     const [saved] = await store.save({}, [scene.stream.info()], {});
     const { messages, lastSequence, streamLastSequence, lastTime } = saved!;
     assert.deepEqual([messages, lastSequence, streamLastSequence], [7, 9, 10]);
-    assert.equal(Date.parse(lastTime!), Number(scene.stream.messages.at(-1)!.time / 1_000_000n));
+    // A server keeps the time of the last message when that is deleted.
+    assert.equal(Date.parse(lastTime!), Number(scene.stream.lastTime / 1_000_000n));
   });
 
   it("fails for a corrupt message, unless an earlier safety snapshot has verified that sequence", async () => {
