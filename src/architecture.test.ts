@@ -235,6 +235,21 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
     ]);
   });
 
+  it("requests snapshots only through the guard for replicated queues", () => {
+    const callers = linesWith(/(?<!\* .*)\bsnapshotStream\(/).map((line) => line.split(":")[0]);
+    assert.deepEqual([...new Set(callers)].sort(), ["jetstream/request-snapshot.ts", "jetstream/snapshot.ts"]);
+  });
+
+  it("uses the connected server's version only where no stream is concerned", () => {
+    const readers = linesWith(/\bapi\.serverVersion\b/).map((line) => line.split(":")[0]);
+    // In snapshot.ts it is the default for users of the library.
+    assert.deepEqual([...new Set(readers)].sort(), [
+      "cli/report-pending.ts",
+      "jetstream/snapshot.ts",
+      "maintenance/check/check-accounts.ts",
+    ]);
+  });
+
   it("ST-15: lets only retention, a person's commands and the removal of half-written objects delete backups", () => {
     const users = new Set(linesWith(/\.deleting\b/).map((line) => line.split(":")[0]));
     assert.deepEqual([...users].sort(), [

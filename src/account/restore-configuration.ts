@@ -199,7 +199,7 @@ async function restoreConsumers({ api }: Session, stored: StoredConfiguration, s
   const present = new Set((await api.consumers(stream)).consumers.map((info) => info.name));
   const said: string[] = [];
   for (const { name, config: given } of stored.consumers.filter((consumer) => !present.has(consumer.name))) {
-    const { config: wanted, notes } = consumerToSend(name, given, config, api.serverVersion);
+    const { config: wanted, notes } = consumerToSend(name, given, config, api.hostVersion);
     said.push(...notes);
     const request = { stream_name: stream, config: startWithin(wanted, state.last_seq) };
     try {

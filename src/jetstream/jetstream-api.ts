@@ -6,6 +6,7 @@ import { retry } from "../system/until.ts";
 import { apiError, hasErrCode, isUnansweredList, requestError } from "./api-error.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
+import { type HostEvidence, HostVersions, versionInAccountInfo, versionInStreamInfo } from "./host-versions.ts";
 import { isLeaderResponse } from "./leader-response.ts";
 import { linkLimit, listLimit } from "./link-limit.ts";
 import { readLimitedList } from "./read-limited-list.ts";
@@ -89,6 +90,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
   readonly #context: Pick<Context, "clock">;
   #info: Connection["info"];
   #lastListFailed = false;
+  readonly #hosts = new HostVersions();
 
   constructor(connection: Connection, options: JetStreamApiOptions = {}) {
     this.connection = connection;
@@ -106,12 +108,46 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     return this.#info;
   }
 
-  /** Version of the connected server. In a cluster of mixed versions the leader may have another one. */
+  /** Version of the connected server. Use {@link hostVersion} for every decision about a stream. */
   get serverVersion(): ServerVersion {
     const text = this.info?.version ?? "";
     const version = parseServerVersion(text);
     if (!version) throw new RelightError("INTERNAL", `the server reported an invalid version: "${text}"`);
     return version;
+  }
+
+  /** The version of the servers that may hold this API's streams, as far as their responses have shown it. */
+  get hostVersion(): ServerVersion {
+    return this.hostVersionIn(undefined);
+  }
+
+  /** The same for the streams of one cluster of a supercluster. */
+  hostVersionIn(cluster: string | undefined): ServerVersion {
+    const { info, prefix, serverVersion: version } = this;
+    const isOwnDomain = prefix === "$JS.API" || prefix === `$JS.${Reflect.get(info ?? {}, "domain")}.API`;
+    const isHost = info?.jetstream === true && isOwnDomain;
+    return this.#hosts.resolve({ version, isHost, name: info?.server_name ?? "", cluster: info?.cluster }, cluster);
+  }
+
+  knowsHost(server: string): boolean {
+    return server !== "" && this.#hosts.has(server);
+  }
+
+  recordHost(server: string, evidence: HostEvidence): void {
+    this.#hosts.record(server, evidence, clockOf(this.#context).monotonic());
+  }
+
+  #recordResponder(subject: string, response: object): void {
+    const isStreamInfo = subject.startsWith("STREAM.INFO.") && "config" in response;
+    if (!isStreamInfo && subject !== "INFO") return;
+    const { cluster } = response as Partial<StreamInfo>;
+    // A standalone server answers for itself, unless it is a leaf node that passes the account's requests on to its hub.
+    const isFromElsewhere = cluster?.leader !== undefined && cluster.leader !== this.info?.server_name;
+    if (this.topology === "standalone" && !isFromElsewhere) return;
+    const version = isStreamInfo
+      ? versionInStreamInfo(response as StreamInfo)
+      : versionInAccountInfo(response as AccountInfo);
+    this.recordHost(cluster?.leader ?? "", { version, cluster: cluster?.name });
   }
 
   /** Where the streams of this API live. Behind a leaf node or in another domain, the connected server does not say. */
@@ -141,6 +177,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
       throw new RelightError("API_ERROR", `invalid JSON in the response to ${full}`, { cause: error });
     }
     if (parsed.error) throw apiError(full, parsed.error);
+    this.#recordResponder(subject, parsed);
     return parsed;
   }
 

@@ -65,13 +65,20 @@ export const mayGetMessages = (api: ApiAddress, info: StreamInfo): boolean =>
   messageGetBytes(largestPossible(info)) <= linkLimit(api, info);
 
 /** The error for a stream whose messages are not requested. Callers take a snapshot instead, where they can. */
-export function tooLargeForLink(stream: string, maxPayload: number, is: "is" | "may be"): RelightError {
+export function tooLargeForLink(
+  stream: string,
+  maxPayload: number,
+  is: "is" | "may be",
+  trustsLimit = false,
+): RelightError {
+  const safeBytes = Math.floor(((maxPayload - answerOverhead) * 3) / 4);
+  const orLimit = trustsLimit && is === "may be" ? `, or set the stream's max_msg_size to at most ${safeBytes}` : "";
   const message =
     `a message in stream "${stream}" ${is} too large to read over a leaf node connection ` +
     `(max_payload: ${groupDigits(maxPayload)} bytes)`;
   return new RelightError("SNAPSHOT_UNSUPPORTED", message, {
     context: { stream, maxPayload },
-    hint: "Connect directly to the cluster that hosts the stream.",
+    hint: `Connect directly to the cluster that hosts the stream${orLimit}.`,
   });
 }
 

@@ -1,4 +1,5 @@
 import { isRelightError, type RelightError } from "../errors.ts";
+import { surveyLeaderVersions } from "./accounts/survey-versions.ts";
 import { isUnansweredList } from "./api-error.ts";
 import type { JetStreamApi, StreamList } from "./jetstream-api.ts";
 
@@ -27,7 +28,9 @@ export async function listReachableStreams(
   only?: (name: string) => boolean,
 ): Promise<ReachableStreams> {
   try {
-    return await api.streams(only);
+    const list = await api.streams(only);
+    await surveyLeaderVersions(api, list.streams);
+    return list;
   } catch (listError) {
     const isConnected = api.connection.info !== undefined;
     if (!isConnected || !isRelightError(listError) || !isUnansweredList(listError)) throw listError;

@@ -4,7 +4,17 @@ export interface ServerVersion {
   readonly minor: number;
   readonly patch: number;
   readonly text: string;
+  /**
+   * Other versions that the servers may run, as during an upgrade. The numbers above are those of the oldest server.
+   * `versionRules` then grants only what all versions support, and expects the faults of each.
+   */
+  readonly alternatives?: readonly ServerVersion[];
+  /** The version is a guess, so only the archive format that every server accepts may be sent. */
+  readonly plainArchives?: true;
 }
+
+/** Pure. */
+export const withPlainArchives = (version: ServerVersion): ServerVersion => ({ ...version, plainArchives: true });
 
 /** Parses "2.10.26" or "v2.15.0-RC.1"; undefined if the text is not a version. */
 export function parseServerVersion(text: string): ServerVersion | undefined {

@@ -8,9 +8,12 @@ import { versionRules } from "./version-rules.ts";
 
 const isReplicated = ({ num_replicas = 1 }: StreamConfig): boolean => num_replicas > 1;
 
+/** Pure. */
+export const isReplicatedQueue = (config: StreamConfig): boolean => removesAcknowledged(config) && isReplicated(config);
+
 /** Whether each acknowledgement during a snapshot would make the replicas differ. Pure. */
 export const snapshotDesyncsQueue = (config: StreamConfig, serverVersion: ServerVersion): boolean =>
-  versionRules(serverVersion).snapshotBlocksDeletes && removesAcknowledged(config) && isReplicated(config);
+  versionRules(serverVersion).snapshotBlocksDeletes && isReplicatedQueue(config);
 
 /** Whether the server could refuse any deletion during a snapshot, with lasting effects. Pure. */
 export function snapshotDisturbsDeletes(config: StreamConfig, serverVersion: ServerVersion): boolean {

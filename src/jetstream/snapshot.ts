@@ -2,6 +2,7 @@ import { createInbox } from "@nats-io/nats-core";
 import { RelightError } from "../errors.ts";
 import type { StreamConfig, StreamState } from "./api-types.ts";
 import { JetStreamApi, type JetStreamApiOptions } from "./jetstream-api.ts";
+import type { ServerVersion } from "./server-version.ts";
 import {
   type ConversationOptions,
   SnapshotConversation,
@@ -22,6 +23,8 @@ export interface SnapshotOptions extends JetStreamApiOptions, ConversationOption
   readonly chunkSize?: number | undefined;
   /** Bytes that the server may send without acknowledgement. Servers before 2.12.5 always use 8 MiB. */
   readonly windowSize?: number | undefined;
+  /** The version of the stream's leader, which decides the fields of the request. Default: the connected server's. */
+  readonly leaderVersion?: ServerVersion | undefined;
 }
 
 export interface Snapshot {
@@ -78,7 +81,7 @@ export async function snapshotStream(
   options: SnapshotOptions = {},
 ): Promise<Snapshot> {
   const api = new JetStreamApi(connection, options);
-  const rules = versionRules(api.serverVersion);
+  const rules = versionRules(options.leaderVersion ?? api.serverVersion);
   const { signal } = options;
   if (signal?.aborted) throw snapshotCancelled(stream, signal);
 

@@ -99,7 +99,40 @@ export interface VersionRules {
   readonly numbersQos2Messages: boolean;
 }
 
+/** Rules that name something a server can do. Every other boolean rule names a behaviour that Relight must allow for. */
+const capabilities: ReadonlySet<string> = new Set<keyof VersionRules>([
+  "acceptsCompressedBlocks",
+  "copiesByDurable",
+  "endStatus",
+  "firstSequence",
+  "memorySnapshots",
+  "namesUsers",
+  "placesOnOfflineServers",
+  "readsDeletes",
+  "resetsConsumers",
+  "restoresClosed",
+  "restoresDuplicateWindow",
+  "windowSize",
+]);
+
+/** The rules that are safe for this version and for each of its `alternatives`. Pure. */
 export function versionRules(version: ServerVersion): VersionRules {
+  const rules = (version.alternatives ?? []).map(rulesOfRelease).reduce(combineRules, rulesOfRelease(version));
+  if (!version.plainArchives) return rules;
+  return { ...rules, accepts: ["v1"], acceptsCompressedBlocks: false, memorySnapshots: false };
+}
+
+/** The archive formats remain those of the oldest server. */
+function combineRules(oldest: VersionRules, other: VersionRules): VersionRules {
+  const combined: Record<string, unknown> = { ...oldest };
+  for (const [rule, applies] of Object.entries(other)) {
+    if (typeof applies !== "boolean") continue;
+    combined[rule] = capabilities.has(rule) ? combined[rule] && applies : combined[rule] || applies;
+  }
+  return combined as unknown as VersionRules;
+}
+
+function rulesOfRelease(version: ServerVersion): VersionRules {
   const v2 = isAtLeast(version, 2, 15);
   const is210 = version.major === 2 && version.minor === 10;
   return {

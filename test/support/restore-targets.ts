@@ -38,7 +38,9 @@ export function fakeAccountSession(fake: FakeAccount = {}): Session {
     account,
     info,
     prefix: "$JS.API",
-    serverVersion: parseServerVersion(version),
+    hostVersion: parseServerVersion(version),
+    hostVersionIn: () => parseServerVersion(version),
+    knowsHost: () => true,
     // On a closed connection, stream locks only work within the process.
     connection: { info, getServer: () => `${server}.invalid:4222`, isClosed: () => true, ...fake.connection },
     accountInfo: async () => unlimitedAccount,

@@ -32,7 +32,7 @@ export class SketchServer {
   get session(): Session {
     const api = {
       connection: { info: this.isClustered ? { cluster: "east" } : {} },
-      serverVersion: parseServerVersion("2.15.0"),
+      hostVersion: parseServerVersion("2.15.0"),
       streamNames: async () => (this.stream || this.hasStub ? ["S"] : []),
       findStream: async () => {
         this.onRequest("find");

@@ -5,6 +5,7 @@ import { ArchiveCheck } from "../../archive/check/archive-check.ts";
 import { isSafetyName } from "../../archive/safety-name.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { manifestName } from "../../formats/directory/manifest.ts";
+import { surveyLeaderVersions } from "../../jetstream/accounts/survey-versions.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -62,6 +63,7 @@ export async function backupEachStream(
 ): Promise<readonly string[]> {
   const { api } = session;
   const { streams: answering, missing, offline } = await api.streams();
+  await surveyLeaderVersions(api, answering);
   if (answering.length + missing.length === 0 && !options.allowEmpty) throw await noStreams(api);
   // A backup with a manifest is complete, because the manifest is written last.
   if (options.force) await tidyDirectory(options.directory, (target) => existsSync(join(target, manifestName)));

@@ -180,6 +180,7 @@ async function backupData(
         stream,
         path,
         fileName: () => name,
+        mayDesyncQueue: true,
         check,
         signal,
       },

@@ -4,8 +4,8 @@ import { ArchiveInspector } from "../../formats/archive/archive-inspector.ts";
 import { archiveName } from "../../formats/directory/backup-json.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { requestSnapshot } from "../../jetstream/request-snapshot.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { snapshotStream } from "../../jetstream/snapshot.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
 import { currentDate } from "../../system/context.ts";
 import { needsCapture } from "../stream/capture-archive.ts";
@@ -59,7 +59,7 @@ export async function takeSmall(
   const none = !listed.cluster && listed.state.consumer_count === 0;
   const consumers = await listedConsumers({ api }, { stream, consumers: options.consumers !== false && !none });
   if (consumers.missing.length > 0) return undefined;
-  const snapshot = await snapshotStream(connection, stream, { ...session.apiOptions, ...options });
+  const snapshot = await requestSnapshot(session, connection, listed, { ...options, mayDesyncQueue: true });
   const { config, state } = snapshot;
   options.onEvent?.({ kind: "started", stream, messages: state.messages, bytes: state.bytes });
   const chunks: Uint8Array[] = [];

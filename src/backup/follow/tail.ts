@@ -23,7 +23,7 @@ const silenceMs = 15_000;
 const openingMs = 3_000;
 
 export const allowsTail = ({ api }: Session, info: Pick<StreamInfo, "config" | "state" | "created">): boolean =>
-  chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true })[0] === "consumer";
+  chooseMethods(info, api.hostVersion, { imported: isImported(api.prefix), exact: true })[0] === "consumer";
 
 /** The connection of a tail, from the slowest to the fastest: the API's, one for all busy tails, or its own. */
 export const lanes = ["api", "shared", "own"] as const;

@@ -7,8 +7,8 @@ import { idleV1, idleV2 } from "../../formats/archive/archive-sink.ts";
 import { ArchiveWalk } from "../../formats/archive/archive-walk.ts";
 import { encodeConsumerState } from "../../formats/filestore/consumer-state.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { requestSnapshot } from "../../jetstream/request-snapshot.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { snapshotStream } from "../../jetstream/snapshot.ts";
 import { snapshotDesyncsQueue } from "../../jetstream/snapshot-hazards.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
@@ -37,12 +37,12 @@ export async function readConsumerStates(
 ): Promise<readonly StoredConsumer[]> {
   const inexact = consumers.filter(lacksExactState);
   if (inexact.length === 0 || !snapshotHasStates(context.session, info, info.cluster?.name)) return consumers;
-  if (snapshotDesyncsQueue(info.config, context.session.api.serverVersion)) return consumers;
+  if (snapshotDesyncsQueue(info.config, context.session.api.hostVersion)) return consumers;
   if (info.state.bytes > mediumBytes) return await refreshLargeStream(context, info, consumers);
   const maxBytes = inexact.some(hasAcksAboveFloor) ? mediumBytes : smallBytes;
   // If nothing has moved, the last run has already tried to get the exact states.
   if (!hasMoved || info.state.bytes > maxBytes) return consumers;
-  return await fetchExactStates(context, info.config.name, consumers);
+  return await fetchExactStates(context, info, consumers);
 }
 
 /** The time of the request is stored even if the snapshot fails, so that the rate limit holds across runs. */
@@ -56,20 +56,20 @@ async function refreshLargeStream(
     ({ stateRequestedAt }) =>
       stateRequestedAt !== undefined && Math.abs(now - Date.parse(stateRequestedAt)) < refreshIntervalMs(info),
   );
-  if (isRateLimited || !isWorthRefreshing(info, consumers, context.session.api.serverVersion)) return consumers;
+  if (isRateLimited || !isWorthRefreshing(info, consumers, context.session.api.hostVersion)) return consumers;
   const stateRequestedAt = new Date(now).toISOString();
-  const refreshed = await fetchExactStates(context, info.config.name, consumers);
+  const refreshed = await fetchExactStates(context, info, consumers);
   return refreshed.map((consumer) => (consumer.num_ack_pending > 0 ? { ...consumer, stateRequestedAt } : consumer));
 }
 
 /** Takes a server snapshot for the consumers' states. Returns them unchanged if the server refuses it. */
 export async function fetchExactStates(
   { session, signal }: StateContext,
-  stream: string,
+  info: Pick<StreamInfo, "config" | "state">,
   consumers: readonly StoredConsumer[],
 ): Promise<readonly StoredConsumer[]> {
   try {
-    return withExactStates(consumers, await archivedConsumers({ signal }, session, stream));
+    return withExactStates(consumers, await archivedConsumers({ signal }, session, info));
   } catch (error) {
     // Best effort: a missing permission or a busy server must not stop the backup of the messages.
     if (signal?.aborted || !isRelightError(error)) throw error;
@@ -88,19 +88,19 @@ export const snapshotHasStates = (
   session: Session,
   info: Pick<StreamInfo, "config">,
   cluster: string | undefined,
-): boolean => !needsCapture(session, info) && !(cluster && versionRules(session.api.serverVersion).writes === "v2");
+): boolean => !needsCapture(session, info) && !(cluster && versionRules(session.api.hostVersion).writes === "v2");
 
 async function archivedConsumers(
   { signal }: Context,
   session: Session,
-  stream: string,
+  info: Pick<StreamInfo, "config" | "state">,
 ): Promise<readonly ArchivedConsumer[]> {
   const consumers: ArchivedConsumer[] = [];
   const consumer = (archived: ArchivedConsumer): void => void consumers.push(archived);
   const walk = new ArchiveWalk({ v1: () => ({ ...idleV1, consumer }), v2: () => ({ ...idleV2, consumer }) });
   const connection = await session.dedicate();
   try {
-    const { chunks } = await snapshotStream(connection, stream, { ...session.apiOptions, signal });
+    const { chunks } = await requestSnapshot(session, connection, info, { signal });
     for await (const chunk of chunks) walk.push(chunk);
     walk.end();
     return consumers;

@@ -141,7 +141,7 @@ it("a first backup has every message if the leader dies during its snapshot", wi
 
 it("reads no blocks where a snapshot gains nothing, or could make replicas differ", () => {
   const suits = (version: string, config: object = {}, bytes = 1e9): boolean =>
-    suitsBlocks({ serverVersion: parseServerVersion(version) ?? assert.fail(), topology: "cluster" }, {
+    suitsBlocks({ hostVersion: parseServerVersion(version) ?? assert.fail(), topology: "cluster" }, {
       config,
       state: { bytes, messages: 2e6 },
     } as StreamInfo);

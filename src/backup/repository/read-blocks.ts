@@ -4,8 +4,8 @@ import { LiveReader } from "../../formats/archive/live-reader.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { requestSnapshot } from "../../jetstream/request-snapshot.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { snapshotStream } from "../../jetstream/snapshot.ts";
 import { snapshotDisturbsDeletes } from "../../jetstream/snapshot-hazards.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf } from "../../system/context.ts";
@@ -20,14 +20,14 @@ const minPace = { bytesPerMs: 20_000, afterMs: 5_000 };
 
 /** Whether a whole stream should be read by {@link readBlocks}. Pure. */
 export function suitsBlocks(
-  { serverVersion, topology }: Pick<JetStreamApi, "serverVersion" | "topology">,
+  { hostVersion, topology }: Pick<JetStreamApi, "hostVersion" | "topology">,
   { config, state }: StreamInfo,
 ): boolean {
-  const { writes, endStatus: hasFlowControl } = versionRules(serverVersion);
-  // Behind a leaf connection, the version is that of another server.
+  const { writes, endStatus: hasFlowControl } = versionRules(hostVersion);
+  // Behind a leaf connection, the transfer is too slow to be worth it.
   if (writes !== "v1" || !hasFlowControl || topology === "unknown" || config.storage === "memory") return false;
   const isCheaper = state.bytes >= minStreamBytes && state.bytes / state.messages <= maxMessageBytes;
-  return isCheaper && !snapshotDisturbsDeletes(config, serverVersion);
+  return isCheaper && !snapshotDisturbsDeletes(config, hostVersion);
 }
 
 /** After these errors the caller reads by sequence, which either works or fails with a better message. */
@@ -53,7 +53,7 @@ const ignoreSnapshotFailure = ignoring(
  */
 export async function readBlocks(
   context: Context,
-  { dedicate, apiOptions }: Session,
+  session: Session,
   { info, live }: { readonly info: StreamInfo; readonly live: SequenceRanges },
   sink: MessageSink,
 ): Promise<number> {
@@ -71,12 +71,12 @@ export async function readBlocks(
   // The last message is left to the caller, whose reading ends with the check that this is still the same stream.
   const reader = new LiveReader({ live: live.upTo(live.last - 1) }, { messages });
   // An account may have no connection left.
-  const connection = await dedicate().catch(ignoring());
+  const connection = await session.dedicate().catch(ignoring());
   if (!connection) return 0;
   try {
-    const options = { ...apiOptions, ...context, consumers: false, reuseMemory: true };
+    const options = { ...context, consumers: false, reuseMemory: true };
     const began = clock.monotonic();
-    for await (const chunk of (await snapshotStream(connection, info.config.name, options)).chunks) {
+    for await (const chunk of (await requestSnapshot(session, connection, info, options)).chunks) {
       for (const _step of reader.pushInSteps(chunk)) await sink.room();
       const allowedMs = minPace.afterMs + reader.decodedBytes / minPace.bytesPerMs;
       if (hasGap || clock.monotonic() - began > allowedMs) break;

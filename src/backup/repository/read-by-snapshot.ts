@@ -73,7 +73,7 @@ export async function readBySnapshot<Sink extends MessageSink & { readonly taken
  * the server first. The result is empty if there are too many deletions to list.
  */
 async function estimateLive(session: Session, info: StreamInfo): Promise<SequenceRanges> {
-  const isKnown = versionRules(session.api.serverVersion).writes === "v2" || !hasGaps(info.state);
+  const isKnown = versionRules(session.api.hostVersion).writes === "v2" || !hasGaps(info.state);
   const state = (isKnown ? info : await streamWithDeleted(session.api, info))?.state;
   if (state === undefined) return new SequenceRanges();
   return messagesThere(state).union(SequenceRanges.from([[state.last_seq + 1, Number.MAX_SAFE_INTEGER]]));

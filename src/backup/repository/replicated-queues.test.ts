@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { NatsConnection } from "@nats-io/nats-core";
-import { eventually } from "../../../test/support/eventually.ts";
+import { eventually, waitTimeoutMs } from "../../../test/support/eventually.ts";
+import { jsRequest } from "../../../test/support/js-request.ts";
 import { Client } from "../../../test/support/month/client.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { readStream } from "../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { testedCases } from "../../../test/support/tested-versions.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import type { LocalServer } from "../../drill/servers/local-server.ts";
 import { backupToRepository } from "./backup-to-repository.ts";
@@ -18,8 +20,26 @@ async function readSequences(connection: NatsConnection): Promise<number[]> {
   return Array.from({ length: messages.length }, (_, index) => messages.sequenceAt(index) ?? 0);
 }
 
-for (const retention of ["workqueue", "interest"]) {
-  it(`backups of a busy R3 ${retention} stream on 2.10 keep its open jobs, and its replicas equal`, async () => {
+/** Leaves more deleted sequences behind one old job than a server lists. A purge stands in for the workers. */
+async function leaveLongGap(connection: NatsConnection): Promise<void> {
+  for (let batch = 0; batch < 201; batch++) {
+    for (let index = 1; index < 5_000; index++) connection.publish("jobs.done");
+    await connection.request("jobs.done", "", { timeout: waitTimeoutMs });
+  }
+  await jsRequest(connection, "STREAM.PURGE.ORDERS", { filter: "jobs.done" }, { timeout: waitTimeoutMs });
+}
+
+const cases = testedCases(
+  [
+    { retention: "workqueue", gap: "unlisted" },
+    { retention: "interest", gap: "no" },
+  ],
+  { retention: "workqueue", gap: "no" },
+  { retention: "workqueue", gap: "million" },
+);
+
+for (const { retention, gap } of cases) {
+  it(`backups of a busy R3 ${retention} stream with ${gap} gaps on 2.10 keep its open jobs, and its replicas equal`, async (test) => {
     await using cluster = await LocalCluster.start({ version: "2.10" });
     await using session = await openTestSession(cluster.url);
     await using target = await RepositoryStory.start("2.15", { encrypted: false });
@@ -27,6 +47,17 @@ for (const retention of ["workqueue", "interest"]) {
     const client = new Client(connection, 3);
     const snapshotRequests = connection.subscribe("$JS.API.STREAM.SNAPSHOT.*", { callback: () => {} });
     await client.ensure({ config: { name: "ORDERS", subjects: ["jobs.*"], retention }, consumers: ["worker"] });
+    if (gap === "million") {
+      await client.publish("jobs.stuck", 1);
+      await leaveLongGap(connection);
+    }
+    if (gap === "unlisted") {
+      // The quick imitation of a million gaps: the server's list of deleted sequences is not available.
+      const request = session.api.request.bind(session.api);
+      test.mock.method(session.api, "request", (subject: string, body?: object, options?: object) =>
+        request(subject, body && "deleted_details" in body ? undefined : body, options),
+      );
+    }
     await client.publish("jobs.early", 300);
     // The first job stays unacknowledged, as with a stuck worker.
     connection.subscribe("stuck", { callback: () => {} });

@@ -16,7 +16,7 @@ async function snapshotSeconds(firstPending: (second: number) => number, cluster
   let second = 0;
   const session = {
     api: {
-      serverVersion: parseServerVersion("2.15.4"),
+      hostVersion: parseServerVersion("2.15.4"),
       connection: { info: { cluster }, closed: () => new Promise(() => {}) },
       consumers: async () => ({ consumers: [stuckConsumer(2_000, [firstPending(second)])], missing: [] }),
     },

@@ -64,7 +64,7 @@ export class StateRefresher {
     );
     if (stuck.length === 0) return false;
     const cluster = session.api.connection.info?.cluster;
-    return isWorthRefreshing(info, stuck, session.api.serverVersion) && snapshotHasStates(session, info, cluster);
+    return isWorthRefreshing(info, stuck, session.api.hostVersion) && snapshotHasStates(session, info, cluster);
   }
 
   /** Never rejects. A snapshot that fails or has no new state, for example for lack of a permission, backs off. */
@@ -73,7 +73,7 @@ export class StateRefresher {
     slot.freeAt = Number.POSITIVE_INFINITY;
     this.#dueAt = Number.POSITIVE_INFINITY;
     const context = { session, signal: slot.signal };
-    this.#fetched = await fetchExactStates(context, info.config.name, consumers).catch(() => undefined);
+    this.#fetched = await fetchExactStates(context, info, consumers).catch(() => undefined);
     const hasNewState = this.#fetched?.some(({ exactState }, index) => exactState !== consumers[index]?.exactState);
     this.#backoff = hasNewState ? 1 : Math.min(maxBackoff, 2 * this.#backoff);
     const now = this.#clock.monotonic();

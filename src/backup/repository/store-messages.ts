@@ -157,7 +157,7 @@ async function readBySequence(
   const sink = openSink();
   // A busy queue never matches one of its states, and normally falls back to a snapshot. Where that would harm it, one
   // pass is enough: the jobs that vanish meanwhile are finished, and their results are read later (see `readOrder`).
-  const dropsFinishedJobs = snapshotDesyncsQueue(startState.info.config, session.api.serverVersion);
+  const dropsFinishedJobs = snapshotDesyncsQueue(startState.info.config, session.api.hostVersion);
   const exact = await readExactly(session, startState, {
     maxPasses: dropsFinishedJobs ? 1 : undefined,
     from,
@@ -185,7 +185,7 @@ async function readBySequence(
 /** A snapshot is faster if no consumer may read the stream, and most of it is new. It must also be harmless. */
 function prefersSnapshot({ session: { api } }: StoreContext, info: StreamInfo, from: number): boolean {
   const { bytes, messages, last_seq: last } = info.state;
-  const [method] = chooseMethods(info, api.serverVersion, { imported: false, exact: false });
+  const [method] = chooseMethods(info, api.hostVersion, { imported: false, exact: false });
   const isFaster = method !== "consumer" && bytes > smallBytes && last - from > messages / 2;
-  return isFaster && !snapshotDesyncsQueue(info.config, api.serverVersion);
+  return isFaster && !snapshotDesyncsQueue(info.config, api.hostVersion);
 }

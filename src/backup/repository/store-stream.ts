@@ -79,7 +79,7 @@ export async function storeStream(
 
   const reading = await readChanges(context, inspection);
   if (!reading) return undefined;
-  const server = { serverVersion: session.api.serverVersion.text, serverId: session.api.connection.info?.server_id };
+  const server = { serverVersion: session.api.hostVersion.text, serverId: session.api.connection.info?.server_id };
   const backup = decideBackup({ ...context, stream, ...server }, inspection, reading);
   const isFromThisRun = ({ pack }: { readonly pack: string }): boolean => !context.run.isUsable(pack);
   const addedBytes = storedBytesOf(reading.stored.segments.filter(isFromThisRun));

@@ -73,7 +73,7 @@ export class StreamSink implements MessageSink {
       config: info.config,
       through,
       marks,
-      serverVersion: session.api.serverVersion.text,
+      serverVersion: session.api.hostVersion.text,
       consumers: [],
       before: [],
       serverTime: info.ts,

@@ -46,7 +46,7 @@ export async function backupStream(session: Session, options: StreamBackupOption
   await using staged = await whileConnecting(connection, () => stageBackup(options.directory, options.force));
   const taken = await takeProvenArchive(
     session,
-    { ...options, connection, path: staged.path, fileName: archiveName },
+    { ...options, connection, path: staged.path, fileName: archiveName, mayDesyncQueue: true },
     before,
   );
 

@@ -58,7 +58,7 @@ export function buildManifest(input: ManifestInput): Manifest {
     stream: before.config.name,
     created: before.created,
     server: {
-      version: session.api.serverVersion.text,
+      version: session.api.hostVersion.text,
       name: info?.server_name || undefined,
       cluster: info?.cluster || undefined,
       leader: leader || undefined,

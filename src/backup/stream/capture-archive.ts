@@ -38,7 +38,7 @@ export interface CaptureArchiveOptions extends ReceiveOptions {
 
 /** True if the server cannot make a snapshot of the stream, so that its messages must be read one by one. */
 export function needsCapture(session: Session, { config }: Pick<StreamInfo, "config">): boolean {
-  return !hasSnapshots(session.api.serverVersion, config);
+  return !hasSnapshots(session.api.hostVersion, config);
 }
 
 const progressEveryMs = 100;
@@ -100,7 +100,7 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
     const fileName = options.fileName("v2");
     await rename(partial, join(options.path, fileName)).catch(fileSystemFailure(`cannot rename ${partial}`));
     done = true;
-    const { why = `because nats-server ${api.serverVersion.text} cannot snapshot in-memory streams` } = options;
+    const { why = `because nats-server ${api.hostVersion.text} cannot snapshot in-memory streams` } = options;
     return {
       fileName,
       config: withoutServersMetadata(info.config),

@@ -38,7 +38,7 @@ export function describeBackup(session: Session, options: DescribeOptions): Back
   const notes = [
     ...(received.notes ?? []),
     ...verdict.notes,
-    ...serverNotes(first.config, versionRules(session.api.serverVersion)),
+    ...serverNotes(first.config, versionRules(session.api.hostVersion)),
     ...restoreNotes(first.config, origins),
   ];
   const movements = streamMovements(first, after);

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { compareStreams } from "../../../test/support/compare-streams.ts";
 import { describeDifferences } from "../../../test/support/difference.ts";
-import { restoreStreams, type StreamRestoreResult } from "../../../test/support/flat-restores.ts";
+import { restoreStreams } from "../../../test/support/flat-restores.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { readMessages } from "../../../test/support/read-messages.ts";
@@ -14,7 +14,6 @@ import { readStream } from "../../../test/support/read-stream.ts";
 import { createConsumer, createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
-import type { Session } from "../../jetstream/session.ts";
 import { directorySources } from "../../source/directory-source.ts";
 import { backupStream } from "./backup-stream.ts";
 
@@ -43,7 +42,7 @@ describe("a stream in memory in a cluster of nats-servers 2.14 and 2.15", () => 
     ["n2", "n1"],
     ["n1", "n1"],
   ] as const) {
-    it(`is backed up through ${versions[asked]} with a leader of ${versions[leader]}, and restores through an older server`, async () => {
+    it(`is backed up through ${versions[asked]} with a leader of ${versions[leader]}, and restored the same way`, async () => {
       await using session = await openTestSession(urlOf(asked));
       const { connection: nc } = session.api;
       const name = `CACHE_${asked}_${leader}`;
@@ -71,25 +70,9 @@ describe("a stream in memory in a cluster of nats-servers 2.14 and 2.15", () => 
 
       await session.api.deleteStream(name);
       const stored = await readBackup(path);
-      const restore = async (through: Session): Promise<StreamRestoreResult | undefined> => {
-        const [result] = await restoreStreams(through, { sources: directorySources(stored), ifExists: "fail", tool });
-        return result;
-      };
-      if (asked === "n1") {
-        const failed = await restore(session);
-        // If an older server leads the meta group, a consumer of a stream on 2.15 can get lost.
-        if (leader === "n1" && failed?.status === "restored")
-          return await session.api.deleteStream(name).then(() => {});
-        assert.ok(failed?.status === "failed", JSON.stringify(failed));
-        assert.match(
-          failed.error.hint,
-          /with --server set to (one of the older servers|a server with the oldest version)/,
-        );
-        assert.equal(failed.error.context.left, undefined);
-        assert.deepEqual(await session.api.streamNames(), []);
-      }
-      await using older = await openTestSession(urlOf("n2"));
-      const result = await restore(older);
+      // A new session has seen no stream, so it may learn of the older servers only from their rejection.
+      await using fresh = await openTestSession(urlOf(asked));
+      const [result] = await restoreStreams(fresh, { sources: directorySources(stored), ifExists: "fail", tool });
       assert.equal(result?.status, "restored", JSON.stringify(result));
       const differences = compareStreams(original, await readStream(nc, name), { streamState: ["last_ts"] });
       assert.equal(describeDifferences(differences), "");

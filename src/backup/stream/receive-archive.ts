@@ -4,9 +4,9 @@ import { capturedConsumers } from "../../archive/captured-state.ts";
 import { ArchiveCheck, type CheckedArchive, type RunningCheck } from "../../archive/check/archive-check.ts";
 import { RelightError } from "../../errors.ts";
 import { ConsumerInserter } from "../../formats/archive/consumer-inserter.ts";
-import type { ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
+import type { ConsumerInfo, StreamConfig, StreamInfo, StreamState } from "../../jetstream/api-types.ts";
+import { requestSnapshot, type SnapshotRequest } from "../../jetstream/request-snapshot.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { type SnapshotOptions, snapshotStream } from "../../jetstream/snapshot.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
@@ -15,7 +15,7 @@ import { SpoolFile } from "../../system/files/spool-file.ts";
 import type { StreamBackupEvent } from "./backup-events.ts";
 
 export interface ReceiveOptions
-  extends Pick<SnapshotOptions, "check" | "chunkSize" | "windowSize">,
+  extends Pick<SnapshotRequest, "check" | "chunkSize" | "windowSize" | "mayDesyncQueue">,
     EventContext<StreamBackupEvent> {
   /** The connection to use. It is closed at the end. Default: a new one. */
   readonly connection?: Promise<Wire>;
@@ -53,7 +53,11 @@ const progressEveryMs = 100;
  * Receives one snapshot into a file, and verifies the file at the same time. Leaves no file on failure.
  * Throws what the snapshot and the check throw.
  */
-export async function receiveArchive(session: Session, options: ReceiveOptions): Promise<ReceivedArchive> {
+export async function receiveArchive(
+  session: Session,
+  info: StreamInfo,
+  options: ReceiveOptions,
+): Promise<ReceivedArchive> {
   const { stream } = options;
   const partial = join(options.path, "archive.partial");
   const connection = await (options.connection ?? session.dedicate());
@@ -63,8 +67,8 @@ export async function receiveArchive(session: Session, options: ReceiveOptions):
     await using file = await SpoolFile.create(partial, { isTemporary: options.readMeanwhile !== undefined });
     // Start the check now: it takes a moment, and so does the server's answer.
     check = options.readMeanwhile?.(file) ?? ArchiveCheck.start(partial, { streamName: stream });
-    const snapshot = await snapshotStream(connection, stream, {
-      ...session.apiOptions,
+    const snapshot = await requestSnapshot(session, connection, info, {
+      mayDesyncQueue: options.mayDesyncQueue,
       reuseMemory: true,
       consumers: (options.consumers ?? true) && options.listedConsumers === undefined,
       check: options.check,

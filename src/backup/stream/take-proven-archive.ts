@@ -143,7 +143,7 @@ function discard({ path }: TakeOptions, { received }: Download): Promise<void> {
 /** Switches to a method that avoids the error. Each fallback is tried once, and does not count as an attempt. */
 function planFallback({ api }: Session, plan: AttemptPlan, error: unknown): AttemptPlan | undefined {
   if (plan.captureReason === undefined) {
-    const captureReason = whyNoSnapshots(api.serverVersion, plan.before, error);
+    const captureReason = whyNoSnapshots(api.hostVersion, plan.before, error);
     if (captureReason !== undefined) return { ...plan, captureReason };
   }
   if (plan.insertListed === undefined) {
@@ -180,8 +180,8 @@ async function receive(
   const consumers = await whileConnecting(connection, () => listedConsumers(session, options));
   // A v2 snapshot fails if a consumer does not respond, but only after some seconds, so do not try it.
   const insert =
-    insertListed ?? (consumers.missing.length > 0 && versionRules(session.api.serverVersion).writes === "v2");
-  const received = await receiveArchive(session, {
+    insertListed ?? (consumers.missing.length > 0 && versionRules(session.api.hostVersion).writes === "v2");
+  const received = await receiveArchive(session, before, {
     ...options,
     connection,
     listedConsumers: insert && options.consumers !== false ? consumers.consumers : undefined,

@@ -5,7 +5,7 @@ import type { ServerVersion } from "../../jetstream/server-version.ts";
 
 /**
  * After a failed snapshot: why the stream has to be read message by message, as the end of a sentence. Undefined if the
- * error is no reason for that. `version`: of the connected server. Pure.
+ * error is no reason for that. Pure.
  */
 export function whyNoSnapshots(
   version: ServerVersion,
@@ -13,7 +13,8 @@ export function whyNoSnapshots(
   error: unknown,
 ): string | undefined {
   if (!isRelightError(error)) return undefined;
-  // During an upgrade, the connected server may support snapshots of streams in memory, but the stream's leader may not.
+  if (error.context.desyncsQueue) return `because ${error.message}`;
+  // During an upgrade, the known servers may support snapshots of streams in memory, but the stream's leader may not.
   if (config.storage === "memory" && error.code === "SNAPSHOT_UNSUPPORTED" && !error.context.maxPayload) {
     return `because the stream leader is older than nats-server ${version.text} and cannot snapshot in-memory streams`;
   }

@@ -46,7 +46,7 @@ export async function salvageStream(session: Session, options: SalvageOptions): 
     expectedBytes: before.state.bytes,
     consumerInfos: [],
     exact: false,
-    methods: isAtLeast(session.api.serverVersion, 2, 11) ? ["direct-get", "single-direct-get"] : ["single-direct-get"],
+    methods: isAtLeast(session.api.hostVersion, 2, 11) ? ["direct-get", "single-direct-get"] : ["single-direct-get"],
     why: "because the stream has no leader (consumers are not included)",
     signal,
     onEvent: (event) => {

@@ -43,7 +43,7 @@ export async function replicasOf(options: OpenReplicaOptions): Promise<OpenRepli
     return (server) => new ConsumerAccess({ api, stream, limits, server, replicas, maxPayload, signal, clock });
   }
   const why = withoutConsumer[retention];
-  if (!clusterRules([api.serverVersion.text]).batchDirectGet) {
+  if (!clusterRules([api.hostVersion.text]).batchDirectGet) {
     return { reason: `${why}, and reading replicas by direct get requires nats-server 2.11 or later` };
   }
   if (!config.allow_direct) {
@@ -72,7 +72,7 @@ export async function roomForConsumers(api: JetStreamApi, { config, state }: Str
   const account = await asked;
   const tier = account?.tiers?.[`R${config.num_replicas ?? 1}`] as Pick<AccountInfo, "limits"> | undefined;
   const limit = Math.min(limitOf(config.max_consumers), limitOf((tier ?? account)?.limits.max_consumers));
-  const byDefault = !Number.isFinite(limit) && isAtLeast(api.serverVersion, 2, 15);
+  const byDefault = !Number.isFinite(limit) && isAtLeast(api.hostVersion, 2, 15);
   // With more consumers than the default, the server must have another limit.
   const most = byDefault && state.consumer_count <= defaultMaxConsumers ? defaultMaxConsumers : limit;
   return most - state.consumer_count - 1;

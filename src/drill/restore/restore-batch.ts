@@ -32,7 +32,7 @@ export async function restoreBatch(
   batch: readonly PlannedStream[],
   { restored, liftMaxAge, tool, onRead, onRestored }: BatchRequest,
 ): Promise<void> {
-  const drillOptions = { version: session.api.serverVersion, liftMaxAge };
+  const drillOptions = { version: session.api.hostVersion, liftMaxAge };
   const backups = batch.map((planned) => new DrilledBackup(planned, drillOptions));
   const backupsByStream = new Map(backups.map((backup) => [backup.planned.record.stream, backup]));
   // The wrapper records what the restore reads, for the later comparison.

@@ -81,7 +81,7 @@ export async function planCapture(
   const { exact = false, further = 0, sparesConsumer } = options;
   const methods =
     options.methods ??
-    chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact, sparesConsumer });
+    chooseMethods(info, api.hostVersion, { imported: isImported(api.prefix), exact, sparesConsumer });
   const through = info.state.last_seq + further;
   if (info.state.messages === 0) return { methods, fitsThrough: through };
   const readHeaders = (sink: CaptureSink, last: number): Promise<Captured> =>

@@ -52,7 +52,7 @@ export async function findMessage(
 }
 
 const allowsConsumer = (api: JetStreamApi, info: StreamInfo): boolean =>
-  chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true }).includes("consumer");
+  chooseMethods(info, api.hostVersion, { imported: isImported(api.prefix), exact: true }).includes("consumer");
 
 async function findByConsumer(
   api: JetStreamApi,

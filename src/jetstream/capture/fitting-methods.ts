@@ -10,6 +10,7 @@ import {
   messageGetBytes,
   tooLargeForLink,
 } from "../link-limit.ts";
+import { snapshotDesyncsQueue } from "../snapshot-hazards.ts";
 import { hasSnapshots } from "../version-rules.ts";
 import type { CaptureSink } from "./capture-sink.ts";
 import type { CaptureMethod } from "./choose-method.ts";
@@ -59,13 +60,14 @@ export async function fittingMethods(api: JetStreamApi, info: StreamInfo, option
   const bound = largestPossible(now);
   const mayMeasure = bound > limit && options.methods.includes("consumer");
   const measured = mayMeasure ? await measure(options, now.state.last_seq) : undefined;
-  const isLastResort = !hasSnapshots(api.serverVersion, now.config);
+  const desyncsQueue = snapshotDesyncsQueue(now.config, api.hostVersion);
+  const isLastResort = desyncsQueue || !hasSnapshots(api.hostVersion, now.config);
   // Without snapshots there is no other way. So trust max_msg_size, and that the servers between allow as much as ours.
   const assumed = isLastResort ? Math.min(bound, limitOf(now.config.max_msg_size)) : bound;
   if (isLastResort) limit = Math.max(limit, maxPayloadOf(api));
   const sizes = measured ?? { wanted: assumed, sent: assumed };
   const methods = options.methods.filter((method) => answerBytes[method](sizes) <= limit);
-  if (methods.length === 0) throw tooLargeForLink(info.config.name, limit, measured ? "is" : "may be");
+  if (methods.length === 0) throw tooLargeForLink(info.config.name, limit, measured ? "is" : "may be", isLastResort);
   // A batch goes on into messages that come meanwhile.
   const single = methods.filter((method) => method !== "direct-get");
   return { methods: single.length > 0 ? single : methods, fitsThrough: Math.min(options.through, now.state.last_seq) };

@@ -37,7 +37,7 @@ export async function readOutlines(
   };
   const part = { ...info, state: { ...info.state, first_seq: from, last_seq: through } };
   const options = { sink, signal, clock, inboxPrefix: api.inboxPrefix };
-  const methods = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
+  const methods = chooseMethods(info, api.hostVersion, { imported: isImported(api.prefix), exact: true });
   if (methods.includes("consumer")) await captureHeaders(api, part, { ...options, through });
   else await captureStream(api, part, options);
 }

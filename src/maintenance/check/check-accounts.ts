@@ -103,7 +103,7 @@ async function checkAccount(
     if (as.restricted !== false) await checkPermissions(api, streams);
     // With all permissions, only a stream without snapshots can be out of reach.
     for (const info of as.restricted === false ? streams : []) {
-      if (!hasSnapshots(api.serverVersion, info.config)) await planCapture(api, info, { inboxPrefix: api.inboxPrefix });
+      if (!hasSnapshots(api.hostVersion, info.config)) await planCapture(api, info, { inboxPrefix: api.inboxPrefix });
     }
     return `sufficient to back up ${countText(streams.length, "stream")}`;
   });

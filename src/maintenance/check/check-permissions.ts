@@ -68,7 +68,7 @@ type ReadingRoute = "consumer" | "message-get" | "snapshot";
  * what `captureStream` throws.
  */
 export async function readingRoutes(api: JetStreamApi, info: StreamInfo): Promise<readonly ReadingRoute[]> {
-  const snapshot = hasSnapshots(api.serverVersion, info.config) ? (["snapshot"] as const) : [];
+  const snapshot = hasSnapshots(api.hostVersion, info.config) ? (["snapshot"] as const) : [];
   try {
     const { methods } = await planCapture(api, info, { inboxPrefix: api.inboxPrefix });
     if (!methods.includes("consumer") || !(await acceptsConsumer(api, info))) return ["message-get", ...snapshot];

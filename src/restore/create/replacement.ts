@@ -73,7 +73,7 @@ export class Replacement implements SwapContent {
     const startedAt = clockOf(context).now();
     const prepared = await withContentNow(session.api, initial, context.signal);
     const live = await requireRestorable(session, prepared);
-    await verifyCapacity(context, job, live, roomForSwap(session.api.serverVersion, live, prepared.facts));
+    await verifyCapacity(context, job, live, roomForSwap(session.api.hostVersion, live, prepared.facts));
     const [saved] = await safety.saveAhead(context, [live], prepared.source.location);
     if (saved && !job.isHalfMade(live.config.name)) await requireWayBack(session, saved.source, prepared);
     return new Replacement(context, job, prepared, live, startedAt);

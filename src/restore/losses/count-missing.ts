@@ -55,7 +55,7 @@ export async function countMissing(
     leaveOut,
     signal,
     limits: { config, now: Date.parse(info.ts ?? "") || clockOf(context).now() },
-    mayHaveNewTimes: config.storage === "memory" && !versionRules(session.api.serverVersion).memorySnapshots,
+    mayHaveNewTimes: config.storage === "memory" && !versionRules(session.api.hostVersion).memorySnapshots,
   });
   // A full stream drops its oldest messages. So a message is missing if only older ones take its room.
   const staying = alignment.newer.placeAll(live.sequences);

@@ -27,7 +27,7 @@ export async function checkLostPositions(
   // Only such a stream is restored on one server first, and looks complete before its consumers are compared.
   const isScaled = (config.num_replicas ?? 1) > 1 && config.storage !== "memory" && !removesAcknowledged(config);
   if (!live || holderOf(live.info).stage !== "restored" || !isScaled) return {};
-  if (!versionRules(session.api.serverVersion).electsEmptyConsumers) return {};
+  if (!versionRules(session.api.hostVersion).electsEmptyConsumers) return {};
   const electing = live.reported.filter(({ config: own }) => own.durable_name && own.num_replicas !== 1);
   const names = electing.map(({ name }) => name);
   // A further swap has taken the consumers as the plan saw them.

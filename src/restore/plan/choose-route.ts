@@ -58,6 +58,7 @@ export function chooseRoute(source: RestoreSource, config: StreamConfig, target:
   const { facts, isStreamed = false } = source;
   const rules = versionRules(target.version);
   const saysProgress = needsSourcePositions(config, target.version);
+  if (target.version.plainArchives) return "as-v1";
   if (facts.format === "v1") {
     // The name of the stream is part of every checksum.
     if (facts.inside && facts.inside.name !== config.name) return "as-v1";

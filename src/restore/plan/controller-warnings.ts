@@ -4,9 +4,9 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 /** What to do before a swap on these servers. Pure. */
 export function controllerWarnings({
   topology,
-  serverVersion,
-}: Pick<JetStreamApi, "topology" | "serverVersion">): readonly string[] {
-  if (topology !== "cluster" || !versionRules(serverVersion).hangsAfterCollision) return [];
+  hostVersion,
+}: Pick<JetStreamApi, "topology" | "hostVersion">): readonly string[] {
+  if (topology !== "cluster" || !versionRules(hostVersion).hangsAfterCollision) return [];
   return [
     "pause controllers such as NACK first. Before nats-server 2.11.9, the cluster can hang if a controller creates the stream during the restore",
   ];

@@ -33,7 +33,7 @@ export function configToSend({ api }: Session, prepared: PreparedRestore): Strea
   const hasCopy = facts.consumers.length > 1 && facts.consumers.some((one) => one.config.ack_policy === "flow_control");
   const inSteps = api.connection.info?.cluster !== undefined || lateConsumers(prepared).length > 0 || hasCopy;
   // 2.9 cannot change the retention, and no server changes a sealed stream.
-  const changeable = versionRules(api.serverVersion).readsDeletes && config.sealed !== true;
+  const changeable = versionRules(api.hostVersion).readsDeletes && config.sealed !== true;
   const isInterestLast = inSteps && changeable && config.retention === "interest" && facts.consumers.length > 0;
   if (!isInterestLast && prepared.firstMaxBytes === undefined) return config;
   // 2.10 restores a missing max_consumers as 0, which no update can change.

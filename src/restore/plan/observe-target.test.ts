@@ -20,6 +20,7 @@ describe("the state of the account to restore to", () => {
         }
         return { config: { name: subject.at(-1) } };
       },
+      knowsHost: () => true,
       connection: { info: { cluster: "C" } },
     };
     const { streams, missing, clustered } = await observeTarget({ api } as unknown as Session, { oneByOne: true });

@@ -1,4 +1,5 @@
 import { isRelightError } from "../../errors.ts";
+import { surveyDomainVersions, surveyLeaderVersions } from "../../jetstream/accounts/survey-versions.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { askEach } from "../../jetstream/read-list.ts";
@@ -16,12 +17,16 @@ export interface ObserveTargetOptions {
 
 /** Reads the state of the account to restore to. Throws JETSTREAM_UNAVAILABLE, PERMISSION_DENIED, TIMEOUT. */
 export async function observeTarget(
-  { api }: Session,
+  session: Session,
   { oneByOne = false }: ObserveTargetOptions = {},
 ): Promise<RestoreTarget> {
+  const { api } = session;
   const listing = oneByOne ? askOneByOne(api) : api.streams();
   const [account, { streams, missing }] = await Promise.all([api.accountInfo(), listing]);
-  return { ...describeTargetServer(api), account, streams, missing };
+  await Promise.all([surveyLeaderVersions(api, streams), surveyDomainVersions(session, account.domain)]);
+  const clusters = new Set(streams.flatMap(({ cluster }) => cluster?.name ?? []));
+  const versionByCluster = new Map(Array.from(clusters, (cluster) => [cluster, api.hostVersionIn(cluster)]));
+  return { ...describeTargetServer(api), versionByCluster, account, streams, missing };
 }
 
 /**
@@ -40,7 +45,7 @@ export async function observeAllowed(session: Session): Promise<RestoreTarget> {
 export function describeTargetServer(api: JetStreamApi): Pick<RestoreTarget, "version" | "clustered" | "maxPayload"> {
   const { info } = api.connection;
   return {
-    version: api.serverVersion,
+    version: api.hostVersion,
     clustered: Boolean(info?.cluster),
     maxPayload: info?.max_payload ?? 1024 * 1024,
   };

@@ -43,7 +43,7 @@ const unnoticedMs = 8_000;
  * server answers each of its own requests for a missing stream. Pure.
  */
 export const mayRepeat = ({ info, source, home }: LiveCopy, version: ServerVersion, missingMs: number): boolean =>
-  versionRules(home?.api.serverVersion ?? version).repeatsSourceRequests &&
+  versionRules(home?.api.hostVersion ?? version).repeatsSourceRequests &&
   Boolean(source.external || info.cluster?.name) &&
   missingMs > unnoticedMs;
 

@@ -10,6 +10,7 @@ import { Flag } from "../../hints/flag.ts";
 import { withCure } from "../../hints/released-field.ts";
 import { withFields } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { withPlainArchives } from "../../jetstream/server-version.ts";
 import { setAside, withCreationMark } from "../../jetstream/set-aside-config.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { clockOf } from "../../system/context.ts";
@@ -28,6 +29,7 @@ import { planTail, tailWarnings } from "./plan-tail.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { isSentAsV1 } from "./sent-format.ts";
 import { maxBytesMeanwhile } from "./share-quota.ts";
+import { compressesBlocks } from "./store-compression.ts";
 import { pinToHomeCluster, withAddresses } from "./stream-address.ts";
 
 // A restore is planned twice. `prepareRestore` estimates the content from the backup's metadata, which is enough to show
@@ -125,10 +127,13 @@ export function expiredBefore({
 export function prepareRestore(
   source: BackupSource,
   backup: BackupDescription,
-  target: RestoreTarget,
+  account: RestoreTarget,
   options: RestoreOptions,
   onServer: LiveSurroundings = { copies: [] },
 ): PreparedRestore {
+  const { pinnedCluster } = account.resolved?.get(options.as ?? (options.config ?? backup.config).name) ?? {};
+  const version = pinnedCluster === undefined ? undefined : account.versionByCluster?.get(pinnedCluster);
+  const target = version && !account.version.plainArchives ? { ...account, version } : account;
   const inputs = { source, backup, target, options, live: onServer, edit: plannedEdit(backup, target, options) };
   return withContent(inputs, estimateContent(inputs));
 }
@@ -154,6 +159,25 @@ export function withContent(inputs: RestoreInputs, content: Content): PreparedRe
     firstMaxBytes: firstMaxBytes(plan, editedFacts, target, plan.action === "replace"),
   };
   return closing ? closed(prepared, closing) : prepared;
+}
+
+/**
+ * Plans the restore again in the form that every supported server accepts: uncompressed v1 blocks for a file stream,
+ * and republished messages for a memory stream. Pure.
+ */
+export function inPlainForm(prepared: PreparedRestore): PreparedRestore {
+  return withContent({ ...prepared, target: withPlainTarget(prepared.target) }, prepared.content);
+}
+
+/** Pure. */
+export const withPlainTarget = (target: RestoreTarget): RestoreTarget => ({
+  ...target,
+  version: withPlainArchives(target.version),
+});
+
+/** Whether the archive relies on something that only some server versions support. Pure. */
+export function isOptimised({ plan, target }: PreparedRestore): boolean {
+  return plan.route === "as-is" || (plan.route === "as-v1" && compressesBlocks(plan.config, target.version));
 }
 
 function toRestoreSource({ backup, edit, options, live: onServer }: RestoreInputs, content: Content): RestoreSource {

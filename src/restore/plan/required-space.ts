@@ -45,11 +45,11 @@ export function roomText(bytes: number, config: StreamConfig, isClustered: boole
 
 /** For the plan of a replacement. Pure. */
 export function roomWarnings(
-  api: Pick<JetStreamApi, "serverVersion" | "topology">,
+  api: Pick<JetStreamApi, "hostVersion" | "topology">,
   live: StreamInfo,
   facts: ArchiveFacts,
 ): readonly Remark[] {
-  const { grows, stages } = roomForSwap(api.serverVersion, live, facts);
+  const { grows, stages } = roomForSwap(api.hostVersion, live, facts);
   const text = roomText(grows + stages, live.config, api.topology === "cluster");
   if (!text) return [];
   return [live.config.storage === "memory" ? text : { code: "disk-space", text, detail: formatBytes(grows + stages) }];

@@ -2,6 +2,7 @@ import { Flag } from "../../hints/flag.ts";
 import { offlineStreamHint } from "../../hints/offline-stream-hint.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
+import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import { holderOf, isUnfilled, leftoversOf } from "../../jetstream/name-holder.ts";
 import { leftoverText, type RestoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { type VersionRules, versionRules } from "../../jetstream/version-rules.ts";
@@ -283,7 +284,15 @@ export function wayBackRefusals(back: RestorePlan, target: RestoreTarget): reado
   const refusals = back.refusals
     .filter(({ code }) => !(isV1 && code === "account-storage"))
     .map(({ code, text }) => noWayBack(text, code.startsWith("account-") ? "Raise the account's limits." : undefined));
-  const replicas = targetStreams(target).byName.get(stream)?.cluster?.replicas ?? [];
+  const live = targetStreams(target).byName.get(stream);
+  // During an upgrade, the stream may be placed on a server that lacks one of its settings.
+  const unsupported =
+    live && target.version.alternatives ? filterStreamConfig(live.config, target.version).dropped : [];
+  if (unsupported.length > 0) {
+    const reason = `some servers run nats-server ${target.version.text}, which does not support ${unsupported.join(", ")}`;
+    refusals.push(noWayBack(reason, "Upgrade the remaining servers."));
+  }
+  const replicas = live?.cluster?.replicas ?? [];
   const offline = replicas.filter((replica) => replica.offline).map(({ name }) => name);
   if (offline.length === 0 || versionRules(target.version).placesOnOfflineServers) return refusals;
   const text = `nats-server ${target.version.text} cannot create a stream on offline servers: ${offline.join(", ")}`;

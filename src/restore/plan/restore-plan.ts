@@ -23,7 +23,10 @@ export interface RestoreOptions extends Choices, Pick<Context, "clock"> {}
 
 /** The server and the account before the restore. */
 export interface RestoreTarget {
+  /** Of the servers that may get a stream, which the connected server need not be. */
   readonly version: ServerVersion;
+  /** The same for a stream that is pinned to one cluster of a supercluster. */
+  readonly versionByCluster?: ReadonlyMap<string, ServerVersion> | undefined;
   /** True for a server that is in a cluster. */
   readonly clustered: boolean;
   /** The clusters of the account's domain, if the system account has listed them. */

@@ -17,6 +17,10 @@ export const uncompressedBytes = (facts: ArchiveFacts): number => facts.bytes ??
 export const isCompressed = ({ compression, storage }: StreamConfig): boolean =>
   compression === "s2" && storage !== "memory";
 
+/** Whether the blocks of a v1 archive are sent compressed. Pure. */
+export const compressesBlocks = (config: StreamConfig, version: ServerVersion): boolean =>
+  isCompressed(config) && versionRules(version).acceptsCompressedBlocks;
+
 /** Whether the stream is compressed, and large enough for that to save disk space. Pure. */
 export const benefitsFromCompression = (config: StreamConfig, facts: ArchiveFacts): boolean =>
   isCompressed(config) && uncompressedBytes(facts) > singleBlockBytes;
@@ -52,5 +56,6 @@ export function compressionWarnings(
   if (route === "as-v1" && versionRules(version).acceptsCompressedBlocks)
     return conditional("encryption at rest is enabled");
   if (!isSentAsV1({ route, format: facts.format })) return [];
-  return [{ code: "uncompressed", text: `nats-server ${version.text} ${outcome}`, detail: size }];
+  const server = version.plainArchives ? "the server" : `nats-server ${version.text}`;
+  return [{ code: "uncompressed", text: `${server} ${outcome}`, detail: size }];
 }

@@ -23,7 +23,7 @@ import {
   type RecreateConsumers,
   settleConfig,
 } from "./read-back.ts";
-import { removeHalfMade, withMixedVersionsHint } from "./remove-half-made.ts";
+import { removeHalfMade } from "./remove-half-made.ts";
 import { scaleUp, withOneReplica } from "./scale-up.ts";
 import { PlanChanged, type SendBackupOptions, sendBackup } from "./send-backup.ts";
 import type { RestoreOutcome } from "./verify-restored.ts";
@@ -98,7 +98,7 @@ export async function executeRestore(
   } catch (error) {
     const { prepared } = attempt;
     const left = await removeHalfMade(options, session, prepared, error, started);
-    throw error instanceof PlanChanged ? error : withLeftover(withMixedVersionsHint(error, prepared, session), left);
+    throw error instanceof PlanChanged ? error : withLeftover(error, left);
   }
 }
 

@@ -13,7 +13,7 @@ export async function isAbandoned(
   { config, cluster, created, state }: StreamInfo,
   backupCreated?: string,
 ): Promise<boolean> {
-  if (!api.connection.info?.cluster || !versionRules(api.serverVersion).keepsAbandonedRestores) return false;
+  if (!api.connection.info?.cluster || !versionRules(api.hostVersion).keepsAbandonedRestores) return false;
   if ((config.num_replicas ?? 1) > 1)
     return Boolean(cluster?.leader) && !cluster?.raft_group && !cluster?.replicas?.length;
   // When the cluster starts a stream, it gives it a new creation time, and takes its consumers over.

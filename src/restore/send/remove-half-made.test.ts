@@ -3,12 +3,11 @@ import { afterEach, beforeEach, describe, it, mock } from "node:test";
 import { SketchServer, sketchStream } from "../../../test/support/sketch-server.ts";
 import { SleeplessClock } from "../../../test/support/test-clock.ts";
 import { type ErrorCode, RelightError } from "../../errors.ts";
-import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { setAside, withCreationMark } from "../../jetstream/set-aside-config.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
-import { isStub, removeHalfMade, withMixedVersionsHint } from "./remove-half-made.ts";
+import { isStub, removeHalfMade } from "./remove-half-made.ts";
 
 const at = (ms: number): string => new Date(ms).toISOString();
 const backupCreatedMs = 1_000;
@@ -187,7 +186,6 @@ describe("the clean-up after a failed restore", () => {
     const error = failed("CONNECTION_LOST");
     assert.ok(await removeHalfMade({ clock: new SleeplessClock() }, session, restore(), error, startedMs));
     assert.equal(await isStub(session, "S"), false);
-    assert.equal(withMixedVersionsHint(error, restore(), session), error);
   });
 
   it("does not call the stream gone if the last look fails", async () => {
@@ -198,40 +196,5 @@ describe("the clean-up after a failed restore", () => {
     };
     const { session } = new SketchServer({ onRequest });
     assert.match((await removeHalfMade({ clock }, session, restore(), failed("TIMEOUT"), startedMs)) ?? "", /refused/);
-  });
-});
-
-describe("the hint about servers of different versions", () => {
-  const cluster = new SketchServer({ isClustered: true }).session;
-
-  it("is added if a cluster fails to restore a v2 archive", () => {
-    for (const code of ["RESTORE_FAILED", "RESTORE_MISMATCH"] as const) {
-      const error = new RelightError(code, "it failed", { context: { stream: "S" } });
-      const hinted = withMixedVersionsHint(error, restore(), cluster) as RelightError;
-      assert.deepEqual([hinted.code, hinted.context, hinted.cause], [code, error.context, error]);
-      assert.match(hinted.hint, /--server/);
-    }
-  });
-
-  it("names the version only if the answer is that of an older server", () => {
-    const namesVersion = (message: string): boolean => {
-      const error = withMixedVersionsHint(new RelightError("RESTORE_FAILED", message), restore(), cluster);
-      return (error as RelightError).hint.includes("2.15.0");
-    };
-    assert.deepEqual(["archive/tar: invalid tar header", "no space"].map(namesVersion), [true, false]);
-  });
-
-  it("is added to no other error", () => {
-    const noPeers = new RelightError("RESTORE_FAILED", "no peers", { context: { errCode: ApiErrorCode.noPeers } });
-    for (const [error, prepared, session] of [
-      [failed("RESTORE_FAILED"), restore({ format: "v1" }), cluster],
-      [failed("RESTORE_FAILED"), restore({ route: "by-message" }), cluster],
-      [failed("RESTORE_FAILED"), restore(), new SketchServer().session],
-      [failed("TIMEOUT"), restore(), cluster],
-      [new Error("a bug"), restore(), cluster],
-      [noPeers, restore(), cluster],
-    ] as const) {
-      assert.equal(withMixedVersionsHint(error, prepared, session), error);
-    }
   });
 });

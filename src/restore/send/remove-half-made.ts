@@ -1,7 +1,5 @@
-import { isRelightError, RelightError } from "../../errors.ts";
-import { Flag } from "../../hints/flag.ts";
+import { isRelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
-import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { isUnusedName } from "../../jetstream/unused-name.ts";
@@ -65,22 +63,4 @@ export async function removeHalfMade(
 export async function isStub({ api }: Session, stream: string): Promise<boolean> {
   if (!api.connection.info?.cluster) return false;
   return (await api.streamNames()).includes(stream) && (await isUnusedName(api, stream));
-}
-
-/**
- * Adds a hint to an error that servers of different versions may have caused, as during an upgrade: the connected
- * server accepts v2 archives, but the stream may have been placed on an older one that does not.
- */
-export function withMixedVersionsHint(error: unknown, { plan }: PreparedRestore, { api }: Session): unknown {
-  const asV2 = plan.format === "v2" && plan.route === "as-is";
-  if (!asV2 || !api.connection.info?.cluster || !(error instanceof RelightError)) return error;
-  if (error.code !== "RESTORE_FAILED" && error.code !== "RESTORE_MISMATCH") return error;
-  // This error has its own hint.
-  if (error.context.errCode === ApiErrorCode.noPeers) return error;
-  // The answer of a server before 2.15 to a v2 archive.
-  const older = /invalid tar header/.test(error.message);
-  const hint = older
-    ? `The stream was placed on a server older than ${api.serverVersion.text}. Rerun the command with ${Flag.server} set to one of the older servers.`
-    : `If the cluster runs mixed versions, rerun the command with ${Flag.server} set to a server with the oldest version.`;
-  return new RelightError(error.code, error.message, { cause: error, context: error.context, hint });
 }

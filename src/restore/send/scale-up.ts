@@ -91,7 +91,7 @@ export async function scaleUp(
   await inParallel(explicit, concurrency, (one) =>
     updateConsumer(api, config.name, one.name, one.config).catch(ignoring("PERMISSION_DENIED")),
   );
-  if (versionRules(api.serverVersion).electsEmptyConsumers)
+  if (versionRules(api.hostVersion).electsEmptyConsumers)
     await requireReplicas(uncancelled(context), api, config, namesOf(durables));
 }
 

@@ -12,7 +12,7 @@ import { lateConsumers } from "../plan/interest-last.ts";
 import { continuesAfter, type PreparedRestore, withContent } from "../plan/prepare-restore.ts";
 import { ContentSurvey, verifyRestore } from "../plan/read-content.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
-import { isCompressed, sendsIndex } from "../plan/store-compression.ts";
+import { compressesBlocks, isCompressed, sendsIndex } from "../plan/store-compression.ts";
 import { EndGate, type RunningProof } from "./end-gate.ts";
 import { consumerChanges } from "./scale-up.ts";
 import { type Link, type SendOptions, sendArchive } from "./send-archive.ts";
@@ -177,8 +177,8 @@ function encodingOf(
   sent: StreamConfig,
   restored: SendBackupOptions["restored"],
 ): Omit<EncodeOptions, "compress"> {
-  const { plan, backup, edit, content } = prepared;
-  const { acceptsCompressedBlocks, readsDeletes, remembersOrigins } = versionRules(api.serverVersion);
+  const { plan, backup, edit, content, target } = prepared;
+  const { readsDeletes, remembersOrigins } = versionRules(target.version);
   const origins = (plan.config.sources ?? []).flatMap((source) => {
     const name = source.external ? originInHeaders(source) : source.name;
     const lastSequence = restored?.get(name);
@@ -197,8 +197,9 @@ function encodingOf(
       changeConsumers: consumerChanges(prepared, sent),
     },
     emptyAsIn29: !readsDeletes,
-    compressBlocks: acceptsCompressedBlocks && isCompressed(plan.config),
-    index: sendsIndex(plan.config, api.serverVersion),
+    compressBlocks: compressesBlocks(plan.config, target.version),
+    // The read-back of a failed attempt may have shown an older server than the plan knows, which needs the index.
+    index: sendsIndex(plan.config, target.version.plainArchives ? api.hostVersion : target.version),
     restoredOrigins: remembersOrigins && origins.length > 0 ? Object.fromEntries(origins) : undefined,
   };
 }

@@ -1,6 +1,7 @@
 import { type Claims, claimsOf } from "../../jetstream/accounts/account-jwt.ts";
 import type { AccountInfo, AccountLimits } from "../../jetstream/api-types.ts";
-import { isAtLeast, parseServerVersion } from "../../jetstream/server-version.ts";
+import { combineVersions } from "../../jetstream/host-versions.ts";
+import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { timeText } from "../../text/text.ts";
 import { unlimitedAccount } from "../plan/account-limits.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
@@ -69,9 +70,7 @@ const limitsOf = (given: JwtLimits): AccountLimits => ({
  */
 export function withHosts(target: RestoreTarget, hosts: readonly Host[]): RestoreTarget {
   if (hosts.length === 0) return target;
-  const version = hosts
-    .flatMap((host) => parseServerVersion(host.version) ?? [])
-    .reduce((oldest, one) => (isAtLeast(one, oldest.major, oldest.minor, oldest.patch) ? oldest : one), target.version);
+  const version = combineVersions(hosts.flatMap((host) => parseServerVersion(host.version) ?? [])) ?? target.version;
   const clustered = hosts.filter(({ isClustered }) => isClustered);
   const clusters = new Set(clustered.flatMap(({ cluster }) => cluster ?? []));
   return { ...target, version, clustered: clustered.length > 0, clusters };

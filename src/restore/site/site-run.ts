@@ -275,7 +275,7 @@ export class SiteRun {
     const expected = await expectBackup(this.options, this.sourceOf(state), {
       lastSequence: stream.backup?.lastSequence ?? 0,
       created: alsoCreated ? [...restored, alsoCreated] : restored,
-      mayHaveNewTimes: info.config.storage === "memory" && !versionRules(api.serverVersion).memorySnapshots,
+      mayHaveNewTimes: info.config.storage === "memory" && !versionRules(api.hostVersion).memorySnapshots,
     });
     const verdict = await evaluateStream(askedOn(api, info), expected);
     // A transfer that broke off may have left an empty stream, which publishers then use.

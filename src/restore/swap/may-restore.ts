@@ -42,7 +42,8 @@ export async function requireWayBack(session: Session, source: BackupSource, for
   const { config, facts: content } = backup;
   if (isUnfilled(holderOf({ config }))) return;
   const [account, existing] = await Promise.all([api.accountInfo(), api.streamInfo(config.name)]);
-  const target = { ...describeTargetServer(api), account, streams: [existing], missing: [] };
+  const version = api.hostVersionIn(existing.cluster?.name);
+  const target = { ...describeTargetServer(api), version, account, streams: [existing], missing: [] };
   const facts = content.format === "v1" ? content : { ...content, decodedBytes: existing.state.bytes };
   const plan = planWayBack({ config, facts, expired: 0 }, target);
   const described = prepareRestore(source, backup, target, { ifExists: "replace" });
@@ -123,7 +124,7 @@ async function askServer(
  * of the messages themselves are not included for 2.9.
  */
 export function neededSubjects(session: Session, prepared: PreparedRestore): readonly string[] {
-  const { prefix, serverVersion } = session.api;
+  const { prefix, hostVersion } = session.api;
   const { plan, facts } = prepared;
   const { stream, route, config } = plan;
   const transfer = (name: string): string[] => [
@@ -142,7 +143,7 @@ export function neededSubjects(session: Session, prepared: PreparedRestore): rea
   }
   const id = nuid.next();
   const origin = interimNames.origin(stream, id);
-  const interim = interimConfig(config, serverVersion, id);
+  const interim = interimConfig(config, hostVersion, id);
   const hasGaps = gapBytes(route, facts) > 0;
   const purge = `${prefix}.STREAM.PURGE.${stream}`;
   const common = [`${prefix}.STREAM.CREATE.${stream}`, update, ...plan.expected.consumers.map(consumer)];

@@ -102,7 +102,7 @@ export class NameKeeper {
     const hasCollided =
       isRelightError(error, "STREAM_EXISTS") && error.context.errCode === ApiErrorCode.streamNameInUse;
     if (hasCollided && this.#mayLoseFiles) return createdWithoutFiles(name);
-    if (!isUnanswered(error, name) || !this.#mayCollide || !versionRules(this.#api.serverVersion).hangsAfterCollision)
+    if (!isUnanswered(error, name) || !this.#mayCollide || !versionRules(this.#api.hostVersion).hangsAfterCollision)
       return undefined;
     const cause = "Another client may have created the stream at the same time";
     return new RelightError("TIMEOUT", `the restore of "${name}" timed out. ${cause}. No messages were lost`, {
@@ -137,7 +137,7 @@ export class NameKeeper {
 
   get #mayCollide(): boolean {
     const isCluster = this.#api.connection.info?.cluster !== undefined;
-    return isCluster && !this.#placeholder && versionRules(this.#api.serverVersion).restoresCollide;
+    return isCluster && !this.#placeholder && versionRules(this.#api.hostVersion).restoresCollide;
   }
 }
 

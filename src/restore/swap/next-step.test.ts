@@ -8,6 +8,7 @@ import {
   nextSwapStep,
   type SwapState,
   type SwapStep,
+  sendsPlainForm,
 } from "./next-step.ts";
 import type { Planned, SetbackCause, SwapFact } from "./swap-facts.ts";
 
@@ -343,5 +344,30 @@ describe("what follows a setback", () => {
       "after eight": [[planned(), ...setbacks("contested", 8)], false],
     };
     for (const [name, [facts, may]] of Object.entries(cases)) assert.equal(mayRestoreAgain(facts), may, name);
+  });
+});
+
+describe("the plain form of an archive", () => {
+  it("is sent at once after a server has failed on an optimised one, also by a replacement or a creation", () => {
+    for (const plan of [planned(), replacement, creation]) {
+      const rejected = [plan, ...setbacks("format")];
+      assert.deepEqual([afterSetback(rejected), sendsPlainForm(rejected, false)], [{ pauseMs: 0 }, true]);
+      assert.equal(sendsPlainForm([plan, ...setbacks("failure"), ...setbacks("contested")], false), false);
+    }
+  });
+
+  const forms = (before: readonly SwapFact[], isInMemory: boolean): boolean[] =>
+    [[], ["contested"], ["failure"], ["failure", "format"]].map((causes) => {
+      const failures = (causes as SetbackCause[]).flatMap((cause) => setbacks(cause));
+      return sendsPlainForm([...untilDeleted, ...before, gaveUp, ...failures], isInMemory);
+    });
+
+  it("starts a rollback, and alternates with the optimised form after failures", () => {
+    assert.deepEqual(forms([], false), [true, true, false, true]);
+  });
+
+  it("starts the rollback of a memory stream only if the server has rejected the optimised form", () => {
+    assert.deepEqual(forms([], true), [false, false, true, false]);
+    assert.deepEqual(forms(setbacks("format"), true), [true, true, false, true]);
   });
 });

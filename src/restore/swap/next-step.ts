@@ -196,8 +196,9 @@ export function afterSetback(facts: Facts): SetbackResponse {
   const setbacks = allOf(since(facts, "gave-up"), "setback");
   const cause = setbacks.at(-1)?.cause;
   const attempts = setbacks.length;
-  // The cluster chose a dead server and will choose again, or the placeholder that used up a limit is being removed.
-  const canRetryAtOnce = cause === "misplaced" || cause === "no-room";
+  // The cluster chose a dead server and will choose again, the placeholder that used up a limit is being removed, or
+  // the next archive has the plain form.
+  const canRetryAtOnce = cause === "misplaced" || cause === "no-room" || cause === "format";
   if (canRetryAtOnce && attempts < maxAttempts) return { pauseMs: 0 };
   if (findPlannedFact(facts).work === "create") {
     // A creation has nothing to roll back.
@@ -242,6 +243,22 @@ function rollBackOrStop(facts: Facts): "give-up" | "stop" {
 function countFailures(facts: Facts): number {
   const setbacks = allOf(since(facts, "gave-up", "saved"), "setback");
   return setbacks.filter(({ cause }) => cause === "failure" || cause === "timeout" || cause === "no-receiver").length;
+}
+
+/**
+ * Whether the next attempt uses the plain form, which every server accepts. A restore falls back to it once a server has
+ * failed on an optimised archive.
+ *
+ * A rollback starts with it, except for a memory stream, whose plain form is republishing and loses more. After a
+ * failure it alternates, because only the optimised form may fit into the quota or onto the disk.
+ */
+export function sendsPlainForm(facts: Facts, isInMemory: boolean): boolean {
+  const rollbackAt = facts.findIndex(({ kind }) => kind === "gave-up");
+  const causesIn = (part: Facts): SetbackCause[] => allOf(part, "setback").map(({ cause }) => cause);
+  if (rollbackAt < 0) return causesIn(facts).includes("format");
+  const startsPlain = !isInMemory || causesIn(facts.slice(0, rollbackAt)).includes("format");
+  const failures = causesIn(facts.slice(rollbackAt)).filter((cause) => cause === "failure" || cause === "format");
+  return failures.length % 2 === 0 ? startsPlain : !startsPlain;
 }
 
 /** Whether to repeat a restore during which another client created one of its consumers. */

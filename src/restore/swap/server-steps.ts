@@ -1,4 +1,4 @@
-import { isRelightError, RelightError } from "../../errors.ts";
+import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
 import { holderOf, isUnopened } from "../../jetstream/name-holder.ts";
@@ -7,7 +7,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { clockOf, type EventContext, throwIfCancelled, uncancelled } from "../../system/context.ts";
 import type { Patience } from "../../system/until.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
-import { type PreparedRestore, refusal } from "../plan/prepare-restore.ts";
+import { inPlainForm, isOptimised, type PreparedRestore, refusal, withPlainTarget } from "../plan/prepare-restore.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
 import { type ExecutedRestore, executeRestore } from "../send/execute-restore.ts";
@@ -18,7 +18,7 @@ import { freeIfSilent } from "./contested-name.ts";
 import { keepAtOrigins, keepForCopies, releaseOrigins } from "./keep-at-origins.ts";
 import { reportedConsumers } from "./leader-info.ts";
 import { NameKeeper } from "./name-keeper.ts";
-import { classifySwapState, type LiveStream, mayRestoreAgain, type SwapState } from "./next-step.ts";
+import { classifySwapState, type LiveStream, mayRestoreAgain, type SwapState, sendsPlainForm } from "./next-step.ts";
 import { findFresh, knownWithoutLook, liveStream } from "./observe-stream.ts";
 import { addMissingReplicas, planOpening, prepareForClients, requireSameStream, unblockOrDelete } from "./opening.ts";
 import { pauseMirrorOfQueue, resumeMirrorOfQueue } from "./pause-mirror.ts";
@@ -32,7 +32,7 @@ import {
   mayStartWithOneReplica,
   rollbackEvent,
 } from "./swap-conditions.ts";
-import { causeOf, isUnanswered, stillChanging } from "./swap-errors.ts";
+import { causeOf, isUnanswered, mayBeFormatError, stillChanging } from "./swap-errors.ts";
 import { allOf, findPlannedFact, hasGivenUp, savedStreams, since } from "./swap-facts.ts";
 import { plannedFact, type ServerFact, type SwapArchives, type SwapJob, takenStreams } from "./swap-job.ts";
 import type { Latecomer, Sending, SwapContent, SwapOrder } from "./swap-order.ts";
@@ -64,6 +64,8 @@ export class ServerSteps implements SwapSteps {
   readonly #workers: Workers;
   #copyFindings: Partial<Findings> = {};
   #consumerFindings: Partial<Findings> = {};
+  /** The error of the last transfer, if the plain form may avoid it. */
+  #formatError: unknown;
 
   constructor(context: SwapContext, job: SwapJob, order: SwapOrder) {
     this.facts = [plannedFact(order)];
@@ -168,13 +170,17 @@ export class ServerSteps implements SwapSteps {
     if (!isStreamed) await freeName();
     // A merge that deletes a stream ignores cancellation, which would leave that stream missing.
     const mustFinish = this.#isMerge && state !== "missing";
-    const done = await this.#archives.executeRestore(session, prepared, {
+    const transfer = this.#archives.executeRestore(session, prepared, {
       ...sending,
       ...(mustFinish ? uncancelled(this.#context) : this.#cancellable),
       // Progress events are about the requested backup, so a rollback emits none.
       ...(isRollback && { onEvent: undefined, restored: this.#content.originals ?? sending?.restored }),
       beforeRequest: isStreamed ? freeName : undefined,
       scalesUp: mayStartWithOneReplica(this.facts),
+    });
+    const done = await transfer.catch((error: unknown) => {
+      if (isOptimised(prepared) && mayBeFormatError(error)) this.#formatError = error;
+      throw error;
     });
     this.#throwIfConsumersRaced(done);
     this.facts.push({ kind: "restored", stream: toStreamMark(done.info), done });
@@ -238,6 +244,12 @@ export class ServerSteps implements SwapSteps {
       this.facts.push({ kind: "setback", cause: "dangerous", error: collision });
       return;
     }
+    if (thrown === this.#formatError) {
+      this.facts.push({ kind: "setback", cause: "format", error: thrown });
+      const text = `retrying in the format that every server version accepts. Cause: ${asRelightError(thrown).message}`;
+      this.#context.onEvent?.({ kind: "notice", stream: this.#stream, text });
+      return;
+    }
     const cause = (await this.#freeIfOnDeadServer(thrown)) ? "no-scale" : causeOf(thrown);
     this.facts.push({ kind: "setback", cause, error: thrown });
   }
@@ -265,11 +277,16 @@ export class ServerSteps implements SwapSteps {
   }
 
   async #prepare(request: Sending): Promise<PreparedRestore> {
-    if (!hasGivenUp(this.facts)) return this.#accept(await this.#content.prepare(request));
+    if (!hasGivenUp(this.facts)) {
+      const prepared = await this.#content.prepare(request);
+      return this.#accept(sendsPlainForm(this.facts, false) ? inPlainForm(prepared) : prepared);
+    }
     const isFirstAttempt = since(this.facts, "gave-up").length === 0;
     if (isFirstAttempt) this.#context.onEvent?.(rollbackEvent(this.facts, this.#stream));
     const { keepOrder } = this.order.entry;
-    return this.#accept(await this.#archives.prepareRollback(request, this.#content.target, keepOrder));
+    const isPlain = sendsPlainForm(this.facts, request.taken[0]?.info.config.storage === "memory");
+    const target = isPlain ? withPlainTarget(this.#content.target) : this.#content.target;
+    return this.#accept(await this.#archives.prepareRollback(request, target, keepOrder));
   }
 
   /** Throws if the plan is refused. Consumers that were backed up during a hold will have to be released. */
@@ -331,7 +348,7 @@ export class ServerSteps implements SwapSteps {
       if (exists) await this.#deleteIfUnchanged(state);
       else await this.#reserveName({ isRival: false });
       // A 2.9 server restores the stream with its real subjects, which the placeholder overlaps.
-      if (!versionRules(this.#job.session.api.serverVersion).restoresClosed) await this.#nameKeeper.release();
+      if (!versionRules(this.#job.session.api.hostVersion).restoresClosed) await this.#nameKeeper.release();
     };
     await (hasTurn ? change() : this.#withTurn(change));
     if (exists) await this.#nameKeeper.letRivalGoFirst(uncancelled(this.#context));
@@ -361,8 +378,7 @@ export class ServerSteps implements SwapSteps {
   async #reserveName({ isRival }: { readonly isRival: boolean }): Promise<void> {
     const { entry } = this.order;
     const isRestoredClosed =
-      this.#isMerge ||
-      (canChangeSubjects(this.facts) && mayBeClosed(entry.config, this.#job.session.api.serverVersion));
+      this.#isMerge || (canChangeSubjects(this.facts) && mayBeClosed(entry.config, this.#job.session.api.hostVersion));
     // The placeholder overlaps the real subjects, so the server would reject a stream that is restored open.
     if (!isRestoredClosed) return;
     await this.#nameKeeper.beforeDeletion({ isRival, isCostly: !this.#isMerge, live: this.info?.config });

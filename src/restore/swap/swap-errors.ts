@@ -1,4 +1,6 @@
 import { asRelightError, isRelightError, RelightError, type RelightErrorOptions } from "../../errors.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import { isDiskFull } from "../send/full-disk.ts";
 import type { SetbackCause } from "./swap-facts.ts";
 
 export const againHint = "Rerun the command to resume.";
@@ -26,6 +28,22 @@ export function causeOf(error: unknown): SetbackCause {
   if (context.isMisplaced === true) return "misplaced";
   if (context.noReceiver === true) return "no-receiver";
   return code === "TIMEOUT" ? "timeout" : "failure";
+}
+
+const capacityCodes: readonly unknown[] = [
+  ApiErrorCode.storageExceeded,
+  ApiErrorCode.memoryExceeded,
+  ApiErrorCode.accountResourcesExceeded,
+  ApiErrorCode.insufficientResources,
+];
+
+/** Whether the server may have failed because it does not understand the archive. Pure. */
+export function mayBeFormatError(error: unknown): boolean {
+  if (!isRelightError(error, "RESTORE_FAILED", "RESTORE_MISMATCH") || causeOf(error) !== "failure") return false;
+  const { subject, errCode, left } = error.context;
+  // Only the error of an API request has a subject, and those requests carry no archive.
+  const isRequestError = subject !== undefined;
+  return !isRequestError && left === undefined && !capacityCodes.includes(errCode) && !isDiskFull(error);
 }
 
 /** Whether the request to restore this stream got no answer. */

@@ -57,6 +57,8 @@ export type SetbackCause =
   | "misplaced"
   /** The restore hit a limit because of the placeholder stream, which has been deleted since. */
   | "no-room"
+  /** The server rejected an optimised archive, or the stream that it made of it differs. */
+  | "format"
   | "timeout"
   | "failure"
   | "cancelled"

@@ -47,7 +47,7 @@ const activityByConnection = new WeakMap<JetStreamApi, Map<string, Map<string, S
 const unseen = { pullsBefore: 0, cutOff: 0, pullsAfter: 0, isActive: false, isPaused: false };
 
 async function update(api: JetStreamApi, { stream_name, name }: ConsumerInfo, config: ConsumerConfig): Promise<void> {
-  const action = isAtLeast(api.serverVersion, 2, 10) ? "update" : undefined;
+  const action = isAtLeast(api.hostVersion, 2, 10) ? "update" : undefined;
   await api.request(`CONSUMER.CREATE.${stream_name}.${name}`, { stream_name, config, action });
 }
 

@@ -50,7 +50,7 @@ function systemAccountReporting(account: string) {
   const imports = [{ type: "service", account, subject: "$JS.API.>", local_subject: "IMPORTED.API.>" }];
   const text = JSON.stringify({ data: { account_detail: { imports } } });
   const request = async () => ({ data: Buffer.from(text), string: () => text, json: () => JSON.parse(text) });
-  return async () => ({ connection: { request }, [Symbol.asyncDispose]: async () => {} });
+  return async () => ({ connection: { request, requestMany: async () => [] }, [Symbol.asyncDispose]: async () => {} });
 }
 
 async function locate(scenario: Scenario) {

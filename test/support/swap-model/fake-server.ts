@@ -74,6 +74,8 @@ export class FakeServer {
       },
     };
     this.api = new JetStreamApi(connection as unknown as NatsConnection, { clock: this.clock, account });
+    // The responses of this server do not show its version, as those of a real one do.
+    this.api.hostVersionIn = () => this.api.serverVersion;
     this.session = { api: this.api, apiOptions: {} } as Session;
   }
 

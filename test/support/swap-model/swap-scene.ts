@@ -122,7 +122,8 @@ export class SwapScene extends FakeServer {
     const open = withoutAside(info.config);
     return {
       result: { ...info, config: sending.mayClose ? setAside(open, "restored") : open },
-      plan: { action: "merge", route: "as-v1" },
+      plan: { action: "merge", route: "as-v1", config: open },
+      target: {},
       content: { basis: this.isStreamed ? "described" : "verified" },
       backup: {},
       facts: { consumers: [] },

@@ -57,7 +57,7 @@ export async function scale(context: StepContext): Promise<CarriedOut> {
     previousReplicas === 1 &&
     replicas > 1 &&
     configuredOrigins(config).length > 0 &&
-    versionRules(api.serverVersion).scaleUpStopsCopies;
+    versionRules(api.hostVersion).scaleUpStopsCopies;
   const restart = mayStallCopying ? await wakeCopy(context, info) : undefined;
   return { ...restart, evidence: [`previous num_replicas: ${previousReplicas}`, answer, ...(restart?.evidence ?? [])] };
 }

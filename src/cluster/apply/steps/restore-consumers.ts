@@ -48,7 +48,7 @@ export async function restoreConsumers(context: StepContext): Promise<CarriedOut
 /** Consumers are reset one by one if the server can do that. Otherwise one swap rebuilds the stream for all of them. */
 function batchUndos(context: StepContext, undos: readonly ConsumerUndo[]): readonly ConsumerUndo[] {
   const { api } = accountOf(context);
-  const canResetAll = undos.every(({ former }) => former.every(({ config }) => canBeReset(config, api.serverVersion)));
+  const canResetAll = undos.every(({ former }) => former.every(({ config }) => canBeReset(config, api.hostVersion)));
   const [first, ...others] = undos;
   return canResetAll || !first ? undos : [{ ...first, others }];
 }

@@ -13,7 +13,7 @@ it("MG-47: a mirror that is corrupt is named, although it has no lag", async () 
     const link = { name: "K", lag: 0, active: 0 };
     const mirror = { config, mirror: link, state: { ...state, messages } } as unknown as StreamInfo;
     const api = {
-      serverVersion: parseServerVersion("2.14.6"),
+      hostVersion: parseServerVersion("2.14.6"),
       findStream: async () => mirror,
       streamInfo: async () => origin,
     };

@@ -123,7 +123,7 @@ async function whyStuck(api: JetStreamApi, earlier: StreamInfo, mirror: Mirror):
       text: `mirror "${mirror.name}" is corrupt: its message count exceeds its sequence range`,
       hint,
     };
-  if (!versionRules(mirror.api.serverVersion).mirrorTestsExpectations) return undefined;
+  if (!versionRules(mirror.api.hostVersion).mirrorTestsExpectations) return undefined;
   const transforms = (config.mirror?.subject_transforms ?? []) as readonly { readonly src?: string }[];
   const filters = transforms.length > 0 ? transforms.map(({ src }) => src) : [config.mirror?.filter_subject];
   const firsts = await Array.fromAsync(filters, (filter) =>

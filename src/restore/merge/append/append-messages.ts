@@ -255,7 +255,7 @@ async function createConsumers({ api }: Session, planned: PlannedAppend, { confi
   for (const consumer of planned.comingBack) {
     // A consumer from a safety backup may be held, and nothing would release it later.
     const own = { ...consumerFacts(consumer), config: withoutHold(consumer.config), state: undefined };
-    const made = recreatedConsumer(own, config, api.serverVersion);
+    const made = recreatedConsumer(own, config, api.hostVersion);
     await api
       .request(`CONSUMER.CREATE.${config.name}.${consumer.name}`, { stream_name: config.name, config: made })
       .catch((error: unknown) => {

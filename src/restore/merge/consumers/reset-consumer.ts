@@ -116,7 +116,7 @@ async function createPaused(context: Context, api: JetStreamApi, info: StreamInf
   const stream = info.config.name;
   const until = new Date((Date.parse(info.ts ?? "") || clockOf(context).now()) + pausedMs).toISOString();
   const config = {
-    ...recreatedConsumer({ name, config: backedUpConfig }, info.config, api.serverVersion),
+    ...recreatedConsumer({ name, config: backedUpConfig }, info.config, api.hostVersion),
     pause_until: until,
   };
   await api.request(`CONSUMER.CREATE.${stream}.${name}`, { stream_name: stream, config, action: "create" });

@@ -159,7 +159,7 @@ function awaitsDecision({ stream, kind, keys }: KeysPlan): RelightError | undefi
 
 /** Whether a mirror would recheck the expected revision of each write. Throws what listing the streams throws. */
 export async function hasStrictMirror(api: JetStreamApi, stream: string): Promise<boolean> {
-  if (!versionRules(api.serverVersion).mirrorTestsExpectations) return false;
+  if (!versionRules(api.hostVersion).mirrorTestsExpectations) return false;
   const { streams = [] } = (await api.streams().catch(ignoring("PERMISSION_DENIED"))) ?? {};
   return streams.some(({ config }) => config.mirror?.name === stream && !config.mirror.external);
 }

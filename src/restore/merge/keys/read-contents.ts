@@ -162,7 +162,7 @@ export async function readLiveContents(
     if (message.time > writtenAfterNs) contents.add(message);
   };
   const reading = { signal, further: maxSequencesPastEnd };
-  const methods = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
+  const methods = chooseMethods(info, api.hostVersion, { imported: isImported(api.prefix), exact: true });
   if (kind === "objects" && methods.includes("consumer")) {
     // Only a consumer can read headers without payloads. The server counts the chunks that such a scan may have missed.
     const chunks = new ObjectChunks(api, config.name);

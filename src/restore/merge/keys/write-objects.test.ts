@@ -92,7 +92,7 @@ for (const version of testedVersions(["2.15"], "2.10", "2.9", "2.11", "2.12", "2
       await store.put("a", "bad");
       const { api } = story.session;
       const withoutPurges: typeof api = Object.assign(
-        Object.create(api, { serverVersion: { value: api.serverVersion }, streams: { value: () => api.streams() } }),
+        Object.create(api, { hostVersion: { value: api.hostVersion }, streams: { value: () => api.streams() } }),
         {
           request: (subject: string, body: unknown) =>
             api.request(subject.replace("PURGE", "NOTHING"), body, {

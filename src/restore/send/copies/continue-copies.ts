@@ -54,7 +54,7 @@ export async function wakeCopies(
     const [first] = streamCopies as [PlannedCopy];
     const live = observed.find((candidate) => isSameCopy(first, candidate));
     const elapsedMs = Date.parse(info.ts ?? "") - Date.parse(live?.info.ts ?? "");
-    if (live && mayRepeat(live, api.serverVersion, elapsedMs)) {
+    if (live && mayRepeat(live, api.hostVersion, elapsedMs)) {
       skipped.push(failureNote(first, "reconnecting can cause duplicates on this server version"));
       return;
     }

@@ -16,7 +16,7 @@ export async function proveWorkQueue(context: Context, session: Session, prepare
   const { plan, facts } = prepared;
   // That race has two outcomes. A half-started consumer never starts on the server that received the archive. An
   // overtaken one runs, but is behind its backed-up position.
-  const mayBeHalfStarted = versionRules(api.serverVersion).dropsRestoredConsumers;
+  const mayBeHalfStarted = versionRules(api.hostVersion).dropsRestoredConsumers;
   const durables = facts.consumers.flatMap(({ name, config }) =>
     config.durable_name && plan.expected.consumers.includes(name) ? name : [],
   );

@@ -42,7 +42,7 @@ export async function publishRestore(
   const { plan, facts } = prepared;
   const { config } = plan;
   const id = nuid.next();
-  const interim = interimConfig(inHomeCluster(prepared, config), api.serverVersion, id);
+  const interim = interimConfig(inHomeCluster(prepared, config), api.hostVersion, id);
   try {
     const wantsMirror = plan.route === "through-mirror" && facts.messages > 0;
     const mirror = wantsMirror ? await tryMirrorCopy(context, session, prepared, id) : { isCopied: false, notes: [] };
@@ -175,7 +175,7 @@ async function publishWithFillers(
     inboxPrefix: session.apiOptions.inboxPrefix,
   });
   const headerRules = {
-    version: api.serverVersion,
+    version: api.hostVersion,
     stream: name,
     allowRollups: plan.config.allow_rollup_hdrs === true,
     allowTtl: plan.config.allow_msg_ttl === true,

@@ -52,7 +52,7 @@ export async function recreateConsumers(
   const first = facts.messages > 0 ? facts.firstSequence : Number.POSITIVE_INFINITY;
   const replaced: string[] = [];
   for (const consumer of consumers) {
-    const config = startWithin(recreatedConsumer(consumer, stream, api.serverVersion, first), streamLastSequence);
+    const config = startWithin(recreatedConsumer(consumer, stream, api.hostVersion, first), streamLastSequence);
     const attempts = await createConsumer(api, stream.name, consumer.name, config);
     if (attempts > 1) replaced.push(consumer.name);
   }
@@ -105,7 +105,7 @@ export async function resetToFloors(
 ): Promise<boolean> {
   const chosen = facts.consumers.filter(isChosen).filter(({ name, config, state }) => {
     const isKept = isLongLivedConsumer(config) && plan.expected.consumers.includes(name);
-    return isKept && Boolean(state?.ack_floor.stream_seq) && canBeReset(config, api.serverVersion);
+    return isKept && Boolean(state?.ack_floor.stream_seq) && canBeReset(config, api.hostVersion);
   });
   for (const { name, state } of chosen) {
     const seq = (state?.ack_floor.stream_seq ?? 0) + 1;
@@ -126,7 +126,7 @@ export async function recreateDropped(
   const consumers = facts.consumers
     .filter(({ name }) => names.includes(name))
     .map((consumer) =>
-      isLongLivedConsumer(consumer.config) && canBeReset(consumer.config, api.serverVersion)
+      isLongLivedConsumer(consumer.config) && canBeReset(consumer.config, api.hostVersion)
         ? { ...consumer, state: undefined }
         : consumer,
     );

@@ -1,0 +1,54 @@
+import type { Msg } from "@nats-io/nats-core";
+import { ignoring } from "../../errors.ts";
+import type { StreamInfo } from "../api-types.ts";
+import type { JetStreamApi } from "../jetstream-api.ts";
+import { parseServerVersion } from "../server-version.ts";
+import type { Session } from "../session.ts";
+import { answerIn, gather } from "./system-requests.ts";
+
+const answerMs = 2_000;
+/** Running servers answer together. One that is missed costs only a second transfer, so it is not worth a long wait. */
+const nextAnswerMs = 100;
+
+/**
+ * Lets `api.hostVersion` cover the leaders of listed streams, whose versions a list does not show. It costs one request
+ * for each server that is still unknown. Never throws.
+ */
+export async function surveyLeaderVersions(
+  api: JetStreamApi,
+  streams: readonly Pick<StreamInfo, "config" | "cluster">[],
+): Promise<void> {
+  if (api.topology === "standalone") return;
+  const streamByLeader = new Map(streams.map(({ cluster, config }) => [cluster?.leader ?? "", config.name]));
+  const unknown = [...streamByLeader].filter(([leader]) => leader !== api.info?.server_name && !api.knowsHost(leader));
+  const ask = (stream: string): Promise<unknown> =>
+    api.request(`STREAM.INFO.${stream}`, undefined, { timeoutMs: answerMs }).catch(ignoring());
+  await Promise.all(unknown.map(([, stream]) => ask(stream)));
+}
+
+interface Pong {
+  readonly server?: {
+    readonly name: string;
+    readonly ver: string;
+    readonly cluster?: string;
+    readonly domain?: string;
+    readonly jetstream?: boolean;
+  };
+  readonly statsz?: { readonly active_servers?: number };
+}
+
+/** Adds the servers of a domain that lead no stream, which only the system account can see. Never throws. */
+export async function surveyDomainVersions({ api, borrowSystem }: Session, domain: string | undefined): Promise<void> {
+  if (api.topology === "standalone") return;
+  await using borrowed = await borrowSystem?.({}).catch(ignoring());
+  if (!borrowed) return;
+  const waitMs = (answers: readonly Msg[]): number =>
+    answers.length === answerIn<Pong>(answers[0] as Msg).statsz?.active_servers ? 0 : nextAnswerMs;
+  const link = { system: borrowed.connection, timeoutMs: answerMs };
+  const answers = (await gather(link, "$SYS.REQ.SERVER.PING", waitMs).catch(ignoring())) ?? [];
+  for (const { server } of answers.map(answerIn<Pong>)) {
+    const version = parseServerVersion(server?.ver ?? "");
+    if (version && server?.jetstream && (server.domain ?? "") === (domain ?? ""))
+      api.recordHost(server.name, { version, cluster: server.cluster });
+  }
+}

@@ -1,0 +1,34 @@
+import { RelightError } from "../errors.ts";
+import { surveyLeaderVersions } from "./accounts/survey-versions.ts";
+import type { StreamInfo } from "./api-types.ts";
+import type { Session } from "./session.ts";
+import { type Snapshot, type SnapshotOptions, snapshotStream } from "./snapshot.ts";
+import { isReplicatedQueue, snapshotDesyncsQueue } from "./snapshot-hazards.ts";
+import type { Wire } from "./wire/wire.ts";
+
+export interface SnapshotRequest extends SnapshotOptions {
+  /** For commands whose result is the server's own archive. They have no other way, and warn about the risk. */
+  readonly mayDesyncQueue?: boolean | undefined;
+}
+
+/**
+ * The only way in which Relight requests a snapshot, so that no fallback can take one that makes the replicas of a queue
+ * diverge. Throws SNAPSHOT_UNSUPPORTED with `context.desyncsQueue` for that, and what {@link snapshotStream} throws.
+ */
+export async function requestSnapshot(
+  { api, apiOptions }: Session,
+  connection: Wire,
+  info: Pick<StreamInfo, "config" | "state" | "cluster">,
+  { mayDesyncQueue, ...options }: SnapshotRequest,
+): Promise<Snapshot> {
+  const stream = info.config.name;
+  // Without consumers, nothing is acknowledged during the snapshot.
+  if (!mayDesyncQueue && isReplicatedQueue(info.config) && info.state.consumer_count > 0) {
+    await surveyLeaderVersions(api, [info]);
+    if (snapshotDesyncsQueue(info.config, api.hostVersion)) {
+      const message = `a snapshot on nats-server ${api.hostVersion.text} could make the replicas of "${stream}" diverge`;
+      throw new RelightError("SNAPSHOT_UNSUPPORTED", message, { context: { stream, desyncsQueue: true } });
+    }
+  }
+  return await snapshotStream(connection, stream, { ...apiOptions, leaderVersion: api.hostVersion, ...options });
+}

@@ -1,0 +1,78 @@
+/** A wrong guess about a server's version may cost a second transfer, but never a stream. */
+import assert from "node:assert/strict";
+import { describe, it, type TestContext } from "node:test";
+import { compareStreams } from "../../../test/support/compare-streams.ts";
+import { describeDifferences } from "../../../test/support/difference.ts";
+import { publishAll } from "../../../test/support/publish.ts";
+import { readStream } from "../../../test/support/read-stream.ts";
+import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { createConsumer, createStream, deleteMessage, purgeStream } from "../../../test/support/stream-setup.ts";
+import { testedCases } from "../../../test/support/tested-versions.ts";
+import { RelightError } from "../../errors.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { parseServerVersion } from "../../jetstream/server-version.ts";
+import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { mayBeFormatError } from "./swap-errors.ts";
+
+const claimVersion = (test: TestContext, version: string): unknown =>
+  test.mock.getter(JetStreamApi.prototype, "serverVersion", () => parseServerVersion(version));
+
+const cases = testedCases(
+  [{ actual: "2.12", claimed: "2.15.1", encryptionKey: undefined, storage: "file", cause: /tar header/ }],
+  { actual: "2.10", claimed: "2.12.8", encryptionKey: "key", storage: "file", cause: /verification/ },
+  { actual: "2.10", claimed: "2.15.1", encryptionKey: "key", storage: "file", cause: /tar header/ },
+  { actual: "2.14", claimed: "2.15.1", encryptionKey: undefined, storage: "memory", cause: /tar header/ },
+);
+
+for (const { actual, claimed, encryptionKey, storage, cause } of cases) {
+  it(`SW-06: a ${storage} stream is merged, replaced and created on ${actual} that is taken for ${claimed}`, async (test) => {
+    await using story = await RepositoryStory.start(actual, { encrypted: false, encryptionKey });
+    const { nc, session } = story.server;
+    await createStream(nc, { name: "S", subjects: ["s"], storage, ...(storage === "file" && { compression: "s2" }) });
+    await createConsumer(nc, "S", { durable_name: "worker" });
+    await publishAll(
+      nc,
+      Array.from({ length: 600 }, (_, index) => ({ subject: "s", payload: `${index}`.padEnd(20_000) })),
+    );
+    for (const sequence of [7, 300]) await deleteMessage(nc, "S", sequence, false);
+    const original = await readStream(nc, "S", { consumers: false });
+    await story.backUp();
+    claimVersion(test, claimed);
+
+    for (const ifExists of ["merge", "replace", "fail"] as const) {
+      if (ifExists === "fail") await session.api.deleteStream("S");
+      else await purgeStream(nc, "S", { keep: 200 });
+      const notices: string[] = [];
+      const onEvent = (event: StreamRestoreEvent): void => void (event.kind === "notice" && notices.push(event.text));
+      await story.restore({}, { ifExists, onEvent });
+
+      const restored = await readStream(nc, "S", { consumers: false });
+      assert.equal(describeDifferences(compareStreams(original, restored)), "", ifExists);
+      assert.deepEqual(await session.api.consumerNames("S"), ["worker"]);
+      assert.equal(notices.length, 1, notices.join());
+      assert.match(notices.join(), cause);
+    }
+  });
+}
+
+describe("an error is blamed on the archive's format", () => {
+  const failure = (context: object, message = "failed") =>
+    new RelightError("RESTORE_FAILED", message, { context: { ...context } });
+
+  it("if the server rejects the archive or the read-back differs", () => {
+    assert.ok([failure({}), new RelightError("RESTORE_MISMATCH", "differs")].every(mayBeFormatError));
+  });
+
+  it("but not if no archive was sent, space ran out, another client interfered or a stream was left", () => {
+    const errors = [
+      failure({ subject: "$JS.API.STREAM.RESTORE.S" }),
+      failure({ errCode: ApiErrorCode.storageExceeded }),
+      failure({}, "no space left on device"),
+      failure({ overtaken: ["worker"] }),
+      failure({ left: "a partial stream" }),
+      new RelightError("ARCHIVE_DAMAGED", "damaged"),
+    ];
+    assert.deepEqual(errors.filter(mayBeFormatError), []);
+  });
+});
