@@ -73,6 +73,11 @@ const entries = {
     meaning: "The server rejected the credentials.",
     hint: `Check the credentials (${Flag.creds}, ${Flag.nkey}, ${Flag.user}, ${Flag.password}, ${Flag.token} or the context). If the servers use auth callout, check that service too.`,
   },
+  PURGE_DETECTION_OFF: {
+    exit: ExitCode.failed,
+    meaning: "A warning: Relight does not subscribe to audit events, because they could close a leaf node connection.",
+    hint: hintWith`To see the reason and the risk, run: ${suggested`relight check`}`,
+  },
   PERMISSION_DENIED: {
     exit: ExitCode.unreachable,
     meaning: "The user lacks permission for a subject that this operation requires.",

@@ -177,7 +177,7 @@ export class Backups {
       beside,
       onKept: this.#sayKept,
       onListed: async (listed, confirmed) => {
-        this.#purges?.subscribe();
+        await this.#purges?.subscribe();
         await this.#following?.prepare(confirmed);
         if (!this.#isLeading()) return;
         await this.#onAccountsNamed?.();

@@ -47,12 +47,14 @@ export class PurgeWatch implements AuditedSnapshots {
     this.#options = options;
     this.#listener = new AuditListener(repository, {
       clock,
+      isForced: settings.auditEvents === true,
       now: () => view.now,
       sessions: () => accounts.connected(),
       isCovered: (stream) => isInShard(stream, settings.shard) && this.#selection.isCovered(stream),
       expectsPurges: (stream) => this.#selection.expectsPurges(stream),
       hasBackup: (stream) => this.#selection.backedUp.has(keyOf(stream)),
       onWarning: ({ message, hint }) => report("warning", message, hint),
+      onResumed: (text) => report("settings", text),
     });
   }
 
@@ -68,8 +70,8 @@ export class PurgeWatch implements AuditedSnapshots {
   }
 
   /** Call it before a backup. */
-  subscribe(): void {
-    this.#listener.subscribe();
+  async subscribe(): Promise<void> {
+    await this.#listener.subscribe();
   }
 
   learn(backup: RepositoryBackup, began: number): void {

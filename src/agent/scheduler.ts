@@ -46,9 +46,10 @@ export class Scheduler implements AgentWork {
     this.#jobs = new Jobs(context);
     this.#post = shard && new ShardMailbox(context, shard);
     this.#site = context.settings.site && new SiteWatch(context);
-    this.#purges = context.settings.auditEvents
-      ? new PurgeWatch(context, { site: this.#site, isTroubled: (account) => this.#backups.isTroubled(account) })
-      : undefined;
+    this.#purges =
+      context.settings.auditEvents !== false
+        ? new PurgeWatch(context, { site: this.#site, isTroubled: (account) => this.#backups.isTroubled(account) })
+        : undefined;
     this.#following = new Following(context, {
       backUp: (streams, beside) => this.#backups.runSome(streams, beside),
       audit: this.#purges,

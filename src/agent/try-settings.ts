@@ -110,7 +110,7 @@ export async function trySettings(
   );
   const ofSite = checks.flatMap(({ name, text, error }) => (name === "site" ? { what: name, text, error } : []));
   const ofPermissions = checks
-    .filter(({ name, warning }) => name === "permissions" && warning !== undefined)
+    .filter(({ name, warning }) => name === "purges" || (name === "permissions" && warning !== undefined))
     .map(({ name, text, warning }) => ({ what: name, text, warning, error: undefined }));
   const ownSite = source && (await findOwnSite(context, source, settings));
   const tried = [

@@ -17,14 +17,15 @@ import { DiskStore } from "../repository/store/disk/disk-store.ts";
 
 const config = `accounts { APP { jetstream: on, users: [
   { user: deploy, password: p }, { user: backup, password: p }
+  { user: limited, password: p, permissions: { publish: { deny: "$SYS.REQ.ACCOUNT.>" } } }
   { user: deaf, password: p, permissions: { subscribe: "_INBOX.>" } } ] } }
   authorization { timeout: 60 }`;
 const subjects = Array.from({ length: 31 }, (_, index) => `JOBS.${index}`);
 
 /** A server with a backed-up work queue of 3,100 jobs. */
-async function startQueue(user = "backup") {
+async function startQueue(user = "backup", jetstream?: string) {
   const stack = new AsyncDisposableStack();
-  const server = stack.use(await LocalServer.start({ version: "2.15", config }));
+  const server = stack.use(await LocalServer.start({ version: "2.15", config, jetstream }));
   const nc = stack.use(await connect({ servers: server.url, user: "deploy", pass: "p" }));
   const { directory, url } = server;
   const repository = await Repository.init(new DiskStore(`${directory}/repository`), undefined);
@@ -106,6 +107,28 @@ it("a follower reports a purge, unless audit events are turned off", widens, asy
     assert.equal((await follower.ended).code, 0);
     assert.equal((await readAuditEvents(queue.repository)).length, flags.length === 0 ? 1 : 0);
   }
+});
+
+it("where leaf nodes cannot be ruled out, only the configuration file turns purge detection on", async () => {
+  await using queue = await startQueue("limited", "domain: hub");
+  const forced = queue.startAgent("audit_events: true");
+  await forced.says("backup");
+  await purgeStream(queue.nc, "JOBS");
+  await forced.says("alarm", /purged at/);
+  for (const { stdout } of [await queue.relight("check"), await queue.relight("agent", "--check")])
+    assert.match(stdout, /purge detection is on: audit_events is true.*max_payload/s);
+  await forced.stop();
+
+  const off = /purge detection is off.*set up for leaf nodes/;
+  const follower = queue.follow();
+  let output = "";
+  follower.child.stderr?.on("data", (text: string) => (output += text));
+  await eventually(() => assert.match(output, off)).finally(() => follower.child.kill("SIGTERM"));
+  await follower.ended;
+  const agent = queue.startAgent();
+  await agent.says("warning", off);
+  await agent.stop();
+  assert.match((await queue.relight("check")).stdout, off);
 });
 
 it("without the permission, backups continue, and the checks say what to grant", widens, async () => {

@@ -54,7 +54,7 @@ describe("relight check", () => {
     const checks = await check(0, "--server", story.server.url);
     assert.deepEqual(
       checks.map(({ name }) => name),
-      ["repository", "key", "store", "server", "permissions", "clocks"],
+      ["repository", "key", "store", "server", "permissions", "purges", "clocks"],
     );
     assert.deepEqual(await readdir(story.path("repository"), { recursive: true }), there);
   });

@@ -12,5 +12,8 @@ export const advisorySubjects: readonly string[] = [
 /** Repeats every JetStream API request and its response. It is the only advisory that reports purges. */
 export const auditSubject = "$JS.EVENT.ADVISORY.API";
 
+/** Each server responds with its statistics of the user's own account, which count the leaf node connections. */
+export const statisticsSubject = "$SYS.REQ.ACCOUNT.PING.STATZ";
+
 /** False for an imported API, whose audit events go to the exporting account. */
 export const hasOwnAudit = (apiPrefix: string): boolean => /^\$JS\.(?:[^.]+\.)?API$/.test(apiPrefix);

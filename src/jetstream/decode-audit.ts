@@ -1,5 +1,6 @@
 /** Decodes the API audit advisory. Source: nats-server server/jetstream_events.go (`JSAPIAudit`). */
 
+import { jsonIn } from "../formats/json/server-json.ts";
 import { parseRfc3339 } from "../formats/rfc3339.ts";
 import { SubjectPattern } from "../formats/subjects/subject-pattern.ts";
 import { relightLanguage } from "./client-language.ts";
@@ -27,6 +28,8 @@ export interface AuditedRequest {
     readonly user: string | undefined;
     readonly name: string | undefined;
     readonly host: string | undefined;
+    /** The name of the server at the other end, if the request came over a leaf node connection. It may be empty. */
+    readonly leaf?: string;
   };
 }
 
@@ -40,6 +43,7 @@ export interface TokenRisk {
 type JsonObject = Readonly<Record<string, unknown>>;
 
 const eventType = "io.nats.jetstream.advisory.v1.api_audit";
+const leafKind = "Leafnode";
 const maxEventBytes = 64 * 1024;
 const maxNameLength = 255;
 const maxClientFieldLength = 128;
@@ -76,12 +80,42 @@ export function decodeAudit(payload: Buffer, tokenRisk: () => TokenRisk): Audite
     // `svc` is set if the client's account imports the API of another account.
     account: truncate(client.svc || client.acc, maxNameLength),
     isByRelight: client.lang === relightLanguage,
-    client: {
-      user: truncate(safeUserName(client, tokenRisk()), maxClientFieldLength) || undefined,
-      name: truncate(client.name, maxClientFieldLength) || undefined,
-      host: truncate(client.host, maxClientFieldLength) || undefined,
-    },
+    client: decodeClient(client, tokenRisk),
   };
+}
+
+function decodeClient(client: JsonObject, tokenRisk: () => TokenRisk): AuditedRequest["client"] {
+  // The server knows only the link's user and address, which say nothing about who sent the request.
+  if (client.kind === leafKind)
+    return { user: undefined, name: undefined, host: undefined, leaf: truncate(client.server, maxClientFieldLength) };
+  return {
+    user: truncate(safeUserName(client, tokenRisk()), maxClientFieldLength) || undefined,
+    name: truncate(client.name, maxClientFieldLength) || undefined,
+    host: truncate(client.host, maxClientFieldLength) || undefined,
+  };
+}
+
+interface ConnectedServer {
+  readonly server_name?: string;
+  readonly cluster?: string;
+  readonly domain?: string;
+  readonly jetstream?: boolean;
+}
+
+/**
+ * Whether the event, or the request that it reports, has crossed a leaf node connection. It sees every event, so it
+ * reads only the fields before the request's subject and after the response. Pure.
+ */
+export function showsLeafLink(payload: Buffer, connected: ConnectedServer): boolean {
+  const head = payload.toString("utf8", 0, payload.indexOf('"subject":"'));
+  const [, server] = /"server":("(?:[^"\\]|\\.)*")/.exec(head) ?? [];
+  if (server === undefined) return false;
+  // With `svc`, the link belongs to an account that imports this API.
+  if (head.includes(`"kind":"${leafKind}"`) && !head.includes('"svc":')) return true;
+  if (!connected.cluster && jsonIn(server) !== connected.server_name) return true;
+  const tail = payload.toString("utf8", Math.max(0, payload.length - 2 * maxNameLength));
+  const [, domain = '""'] = /"domain":("(?:[^"\\]|\\.)*")/.exec(tail) ?? [];
+  return connected.jetstream === true && jsonIn(domain) !== (connected.domain ?? "");
 }
 
 /** Rejects nearly all API traffic without parsing it. Quotes inside JSON strings are escaped, so those cannot match. */

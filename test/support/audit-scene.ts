@@ -13,13 +13,17 @@ import { MemoryStore } from "./memory-store.ts";
 /** A running audit listener with a repository in memory. By default, every stream is covered and has a backup. */
 export class AuditScene implements AsyncDisposable {
   readonly warnings: RelightError[] = [];
+  readonly resumed: string[] = [];
+  readonly #listener: AuditListener;
   readonly #repository: Repository;
   readonly #stop = new AbortController();
   readonly #running: Promise<void>;
 
   private constructor(repository: Repository, options: Pick<AuditListenerOptions, "sessions">) {
     this.#repository = repository;
-    this.#running = new AuditListener(repository, {
+    this.#listener = new AuditListener(repository, {
+      isForced: false,
+      onResumed: (text) => this.resumed.push(text),
       clock: systemClock,
       now: () => new Date(),
       isCovered: () => true,
@@ -27,13 +31,15 @@ export class AuditScene implements AsyncDisposable {
       hasBackup: () => true,
       onWarning: (warning) => this.warnings.push(warning),
       ...options,
-    }).run(this.#stop.signal);
+    });
+    this.#running = this.#listener.run(this.#stop.signal);
   }
 
   static async start(session: Session, options: Partial<AuditListenerOptions> = {}): Promise<AuditScene> {
     const sessions = [{ session, account: await accountName(session.api) }];
     const repository = await Repository.init(new MemoryStore(), undefined);
     const scene = new AuditScene(repository, { sessions: () => sessions, ...options });
+    await scene.#listener.subscribe();
     await session.api.connection.flush();
     return scene;
   }

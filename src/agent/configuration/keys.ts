@@ -192,7 +192,7 @@ export const choiceKeys = {
   audit_events: optional(
     of.truth,
     "false",
-    "Subscribe to JetStream API audit events to detect purges within seconds. Default: true.",
+    "Subscribe to JetStream API audit events to detect purges within seconds. Default: only in accounts without leaf node connections, because a large event can close such a connection.",
   ),
 } satisfies Keys;
 

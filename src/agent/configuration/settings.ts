@@ -24,8 +24,8 @@ export interface AgentSettings extends Connections {
   readonly siteName: string | undefined;
   /** The names of the accounts are known when they were reached. */
   readonly targets: Omit<Targets, "accounts">;
-  /** Whether to subscribe to the servers' audit events. */
-  readonly auditEvents: boolean;
+  /** Whether to subscribe to the servers' audit events. Undefined: only in accounts without leaf node connections. */
+  readonly auditEvents: boolean | undefined;
   readonly backup: Schedule;
   readonly verify: { readonly when: Schedule; readonly share: number };
   /** Undefined: replicas are not read. */
@@ -242,7 +242,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
         return { name, place: repository.repository, withinMs: twice(when) };
       }),
     },
-    auditEvents: given.audit_events ?? true,
+    auditEvents: given.audit_events,
     backup: stated ?? { everyMs },
     backupParallel: given.backup.parallel,
     verify: { when: verified, share: verify.read },

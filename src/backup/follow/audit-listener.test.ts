@@ -211,14 +211,14 @@ describe("the audit listener in other setups", widens, () => {
         await using leaf = await LocalServer.start({ version, config: `${domain(leafDomain)}\n${remote}` });
         await using atHub = await openTestSession(hub.url);
         await using atLeaf = await openTestSession(leaf.url);
-        await using scene = await AuditScene.start(atHub);
+        await using scene = await AuditScene.start(atHub, { isForced: true });
         const heard = atHub.api.connection.subscribe(auditSubject);
         await eventually(async () => {
           await atLeaf.api.accountInfo();
           assert.ok(heard.getReceived() > 0);
         });
         await using viaHub = leafDomain ? await openWith({ server: hub.url, jsDomain: leafDomain }) : undefined;
-        await using leafScene = viaHub && (await AuditScene.start(viaHub));
+        await using leafScene = viaHub && (await AuditScene.start(viaHub, { isForced: true }));
         await createStream(atHub.api.connection, { name: "JOBS", subjects: ["hub.jobs"] });
         await addAndPurge(atLeaf.api.connection, "JOBS");
         if (leafScene) assert.deepEqual(summary(await leafScene.recorded("JOBS")), ["purge $G@leaf/JOBS 20"]);

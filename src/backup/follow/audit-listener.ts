@@ -3,6 +3,7 @@ import { auditSubject, hasOwnAudit } from "../../jetstream/advisory-subjects.ts"
 import { auditTickMs } from "../../jetstream/audit-subscription.ts";
 import type { AuditedRequest } from "../../jetstream/decode-audit.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
+import { purgeDetectionOff } from "../../jetstream/purge-detection-text.ts";
 import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import { recordAuditEvents } from "../../repository/reports/audit-events.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -11,16 +12,20 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { Clock } from "../../system/clock.ts";
 import { endsWithin } from "../../system/ends-within.ts";
 import { inParallel } from "../../system/in-parallel.ts";
+import { shortNameList } from "../../text/text.ts";
 import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
 import type { NamedSession } from "../repository/named-accounts.ts";
 import { AuditOutbox } from "./audit-outbox.ts";
 import { AuditedAccount } from "./audited-account.ts";
 import { AuditedStream, type StateAfterEvents } from "./audited-stream.ts";
 import type { AuditedSnapshots, Named } from "./follower-options.ts";
+import { LeafGate } from "./leaf-gate.ts";
 import type { WaitingStream } from "./waiting-snapshots.ts";
 
 export interface AuditListenerOptions {
   readonly clock: Clock;
+  /** Subscribe also in accounts with leaf node connections. */
+  readonly isForced: boolean;
   /** The time by the store's clock. */
   readonly now: () => Date;
   /** The open sessions. They may change at any time. */
@@ -32,7 +37,12 @@ export interface AuditListenerOptions {
   readonly hasBackup: (stream: Named) => boolean;
   /** Called at most once for a missing permission, and rarely otherwise. Backups are not affected. */
   readonly onWarning: (warning: RelightError) => void;
+  /** Called when purge detection is on again after a warning that it was off. */
+  readonly onResumed: (text: string) => void;
 }
+
+/** Whether purge detection is on, or why it is off. */
+type Detection = "on" | "linked" | "suspected";
 
 interface TrackedStream extends Named {
   readonly audited: AuditedStream;
@@ -49,6 +59,8 @@ const maxRoutineChecksPerTick = 4;
 /** A follower's own snapshot waits at most this long for an event to be recorded. */
 const maxRecordingMs = 2_000;
 const overloadWarningMs = 3_600_000;
+/** A backup waits at most this long for the first probes for leaf nodes. */
+const maxProbeWaitMs = 3_000;
 const shutdownMs = { checks: 1_000, total: 4_000 };
 
 /** Buckets and MQTT purge as part of their normal operation. */
@@ -62,6 +74,8 @@ export class AuditListener implements AuditedSnapshots {
   readonly #options: AuditListenerOptions;
   readonly #outbox: AuditOutbox;
   readonly #accounts = new Map<string, AuditedAccount>();
+  /** By account. A gate outlives the account's sessions, so that a reconnect does not end its hold-down. */
+  readonly #gates = new Map<string, { readonly gate: LeafGate; reported: Detection }>();
   /** By "ACCOUNT/STREAM". */
   readonly #streams = new Map<string, TrackedStream>();
   readonly #checks = new Set<Promise<void>>();
@@ -104,8 +118,9 @@ export class AuditListener implements AuditedSnapshots {
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options;
     while (!signal.aborted) {
-      this.subscribe();
-      for (const account of this.#accounts.values()) account.tick();
+      this.#updateAccounts();
+      for (const account of this.#accounts.values()) account.tick(this.#accounts.size);
+      this.#reportDetection();
       this.#beginDueChecks();
       this.#outbox.tick();
       await clock.sleep(auditTickMs, signal);
@@ -115,8 +130,14 @@ export class AuditListener implements AuditedSnapshots {
     await endsWithin(this.#flush(), shutdownMs.total, { clock });
   }
 
-  /** Subscribes on new sessions. Call it before a backup, so that no purge falls between the two. */
-  subscribe(): void {
+  /** Subscribes on new sessions where that is safe. Await it before a backup, so that no purge falls between the two. */
+  async subscribe(): Promise<void> {
+    this.#updateAccounts();
+    const probes = [...this.#accounts.values()].map(({ firstProbe }) => firstProbe);
+    await endsWithin(Promise.all(probes), maxProbeWaitMs);
+  }
+
+  #updateAccounts(): void {
     if (this.#isStopped) return;
     const sessions = this.#options.sessions().filter(({ session }) => hasOwnAudit(session.api.prefix));
     const current = new Map(sessions.map(({ account, session }) => [account, session]));
@@ -131,11 +152,38 @@ export class AuditListener implements AuditedSnapshots {
         { account, session },
         {
           clock: this.#options.clock,
+          gate: this.#options.isForced ? undefined : this.#gateOf(account),
           onRequest: (request) => this.#add(account, request),
           onGap: (reason) => (reason === "denied" ? this.#warnOfPermission(account) : this.#warnOfOverload(account)),
         },
       );
       this.#accounts.set(account, audited);
+    }
+  }
+
+  #gateOf(account: string): LeafGate {
+    const entry = this.#gates.get(account) ?? { gate: new LeafGate(), reported: "on" };
+    this.#gates.set(account, entry);
+    return entry.gate;
+  }
+
+  /** Accounts that change together share one message. */
+  #reportDetection(): void {
+    const changes: { readonly account: string; readonly detection: Detection }[] = [];
+    for (const [account, entry] of this.#gates) {
+      const { state } = entry.gate;
+      const detection = state === "linked" || state === "suspected" ? state : "on";
+      if (detection !== entry.reported) changes.push({ account, detection });
+      entry.reported = detection;
+    }
+    for (const [detection, changed] of Map.groupBy(changes, (change) => change.detection)) {
+      const names = shortNameList(changed.map(({ account }) => account));
+      const where = changed.length > 1 ? ` in accounts ${names}` : inAccount(changed[0]?.account ?? "");
+      if (detection === "on") this.#options.onResumed(`purge detection is on again${where}`);
+      else {
+        const { message, hint } = purgeDetectionOff(detection, where);
+        this.#options.onWarning(new RelightError("PURGE_DETECTION_OFF", message, { hint }));
+      }
     }
   }
 

@@ -1,21 +1,34 @@
+import type { ServerInfo } from "@nats-io/nats-core";
 import { AuditSubscription, type AuditSubscriptionOptions } from "../../jetstream/audit-subscription.ts";
-import { type AuditedRequest, decodeAudit, type TokenRisk } from "../../jetstream/decode-audit.ts";
+import { type AuditedRequest, decodeAudit, showsLeafLink, type TokenRisk } from "../../jetstream/decode-audit.ts";
+import { type LeafFinding, LeafProbe } from "../../jetstream/leaf-probe.ts";
 import { isAtLeast, parseServerVersion } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { NamedSession } from "../repository/named-accounts.ts";
+import type { LeafGate } from "./leaf-gate.ts";
 
 export interface AuditedAccountOptions extends Pick<AuditSubscriptionOptions, "clock" | "onGap"> {
+  /** Without a gate, the account is subscribed whatever its leaf node connections. */
+  readonly gate: LeafGate | undefined;
   readonly onRequest: (request: AuditedRequest) => void;
 }
 
 const issuerKey = Buffer.from('"issuer_key":');
 const maxRememberedIds = 4_096;
+/** How long a probe waits for further servers. A backup waits for the first probe. */
+const probeQuietMs = { first: 500, later: 1_500 };
 
-/** Passes on each purge and deletion in the JetStream of one session, once. */
+/** Passes on each purge and deletion in the JetStream of one session, once, while its gate is open. */
 export class AuditedAccount {
   readonly session: Session;
+  /** Resolves when the account is subscribed, or is known not to be. Never rejects. */
+  readonly firstProbe: Promise<void>;
   readonly #options: AuditedAccountOptions;
-  readonly #subscription: AuditSubscription;
+  readonly #leafProbe: LeafProbe;
+  #subscription: AuditSubscription | undefined;
+  /** When the last probe began, by the monotonic clock. Undefined while one is running. */
+  #probedAt: number | undefined;
+  #isClosed = false;
   /** Empty if the server does not report it. */
   readonly #accountId: string;
   /** Undefined if neither the settings nor the connected server name one. */
@@ -30,18 +43,51 @@ export class AuditedAccount {
     this.#domain = /^\$JS\.([^.]+)\.API$/.exec(session.api.prefix)?.[1] ?? this.#server.domain;
     const suffix = `@${this.#domain}`;
     this.#accountId = account.endsWith(suffix) ? account.slice(0, -suffix.length) : account;
-    this.#subscription = new AuditSubscription(session, { ...options, onPayload: (payload) => this.#receive(payload) });
+    this.#leafProbe = new LeafProbe(session.api, options.clock);
+    this.firstProbe = options.gate ? this.#probe(probeQuietMs.first) : Promise.resolve();
+    if (!options.gate) this.#setSubscribed(true);
   }
 
-  tick(): void {
-    this.#subscription.tick();
+  /** `accountCount`: how many accounts share the process's budget for probes. */
+  tick(accountCount: number): void {
+    this.#subscription?.tick();
+    const { gate, clock } = this.#options;
+    if (!gate || this.#probedAt === undefined) return;
+    const intervalMs = gate.probeIntervalMs(accountCount * this.#leafProbe.responseCount);
+    if (clock.monotonic() - this.#probedAt >= intervalMs) void this.#probe(probeQuietMs.later);
   }
 
   close(): void {
-    this.#subscription.close();
+    this.#isClosed = true;
+    this.#setSubscribed(false);
   }
 
-  get #server(): Partial<{ domain: string; version: string; jetstream: boolean; auth_required: boolean }> {
+  async #probe(quietMs: number): Promise<void> {
+    const began = this.#options.clock.monotonic();
+    this.#probedAt = undefined;
+    const finding = await this.#leafProbe.probe(quietMs);
+    this.#probedAt = began;
+    if (finding) this.#observe(finding);
+  }
+
+  #observe(finding: LeafFinding): void {
+    const { gate, clock } = this.#options;
+    if (!gate || this.#isClosed) return;
+    gate.observe(finding, clock.monotonic());
+    this.#setSubscribed(gate.isOpen);
+  }
+
+  #setSubscribed(isSubscribed: boolean): void {
+    if (isSubscribed) {
+      const onPayload = (payload: Buffer): void => this.#receive(payload);
+      this.#subscription ??= new AuditSubscription(this.session, { ...this.#options, onPayload });
+      return;
+    }
+    this.#subscription?.close();
+    this.#subscription = undefined;
+  }
+
+  get #server(): Partial<ServerInfo> & { readonly domain?: string } {
     return this.session.api.info ?? {};
   }
 
@@ -53,6 +99,8 @@ export class AuditedAccount {
   #receive(payload: Buffer): void {
     this.#hasSeenIssuer ||= payload.includes(issuerKey);
     const request = decodeAudit(payload, () => this.#tokenRisk());
+    // The next event may be the large one, so this cannot wait for a probe.
+    if (this.#options.gate && showsLeafLink(payload, this.#server)) this.#observe("linked");
     if (!request || !this.#isOwn(request) || this.#recentIds.has(request.id)) return;
     this.#recentIds.add(request.id);
     if (this.#recentIds.size > maxRememberedIds) this.#recentIds.delete(this.#recentIds.values().next().value ?? "");

@@ -54,7 +54,7 @@ export interface FollowOptions
   /** Ends the following at once, which then throws its reason. */
   readonly failure?: AbortSignal | undefined;
   readonly snapshotEveryMs: number;
-  /** Subscribe to the servers' audit events, to detect purges. Default: true. */
+  /** Subscribe to the servers' audit events, to detect purges. Default: in accounts without leaf node connections. */
   readonly auditEvents?: boolean | undefined;
   readonly onSnapshot: (backup: RepositoryBackup) => void;
 }
@@ -128,7 +128,9 @@ export async function followStreams(repository: Repository, options: FollowOptio
       ? undefined
       : new FollowerAudit(repository, {
           clock,
+          isForced: options.auditEvents === true,
           selection: () => selection,
+          onResumed: (text) => onEvent({ kind: "recovered", what: "purge detection", text }),
           onWarning: (error) => onEvent({ kind: "warning", error }),
         });
   const follower: Follower = new Follower(repository, {

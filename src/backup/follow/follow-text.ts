@@ -25,7 +25,7 @@ export function followText(event: FollowEvent): string {
     return `continuous backup stalled for ${event.what}: ${stallText(event.stall)}`;
   if (event.kind === "recovered" && event.stall) return `continuous backup resumed for ${event.what}`;
   if (event.kind === "trouble") return `${operationOf(event.what)} failed: ${event.error.message}`;
-  if (event.kind === "recovered") return `resolved: ${operationOf(event.what)} is no longer failing`;
+  if (event.kind === "recovered") return event.text ?? `resolved: ${operationOf(event.what)} is no longer failing`;
   if (event.kind === "interrupted")
     return `continuous backup of ${keyOf(event)} is paused until the next snapshot: ${event.reason}`;
   const every = (ms: number): string => `every ${durationWords(ms).replace(/^1 /, "")}`;

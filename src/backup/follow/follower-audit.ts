@@ -8,7 +8,8 @@ import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
 import type { NamedSession } from "../repository/named-accounts.ts";
 import { AuditListener, type AuditListenerOptions } from "./audit-listener.ts";
 
-export interface FollowerAuditOptions extends Pick<AuditListenerOptions, "clock" | "onWarning"> {
+export interface FollowerAuditOptions
+  extends Pick<AuditListenerOptions, "clock" | "isForced" | "onWarning" | "onResumed"> {
   readonly selection: () => BackupSelection;
 }
 
@@ -24,12 +25,14 @@ export class FollowerAudit {
   #offsetMs = 0;
 
   constructor(repository: Repository, options: FollowerAuditOptions) {
-    const { clock, selection, onWarning } = options;
+    const { clock, selection, isForced, onWarning, onResumed } = options;
     this.#repository = repository;
     this.#options = options;
     this.listener = new AuditListener(repository, {
       clock,
+      isForced,
       onWarning,
+      onResumed,
       now: () => new Date(this.#offsetMs + clock.monotonic()),
       sessions: () => this.#sessions,
       isCovered: (stream) => isSelected(stream, selection()),
@@ -46,7 +49,7 @@ export class FollowerAudit {
       // The snapshot reports a repository that cannot be read.
       this.#entries ??= await latestEntries(this.#repository, undefined, selection().shard).catch(ignoring());
     }
-    this.#subscribe(sessions);
+    await this.#subscribe(sessions);
   }
 
   /** Call it after a snapshot, which may have opened further sessions. */
@@ -61,15 +64,15 @@ export class FollowerAudit {
     this.listener.learn(backup, began);
     // A long snapshot may have outlived its connections.
     const current = new Map([...sessions, ...this.#openSessions].map((named) => [named.account, named]));
-    this.#subscribe([...current.values()]);
+    void this.#subscribe([...current.values()]);
   }
 
   get #openSessions(): readonly NamedSession[] {
     return this.#sessions.filter(({ session }) => !session.api.connection.isClosed());
   }
 
-  #subscribe(sessions: readonly NamedSession[]): void {
+  async #subscribe(sessions: readonly NamedSession[]): Promise<void> {
     this.#sessions = sessions;
-    this.listener.subscribe();
+    await this.listener.subscribe();
   }
 }

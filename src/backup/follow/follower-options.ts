@@ -23,7 +23,8 @@ export type FollowEvent =
   | { readonly kind: "trouble"; readonly what: string; readonly error: RelightError; readonly stall: Stall }
   /** Purges may go undetected. Backups are not affected. */
   | { readonly kind: "warning"; readonly error: RelightError }
-  | { readonly kind: "recovered"; readonly what: string; readonly stall?: Stall };
+  /** `text` replaces the usual sentence about `what`. */
+  | { readonly kind: "recovered"; readonly what: string; readonly stall?: Stall; readonly text?: string };
 
 export interface FollowerOptions extends Omit<EventContext<FollowEvent>, "signal"> {
   readonly isWanted: (stream: Named) => boolean;

@@ -239,7 +239,8 @@ const following = (
           compareWithinMs: flags.compareWithin,
           parallel: flags.parallel,
           snapshotEveryMs: flags.snapshotEvery,
-          auditEvents: flags.auditEvents,
+          // A negated flag is true by default, which must not force the subscription.
+          auditEvents: command.getOptionValueSource("auditEvents") === "default" ? undefined : flags.auditEvents,
           connect,
           onEvent,
           onSnapshot: (backup) => onEvent({ backup }),

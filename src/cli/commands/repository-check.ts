@@ -28,6 +28,8 @@ import { performCommand } from "../perform-command.ts";
 interface Flags extends RepositoryFlags {
   readonly allowEmpty?: boolean;
   readonly thorough?: boolean;
+  /** From the configuration file. */
+  readonly auditEvents?: boolean;
 }
 
 interface Checked {
@@ -69,6 +71,7 @@ export function registerRepositoryCheck(parent: Command): void {
           openAccounts: () => openAccounts(command, context.signal),
           siteName: siteNameOf(flags),
           allowEmpty,
+          auditEvents: flags.auditEvents,
         };
         for await (const check of checkSetup(context, setup)) {
           // A wrong flag or a fault of Relight says nothing about the setup. One account's fault stops no other's check.

@@ -68,6 +68,9 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
       });
     }
     if (isOwnRepository && hasOption(command, "exclude")) takeChoice(command, await file(), connection.usesAllAccounts);
+    if (isOwnRepository && /^(?:backup|check)$/.test(name) && command.getOptionValueSource("auditEvents") !== "cli") {
+      command.setOptionValueWithSource("auditEvents", readChoice(await file()).audit_events, "config");
+    }
     if (name === "backup" && command.getOptionValue("parallel") === undefined) {
       setConfigured(command, { parallel: readBackupParallel(await file()) });
     }
@@ -207,14 +210,13 @@ function takeChoice(command: Command, file: ConfigurationText, hasAllAccounts: b
   const otherWarnings = new Set(file.warnings);
   const choice = readChoice(file);
   for (const warning of file.warnings) if (!otherWarnings.has(warning)) warnOnce(warning);
-  const { include: streams, exclude, audit_events: auditEvents } = choice;
+  const { include: streams, exclude } = choice;
   const add = (option: string, names: readonly string[] | undefined): void => {
     if (names && hasOption(command, option))
       command.setOptionValue(option, [...(command.getOptionValue(option) ?? []), ...names]);
   };
   add("expectPurges", choice.expect_purges);
   add("expectDeletions", choice.expect_deletions);
-  if (auditEvents === false && hasOption(command, "auditEvents")) command.setOptionValue("auditEvents", false);
   if (command.args.length > 0) return;
   add("exclude", exclude);
   if (streams && hasAllAccounts && command.registeredArguments.length > 0) command.processedArgs[0] = streams;

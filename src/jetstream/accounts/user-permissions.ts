@@ -1,4 +1,4 @@
-import { advisorySubjects, auditSubject } from "../advisory-subjects.ts";
+import { advisorySubjects, auditSubject, statisticsSubject } from "../advisory-subjects.ts";
 import type { SubjectRule } from "../landing.ts";
 
 /** What a session is for. It decides what an issued user may do: see docs/design/permissions.md. */
@@ -41,7 +41,8 @@ export function userPermissions({ purpose, domain, inboxPrefix = "_INBOX", publi
   const prefixes = domain === null ? ["$JS.API"] : ["$JS.API", `$JS.${domain}.API`];
   const api = prefixes.flatMap((prefix) => (purpose === "backup" ? reading : [">"]).map((one) => `${prefix}.${one}`));
   const merging = [`${inboxPrefix}.relight-merge.*`, "$KV.>", "$O.>"];
-  const more = purpose === "backup" ? ["$JS.SNAPSHOT.ACK.>"] : ["$JS.SNAPSHOT.>", "$JS.ACK.>", ...merging];
+  const more =
+    purpose === "backup" ? ["$JS.SNAPSHOT.ACK.>", statisticsSubject] : ["$JS.SNAPSHOT.>", "$JS.ACK.>", ...merging];
   return {
     publish: [...api, ...more, ...lock, `${inboxPrefix}.relight-merge`, "$JS.FC.>", "$SYS.REQ.USER.INFO"],
     subscribe:

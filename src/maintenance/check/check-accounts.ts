@@ -12,14 +12,14 @@ import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { countText, shortNameList } from "../../text/text.ts";
-import { auditWarning, isAuditDenied } from "./check-audit.ts";
+import { describePurgeDetection, findPurgeDetection, type PurgeDetection } from "./check-audit.ts";
 import { checkPermissions } from "./check-permissions.ts";
 import type { ClockReading } from "./clocks.ts";
 import { attempt, type CheckResult } from "./setup-check.ts";
 
 export interface AccountRules {
   readonly allowEmpty?: boolean | undefined;
-  /** Warn if the user may not subscribe to audit events. Default: true. */
+  /** The setting `audit_events`. */
   readonly auditEvents?: boolean | undefined;
   /** Whether a backup would read this stream. Default: all. */
   readonly isCovered?: ((stream: { readonly account: string; readonly stream: string }) => boolean) | undefined;
@@ -41,11 +41,13 @@ export async function* checkAccounts(
   for (const { account, error } of [...gaps, ...unreachable]) {
     yield { name: "server", account, text: `${account}: ${error.message}`, error };
   }
-  const withoutAudit: string[] = [];
+  const accountsByDetection = new Map<PurgeDetection, readonly string[]>();
   const checked = readAhead(sessions, concurrency, async ({ account, session }) => {
     const checks = await checkAccount(context, session.api, rules, clocks);
-    if (rules.auditEvents !== false && (await isAuditDenied(session.api)))
-      withoutAudit.push(site?.names.nameOf(account) ?? account);
+    const isReachable = !checks.some(({ name, error, listed }) => name === "server" && error && !listed);
+    const detection = isReachable ? await findPurgeDetection(session.api, rules.auditEvents) : undefined;
+    const name = site?.names.nameOf(account) ?? account;
+    if (detection) accountsByDetection.set(detection, [...(accountsByDetection.get(detection) ?? []), name]);
     if (!site) return checks.map((check) => ({ ...check, account }));
     // One line is enough for each account of a site.
     return checks
@@ -53,7 +55,10 @@ export async function* checkAccounts(
       .map((check) => ({ ...check, account, text: `${account}: ${check.text}` }));
   });
   for await (const checks of checked) yield* checks;
-  if (withoutAudit.length > 0) yield auditWarning(site || sessions.length > 1 ? withoutAudit.sort() : []);
+  for (const detection of [...accountsByDetection.keys()].sort()) {
+    const accounts = site || sessions.length > 1 ? accountsByDetection.get(detection)?.toSorted() : undefined;
+    yield describePurgeDetection(detection, accounts ?? []);
+  }
 }
 
 async function describeSite({ survey, lacksWayInto }: ListedSite): Promise<string> {

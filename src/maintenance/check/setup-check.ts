@@ -10,6 +10,7 @@ export interface SetupCheck {
     | "conformance"
     | "server"
     | "permissions"
+    | "purges"
     | "site"
     | "clocks";
   /** The result as readable text. */

@@ -21,6 +21,8 @@ export interface AuditClient {
   /** The connection's name, which is usually that of the program. */
   readonly name?: string | undefined;
   readonly host?: string | undefined;
+  /** Set instead of the other fields if the request came over a leaf node connection: the server at its other end. */
+  readonly leaf?: string | undefined;
 }
 
 const maxSubjects = 100;

@@ -71,7 +71,8 @@ function unsavedText(purged: number, jobs: PurgedJobs | undefined): string {
 }
 
 /** ` by user "deploy"`, or nothing if the server has not named the client. */
-export function clientText({ user, name, host }: AuditEvent["client"]): string {
+export function clientText({ user, name, host, leaf }: AuditEvent["client"]): string {
+  if (leaf !== undefined) return ` through a leaf node connection${leaf ? ` from server ${quoted(leaf)}` : ""}`;
   if (user) return ` by user ${quoted(user)}`;
   if (name) return ` by client ${quoted(name)}`;
   return host ? ` from ${quoted(host)}` : "";

@@ -155,7 +155,15 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
     since: group.map(({ since }) => since).sort()[0],
     scope: describeScope(group),
     requestedAt: audits.map(({ at }) => at).sort()[0],
-    actors: [...new Set(audits.flatMap(({ client }) => client.user || client.name || client.host || []))],
+    actors: [
+      ...new Set(
+        audits.flatMap(({ client }) =>
+          client.leaf === undefined
+            ? client.user || client.name || client.host || []
+            : `leaf node link ${client.leaf}`.trim(),
+        ),
+      ),
+    ],
     about: isOne && account !== null && stream !== null ? { account, stream } : undefined,
   };
 }
