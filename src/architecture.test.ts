@@ -28,7 +28,7 @@ const order: Readonly<Record<string, string>> = {
   restore: "site target mqtt versions losses choose merge create job swap journal send plan",
   "restore/job": "around",
   "restore/journal": "safety pending",
-  "restore/send": "copies publish compare",
+  "restore/send": "positions copies publish compare",
   "restore/merge": "report consumers append keys",
   "restore/site": "shards",
   source: "merge tail",

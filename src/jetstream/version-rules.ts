@@ -80,6 +80,8 @@ export interface VersionRules {
   readonly restoresClosed: boolean;
   /** A consumer that gets more replicas can elect a new one, which lacks its position (before 2.15). */
   readonly electsEmptyConsumers: boolean;
+  /** A replicated consumer answers an ack of sequence 0, which changes nothing (seen from 2.10.26 on; 2.9 is silent). */
+  readonly answersEmptyAcks: boolean;
   /** Adding replicas often stops a copy until it has a new leader (seen from 2.10 to 2.15.0). */
   readonly scaleUpStopsCopies: boolean;
   /** A cluster accepts both a restore and a creation of one stream if they come at the same moment (before 2.12.5). */
@@ -163,6 +165,7 @@ function rulesOfRelease(version: ServerVersion): VersionRules {
     keepsAbandonedRestores: v2,
     restoresClosed: isAtLeast(version, 2, 10),
     electsEmptyConsumers: !v2,
+    answersEmptyAcks: isAtLeast(version, 2, 10, 26),
     scaleUpStopsCopies: isAtLeast(version, 2, 10) && !isAtLeast(version, 2, 15, 3),
     restoresCollide: !isAtLeast(version, 2, 12, 5),
     hangsAfterCollision: !isAtLeast(version, 2, 11, 9),

@@ -16,4 +16,5 @@ export const swapFiles: readonly string[] = [
   "src/restore/create/decide-stream.ts",
   "src/restore/send/compare/compare-stream.ts",
   "src/restore/send/compare/compare-consumers.ts",
+  "src/restore/send/positions/classify-positions.ts",
 ];

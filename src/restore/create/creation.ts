@@ -13,11 +13,13 @@ import type { LiveCopy } from "../plan/live-copies.ts";
 import { withCopiesNow } from "../plan/observe-live.ts";
 import { closed, isAtomic, type PreparedRestore, reopened } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
+import { withRemarkCodes } from "../plan/remarks.ts";
 import type { WaitBudget } from "../plan/replicas-behind.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { setCopyStarts, wakeCopies } from "../send/copies/continue-copies.ts";
-import { type ExecutedRestore, replicaNotes } from "../send/execute-restore.ts";
+import type { ExecutedRestore } from "../send/execute-restore.ts";
 import { PlanChanged } from "../send/send-backup.ts";
+import { settleReplicas } from "../send/settle-replicas.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
 import { releaseOrigins } from "../swap/keep-at-origins.ts";
 import type { LiveStream } from "../swap/next-step.ts";
@@ -86,17 +88,23 @@ export async function createStream(
     const info = { ...done.info, config: (swapped.info as StreamInfo).config };
     await pendingNote?.remove();
     await pending.settle(stream);
+    // An interrupted replacement may have left consumers that retain messages on the origin streams.
+    const originNotes = pending.noted.has(stream)
+      ? await releaseOrigins(context, session.api, prepared.plan.config)
+      : [];
+    const replicas = await settleReplicas(session, info, { ...context, wait });
     const notes = [
       ...done.outcome.notes,
       ...content.copyNotes,
       ...swapped.notes,
-      // An interrupted replacement may have left consumers that retain messages on the origin streams.
-      ...(pending.noted.has(stream) ? await releaseOrigins(context, session.api, prepared.plan.config) : []),
-      ...(await replicaNotes(session, info, { ...context, wait })),
+      ...originNotes,
+      ...replicas.notes,
       ...(await wakeCopies(context, session.api, done.plan.copies ?? [], content.copies)),
     ];
     const plan = { ...done.plan, config: prepared.plan.config };
-    return { ...done, info, plan, outcome: { ...done.outcome, notes }, workers: swapped.workers };
+    const faults = [...(done.outcome.faults ?? []), ...replicas.faults];
+    const outcome = withRemarkCodes({ ...done.outcome, notes, ...(faults.length > 0 && { faults }) }, replicas.remarks);
+    return { ...done, info, plan, outcome, workers: swapped.workers };
   } catch (error) {
     // The note must outlive a partial stream. The error already tells the user about that stream.
     const hasLeftover = isRelightError(error) && error.context.left !== undefined;

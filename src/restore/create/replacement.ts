@@ -8,13 +8,15 @@ import { restoredInstead } from "../journal/pending/restored-instead.ts";
 import { placeFields, placeText, type SavedStream } from "../journal/safety/saved-stream.ts";
 import { withContentNow, withCopiesNow } from "../plan/observe-live.ts";
 import { closed, type PreparedRestore, refusal } from "../plan/prepare-restore.ts";
+import { withRemarkCodes } from "../plan/remarks.ts";
 import type { WaitBudget } from "../plan/replicas-behind.ts";
 import { roomForSwap } from "../plan/required-space.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { setCopyStarts, wakeCopies } from "../send/copies/continue-copies.ts";
-import { type ExecutedRestore, replicaNotes, restartNotes } from "../send/execute-restore.ts";
+import { type ExecutedRestore, restartNotes } from "../send/execute-restore.ts";
 import { overtakenNotes } from "../send/publish/recreate-consumers.ts";
 import type { RestoredOrigins } from "../send/restored-origins.ts";
+import { settleReplicas } from "../send/settle-replicas.ts";
 import { mayBeClosed } from "../swap/closed-config.ts";
 import { requireRestorable, requireWayBack } from "../swap/may-restore.ts";
 import { Swap, type Swapped } from "../swap/swap.ts";
@@ -98,17 +100,22 @@ export class Replacement implements SwapContent {
     origins.wasRestored(this.#prepared, original);
     await journal.end(plan.stream);
     const lateMessages = original && planned ? original.streamLastSequence - planned.last_seq : 0;
+    const replicas = await settleReplicas(session, info, { ...this.#context, wait });
     const notes = [
       ...(lateMessages > 0 ? [lateNote(lateMessages)] : []),
       ...this.#copyNotes,
       ...rivals.map(rivalNote),
       ...overtakenNotes(overtaken),
       ...swapped.notes,
-      ...(await replicaNotes(session, info, { ...this.#context, wait })),
+      ...replicas.notes,
       ...restartNotes(info),
       ...(await wakeCopies(this.#context, session.api, plan.copies ?? [], live.copies)),
     ];
-    const outcome = { ...done.outcome, notes: [...done.outcome.notes, ...notes], faults: swapped.faults };
+    const faults = [...swapped.faults, ...replicas.faults];
+    const outcome = withRemarkCodes(
+      { ...done.outcome, notes: [...done.outcome.notes, ...notes], faults },
+      replicas.remarks,
+    );
     return {
       ...done,
       plan,

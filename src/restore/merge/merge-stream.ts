@@ -4,9 +4,11 @@ import { followsLiveMessages, verifyMerge } from "../../source/merge/merge-histo
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
 import { refusal } from "../plan/prepare-restore.ts";
+import { withRemarkCodes } from "../plan/remarks.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
-import { type ExecutedRestore, replicaNotes, restartNotes } from "../send/execute-restore.ts";
+import { type ExecutedRestore, restartNotes } from "../send/execute-restore.ts";
+import { settleReplicas } from "../send/settle-replicas.ts";
 import { Swap, type Swapped } from "../swap/swap.ts";
 import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
@@ -58,15 +60,15 @@ export async function mergeStream(
     await workers?.findings;
     return { planned, done: undefined };
   }
-  const serverNotes = [
-    ...(await replicaNotes(session, info, { ...context, wait: replicaWait() })),
-    ...restartNotes(info),
-  ];
+  const replicas = await settleReplicas(session, info, { ...context, wait: replicaWait() });
+  const serverNotes = [...replicas.notes, ...restartNotes(info)];
   const finished = { planned, content, swapped, serverNotes };
   const result = sent
     ? { ...(await describeRebuilt(context, finished, sent)), ...measureDowntime(request, swapped) }
     : describeOpened(finished);
-  return { planned, done: { ...result, info, workers, seconds: (clock.now() - startedAt) / 1000 } };
+  const faults = [...(result.outcome.faults ?? []), ...replicas.faults];
+  const outcome = withRemarkCodes({ ...result.outcome, faults }, replicas.remarks);
+  return { planned, done: { ...result, outcome, info, workers, seconds: (clock.now() - startedAt) / 1000 } };
 }
 
 /**

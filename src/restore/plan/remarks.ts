@@ -8,6 +8,8 @@ export type RemarkCode =
   | "max-age"
   | "message-ttl"
   | "ordered-consumers"
+  | "position-awaits-snapshot"
+  | "position-needs-step-down"
   | "redeliveries"
   | "replaced-messages"
   | "uncompressed"

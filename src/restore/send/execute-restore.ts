@@ -2,7 +2,7 @@ import { RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { type Context, clockOf, type EventContext, uncancelled } from "../../system/context.ts";
+import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { configToSend, lateConsumers, setInterestRetention } from "../plan/interest-last.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
 import { deletionNotes } from "../plan/plan-lifetimes.ts";
@@ -10,8 +10,7 @@ import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { inHomeCluster } from "../plan/prepare-restore.ts";
 import type { Reach } from "../plan/receiving-streams.ts";
 import { remarkText, withRemarkCodes } from "../plan/remarks.ts";
-import { replicasBehind, type WaitBudget } from "../plan/replicas-behind.ts";
-import type { RestorePlan, StreamRestoreEvent } from "../plan/restore-plan.ts";
+import type { RestorePlan } from "../plan/restore-plan.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
@@ -27,7 +26,6 @@ import { removeHalfMade } from "./remove-half-made.ts";
 import { scaleUp, withOneReplica } from "./scale-up.ts";
 import { PlanChanged, type SendBackupOptions, sendBackup } from "./send-backup.ts";
 import type { RestoreOutcome } from "./verify-restored.ts";
-import { wakeConsumers } from "./wake-consumers.ts";
 
 export interface ExecuteOptions extends SendBackupOptions, Context {
   /** Restores on one server first, and then adds the replicas. The stream must not take messages yet. */
@@ -253,27 +251,6 @@ function withExpiryNotes(result: ReadBack, { facts, live }: PreparedRestore, res
   const deletions = deletionNotes(existing, restoredAt);
   const notes = [...outcome.notes, ...deletions.map(remarkText)];
   return { ...result, outcome: withRemarkCodes({ ...outcome, notes }, deletions) };
-}
-
-/** Waits for the replicas. The stream is restored already, so an error here is only a note. */
-export async function replicaNotes(
-  { api }: Session,
-  { config: { name: stream, num_replicas = 1 } }: StreamInfo,
-  { wait, signal, clock, onEvent }: EventContext<StreamRestoreEvent> & { readonly wait: WaitBudget },
-): Promise<string[]> {
-  if (num_replicas <= 1) return [];
-  try {
-    const behind = await replicasBehind(api, stream, wait, {
-      signal,
-      clock,
-      onWait: () => onEvent?.({ kind: "replicating", stream }),
-    });
-    return [...(behind === undefined ? [] : [behind]), ...(await wakeConsumers(api, stream, signal, clock))];
-  } catch (error) {
-    return [
-      `cannot check whether all replicas have caught up: ${error instanceof Error ? error.message : String(error)}`,
-    ];
-  }
 }
 
 /** After a swap, a follower sometimes begins to copy 5 s late, while the server calls it current. Pure. */

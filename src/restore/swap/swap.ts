@@ -1,12 +1,15 @@
 import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
 import { type Context, clockOf, type EventContext } from "../../system/context.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
-import { type Fault, notesWithFaults } from "../plan/fault.ts";
+import { type Fault, type Findings, joinFindings, notesWithFaults } from "../plan/fault.ts";
+import { replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
+import { settleReplicas } from "../send/settle-replicas.ts";
 import type { SwapAim } from "./next-step.ts";
 import { runSwap } from "./run-swap.ts";
 import { ServerSteps } from "./server-steps.ts";
@@ -44,11 +47,13 @@ export interface Swapped {
  */
 export class Swap {
   readonly #context: Context;
+  readonly #session: Session;
   readonly #journal: SwapJournal;
   readonly #steps: ServerSteps;
 
   constructor(context: EventContext<StreamRestoreEvent>, job: SwapJob, order: SwapOrder) {
     this.#context = context;
+    this.#session = job.session;
     this.#journal = job.journal;
     this.#steps = new ServerSteps(context, job, order);
   }
@@ -75,7 +80,7 @@ export class Swap {
     const endedAt = clockOf(this.#context).now();
     const isOpen = end === "given-up" || (end === "done" && aim === "swap");
     const { notes = [], faults = [], workers } = isOpen ? await steps.finish() : {};
-    if (end === "given-up") throw await this.#endRollback(notesWithFaults({ notes, faults }));
+    if (end === "given-up") throw await this.#endRollback({ notes, faults });
     if (end === "stopped") throw this.#stopError();
     const { facts, info } = steps;
     const deleted = new Map(allOf(facts, "deleting").map(({ taken, consumers }) => [taken, consumers]));
@@ -93,8 +98,8 @@ export class Swap {
     };
   }
 
-  async #endRollback(notes: readonly string[]): Promise<RelightError> {
-    const { facts, order } = this.#steps;
+  async #endRollback(findings: Findings): Promise<RelightError> {
+    const { facts, order, info } = this.#steps;
     const error = allOf(facts, "gave-up")[0]?.error;
     const context = this.#safetyLocation;
     if (order.isContinued)
@@ -103,6 +108,9 @@ export class Swap {
         hint: this.#journal.wayBack(order.entry.config.name),
       });
     await this.#journal.withdraw(order.entry.config.name);
+    const settling = { signal: this.#context.signal, clock: this.#context.clock, wait: replicaWait() };
+    const replicas = this.putBack && info ? await settleReplicas(this.#session, info, settling) : {};
+    const notes = notesWithFaults(joinFindings([findings, replicas]));
     const outcome = this.putBack ? "the stream was rolled back to its original state" : "nothing was changed";
     return withOutcome(error, [outcome, ...notes].join("; "), { context });
   }
