@@ -17,6 +17,14 @@ const location = /On server n1, copy <store_dir>\/jetstream\/APP\/streams\/ORDER
 const warning = /may have failed to load/;
 
 describe("a stream that failed to load", () => {
+  it("gets its warning on a single server that has a cluster name", async () => {
+    await using scene = await LoadFailureScene.start({ version: "2.12", config: "cluster { name: prod }" });
+    await scene.restartWithEmptyMeta();
+    assert.match(await scene.relight(0, "undo", "--dry-run", "ORDERS"), warning);
+    assert.match(await scene.relight(16, "backup"), warning);
+    assert.match(await scene.relight(1, "undo", "ORDERS", "--yes", ...systemFlags), refusal);
+  });
+
   for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
     it(`is reported, is not overwritten, and is restored once its directory is moved aside (${version})`, async () => {
       await using scene = await LoadFailureScene.start({ version });

@@ -14,7 +14,8 @@ import { openTestSession } from "../../test/support/open-test-session.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { createConsumer, createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
-import { isAllowed, userPermissions } from "../jetstream/accounts/user-permissions.ts";
+import { userPermissions } from "../jetstream/accounts/user-permissions.ts";
+import { isAllowed } from "../jetstream/is-allowed.ts";
 import type { Session } from "../jetstream/session.ts";
 
 /** Adds what a row leaves out. Each word in capitals stands for a directory or a repository that the test prepares. */

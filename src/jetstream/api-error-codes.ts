@@ -11,6 +11,7 @@ export const ApiErrorCode = {
   consumersLimit: 10026,
   maxBytesRequired: 10113,
   invalidJson: 10025,
+  badRequest: 10003,
   invalidStreamConfig: 10052,
   streamNotFound: 10059,
   streamNotAssigned: 10048,

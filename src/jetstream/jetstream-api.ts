@@ -6,6 +6,7 @@ import { retry } from "../system/until.ts";
 import { apiError, hasErrCode, isUnansweredList, requestError } from "./api-error.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
+import { knownClustering } from "./clustering.ts";
 import { type HostEvidence, HostVersions, versionInAccountInfo, versionInStreamInfo } from "./host-versions.ts";
 import { isLeaderResponse } from "./leader-response.ts";
 import { linkLimit, listLimit } from "./link-limit.ts";
@@ -154,7 +155,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
   get topology(): "standalone" | "cluster" | "unknown" {
     const { info } = this;
     if (info?.jetstream !== true || this.prefix !== "$JS.API") return "unknown";
-    return info.cluster ? "cluster" : "standalone";
+    return knownClustering(this.connection, info) === false ? "standalone" : "cluster";
   }
 
   /** Sends a request to a subject below the prefix and returns the parsed answer. */

@@ -3,8 +3,8 @@ import { isRelightError } from "../errors.ts";
 import { jsonIn } from "../formats/json/server-json.ts";
 import type { Clock } from "../system/clock.ts";
 import { gather } from "./accounts/system-requests.ts";
-import { isAllowed } from "./accounts/user-permissions.ts";
 import { statisticsSubject } from "./advisory-subjects.ts";
+import { isAllowed } from "./is-allowed.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
 import type { ToldUser } from "./landing.ts";
 

@@ -1,5 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { Context } from "../system/context.ts";
+import { watchClustering } from "./clustering.ts";
 import { JetStreamApi, type JetStreamApiOptions } from "./jetstream-api.ts";
 import type { Wire } from "./wire/wire.ts";
 
@@ -29,8 +30,10 @@ export interface SessionOptions extends JetStreamApiOptions {
 export async function openSession(options: SessionOptions): Promise<Session> {
   const { connect, dedicate, ...apiOptions } = options;
   const connection = await connect();
+  const api = new JetStreamApi(connection, apiOptions);
+  await watchClustering(api);
   return {
-    api: new JetStreamApi(connection, apiOptions),
+    api,
     apiOptions,
     dedicate,
     [Symbol.asyncDispose]: () => connection.close(),

@@ -1,4 +1,5 @@
-import type { NatsConnection, ServerInfo } from "@nats-io/nats-core";
+import type { NatsConnection } from "@nats-io/nats-core";
+import { knownClustering } from "./clustering.ts";
 
 /** A server process of the JetStream that has an account's streams. */
 export interface StreamServer {
@@ -13,21 +14,25 @@ export const parseApiDomain = (subject: string): string | undefined => /^\$JS\.(
 
 /** The connected server, unless the streams are elsewhere: in another domain, or behind an imported API. */
 export function findStreamServer({
-  connection: { info },
+  connection,
   prefix,
 }: {
   readonly connection: NatsConnection;
   readonly prefix: string;
 }): StreamServer | undefined {
-  if (prefix === "$JS.API") return serverOfDomain(info, Reflect.get(info ?? {}, "domain"));
+  if (prefix === "$JS.API") return serverOfDomain(connection, Reflect.get(connection.info ?? {}, "domain"));
   const domain = parseApiDomain(prefix);
-  return domain === undefined ? undefined : serverOfDomain(info, domain);
+  return domain === undefined ? undefined : serverOfDomain(connection, domain);
 }
 
-/** The connected server, if it runs the JetStream of this domain. Pure. */
-export function serverOfDomain(info: ServerInfo | undefined, domain: string | undefined): StreamServer | undefined {
-  if (!info?.jetstream || Reflect.get(info, "domain") !== domain) return undefined;
-  // A standalone leaf node reports its own name as its cluster.
-  const isClustered = Boolean(info.cluster) && info.cluster !== info.server_name;
+/** The connected server, if it runs the JetStream of this domain. */
+export function serverOfDomain(
+  connection: Pick<NatsConnection, "info"> | undefined,
+  domain: string | undefined,
+): StreamServer | undefined {
+  const info = connection?.info;
+  if (!connection || !info?.jetstream || Reflect.get(info, "domain") !== domain) return undefined;
+  // Without a verdict: a standalone leaf node reports its own name as its cluster.
+  const isClustered = knownClustering(connection) ?? info.cluster !== info.server_name;
   return { id: info.server_id, name: info.server_name, isClustered };
 }

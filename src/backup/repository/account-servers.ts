@@ -1,4 +1,5 @@
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import { learnClustering } from "../../jetstream/clustering.ts";
 import { findStreamServer, type StreamServer, serverOfDomain } from "../../jetstream/stream-server.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
 import type { AccountsOfRun, NamedSession } from "./named-accounts.ts";
@@ -15,6 +16,7 @@ export class AccountServers {
 
   /** Runs a part of an account's work. If a standalone server has restarted since the first part began, the account's server is unknown. */
   async track<Result>({ account, session }: NamedSession, work: () => Promise<Result>): Promise<Result> {
+    await learnClustering(session.api);
     const isFirstPart = !this.#servers.has(account);
     const initialServer = isFirstPart ? findStreamServer(session.api) : this.#servers.get(account);
     // The server counts as unknown until it is confirmed below, so also if the work throws.
@@ -27,7 +29,7 @@ export class AccountServers {
 
   readonly find = (account: string): StreamServer | undefined => {
     if (this.#servers.has(account)) return this.#servers.get(account);
-    return serverOfDomain(this.#connection?.info, splitIdentity(account).domain ?? undefined);
+    return serverOfDomain(this.#connection, splitIdentity(account).domain ?? undefined);
   };
 
   get standaloneIds(): Snapshot["streamServers"] {

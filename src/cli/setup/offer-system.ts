@@ -8,6 +8,7 @@ import { Flag } from "../../hints/flag.ts";
 import { signersOf } from "../../jetstream/accounts/jwt-signers.ts";
 import { findSigningKeys } from "../../jetstream/accounts/signing-keys.ts";
 import type { SiteAccount } from "../../jetstream/accounts/site.ts";
+import { mayBeClustered } from "../../jetstream/clustering.ts";
 import { homeDirectory } from "../../jetstream/connection/file-reference.ts";
 import { siteFactsOf } from "../../maintenance/overview/site-facts.ts";
 import type { Context } from "../../system/context.ts";
@@ -53,7 +54,7 @@ async function signsFor(directory: string, accounts: readonly SiteAccount[]): Pr
 /** Throws what connecting throws. */
 export const isCluster = (context: Context, settings: AgentSettings): Promise<boolean> =>
   withConfiguredServers(context, settings, async (servers) =>
-    [servers].flat().some((one) => "api" in one && Boolean(one.api.connection.info?.cluster)),
+    [servers].flat().some((one) => "api" in one && mayBeClustered(one.api)),
   );
 
 /** Where `nsc` and `nats auth` keep their keys. */

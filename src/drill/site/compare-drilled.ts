@@ -3,6 +3,7 @@ import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { accountIdentity, splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { mayBeClustered } from "../../jetstream/clustering.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import type { DrilledStream } from "../../maintenance/overview/restore-drill-report.ts";
@@ -74,7 +75,7 @@ export async function compareAll(
     for (const one of own) {
       throwIfCancelled(options);
       const { stream, takenAt } = one.planned.record;
-      if (session && !(session instanceof Error) && !one.error && session.api.connection.info?.cluster)
+      if (session && !(session instanceof Error) && !one.error && mayBeClustered(session.api))
         await awaitElections(options, session, stream);
       const comparison =
         session === undefined || session instanceof Error

@@ -3,10 +3,11 @@ import { Flag } from "../../hints/flag.ts";
 import { advisorySubjects } from "../advisory-subjects.ts";
 import type { Credentials } from "../connection/connection-settings.ts";
 import { nativeKey } from "../connection/native-key.ts";
+import { isAllowed } from "../is-allowed.ts";
 import type { SubjectRule } from "../landing.ts";
 import { type Claims, claimsOf, type ScopedKey } from "./account-jwt.ts";
 import type { SigningKeys } from "./signing-keys.ts";
-import { isAllowed, type UserNeeds, userPermissions } from "./user-permissions.ts";
+import { type UserNeeds, userPermissions } from "./user-permissions.ts";
 
 /** A key that may issue users of an account. */
 export interface Issuer {

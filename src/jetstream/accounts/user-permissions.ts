@@ -1,4 +1,5 @@
 import { advisorySubjects, auditSubject, statisticsSubject } from "../advisory-subjects.ts";
+import { isAllowed } from "../is-allowed.ts";
 import type { SubjectRule } from "../landing.ts";
 
 /** What a session is for. It decides what an issued user may do: see docs/design/permissions.md. */
@@ -54,17 +55,4 @@ export function userPermissions({ purpose, domain, inboxPrefix = "_INBOX", publi
 export function isEnough(publish: SubjectRule | null | undefined, needs: UserNeeds): boolean {
   const needed = userPermissions(needs).publish.filter((subject) => /^(?:>|\$(?:JS|KV|O)\.)/.test(subject));
   return needed.every((subject) => isAllowed(subject, publish));
-}
-
-/** The subject may have wildcards. Pure. */
-export function isAllowed(subject: string, rule: SubjectRule | null | undefined): boolean {
-  const covers = (pattern: string): boolean => isCovered(subject, pattern);
-  return (!rule?.allow?.length || rule.allow.some(covers)) && !rule?.deny?.some(covers);
-}
-
-function isCovered(subject: string, pattern: string): boolean {
-  const tokens = pattern.split(".");
-  const wanted = subject.split(".");
-  const fits = tokens.every((token, at) => at < wanted.length && [">", "*", wanted[at]].includes(token));
-  return fits && (tokens.at(-1) === ">" || tokens.length === wanted.length);
 }

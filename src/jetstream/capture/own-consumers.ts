@@ -1,10 +1,13 @@
 import type { ConsumerConfig, StreamConfig } from "../api-types.ts";
+import { knownClustering } from "../clustering.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import { versionRules } from "../version-rules.ts";
 
 /** Whether a reader's consumer can make the server refuse a change of `consumer_limits`. A cluster does not look at ours. */
 export const consumersBlockLimits = (api: JetStreamApi): boolean =>
-  api.info?.jetstream === true && !api.info.cluster && versionRules(api.hostVersion).takesNoLimitForZero;
+  api.info?.jetstream === true &&
+  knownClustering(api.connection, api.info) === false &&
+  versionRules(api.hostVersion).takesNoLimitForZero;
 
 /** Marks the consumers of backups that read message by message. */
 export const captureConsumerDescription = "reads the stream for a backup by relight";

@@ -1,6 +1,7 @@
 import { nuid } from "@nats-io/nats-core";
 import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { mayBeClustered } from "../../jetstream/clustering.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -31,7 +32,7 @@ export function configToSend({ api }: Session, prepared: PreparedRestore): Strea
   const { config } = plan;
   // A single server has the same trouble with consumers that are created after the restore, and with that of a copy.
   const hasCopy = facts.consumers.length > 1 && facts.consumers.some((one) => one.config.ack_policy === "flow_control");
-  const inSteps = api.connection.info?.cluster !== undefined || lateConsumers(prepared).length > 0 || hasCopy;
+  const inSteps = mayBeClustered(api) || lateConsumers(prepared).length > 0 || hasCopy;
   // 2.9 cannot change the retention, and no server changes a sealed stream.
   const changeable = versionRules(api.hostVersion).readsDeletes && config.sealed !== true;
   const isInterestLast = inSteps && changeable && config.retention === "interest" && facts.consumers.length > 0;

@@ -1,6 +1,7 @@
 import { isRelightError } from "../../errors.ts";
 import { surveyDomainVersions, surveyLeaderVersions } from "../../jetstream/accounts/survey-versions.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { mayBeClustered } from "../../jetstream/clustering.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { askEach } from "../../jetstream/read-list.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -46,7 +47,7 @@ export function describeTargetServer(api: JetStreamApi): Pick<RestoreTarget, "ve
   const { info } = api.connection;
   return {
     version: api.hostVersion,
-    clustered: Boolean(info?.cluster),
+    clustered: mayBeClustered(api),
     maxPayload: info?.max_payload ?? 1024 * 1024,
   };
 }

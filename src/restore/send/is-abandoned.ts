@@ -1,4 +1,5 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { mayBeClustered } from "../../jetstream/clustering.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 
@@ -13,7 +14,7 @@ export async function isAbandoned(
   { config, cluster, created, state }: StreamInfo,
   backupCreated?: string,
 ): Promise<boolean> {
-  if (!api.connection.info?.cluster || !versionRules(api.hostVersion).keepsAbandonedRestores) return false;
+  if (!mayBeClustered(api) || !versionRules(api.hostVersion).keepsAbandonedRestores) return false;
   if ((config.num_replicas ?? 1) > 1)
     return Boolean(cluster?.leader) && !cluster?.raft_group && !cluster?.replicas?.length;
   // When the cluster starts a stream, it gives it a new creation time, and takes its consumers over.

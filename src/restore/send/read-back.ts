@@ -3,6 +3,7 @@ import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { messagesInBudget } from "../../jetstream/capture/answer-budget.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
+import { mayBeClustered } from "../../jetstream/clustering.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { isLeaderResponse } from "../../jetstream/leader-response.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
@@ -75,7 +76,7 @@ async function pollUntilMatching(
     const [{ consumers }, info] = await Promise.all([listing, infoRequest]);
     return { info, outcome: verifyRestored(plan, facts, info, consumers) };
   };
-  if (plan.action === "merge" && api.connection.info?.cluster)
+  if (plan.action === "merge" && mayBeClustered(api))
     await awaitLeaders(api, plan.stream, plan.expected.consumers, context);
   let probes = 0;
   const clock = clockOf(context);

@@ -1,5 +1,6 @@
 import { isRelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { mayBeClustered } from "../../jetstream/clustering.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { isUnusedName } from "../../jetstream/unused-name.ts";
@@ -23,7 +24,7 @@ export async function removeHalfMade(
   startedMs: number,
 ): Promise<string | undefined> {
   const { plan } = prepared;
-  if (!needsCleanUp(prepared, error, Boolean(session.api.connection.info?.cluster))) return undefined;
+  if (!needsCleanUp(prepared, error, mayBeClustered(session.api))) return undefined;
   const mayStillAppear = isRelightError(error, "CONNECTION_LOST", "TIMEOUT", "CANCELLED");
   let hasResponded = false;
   let failure = "";
@@ -52,7 +53,7 @@ export async function removeHalfMade(
   const unclear = `a partially restored stream "${plan.stream}" may remain (${failure}). Check with ${shellCommand`relight stream info ${plan.stream}`}`;
   // Up to 2.14 a cluster takes up to three minutes to call a crashed server offline, and places streams on it until
   // then.
-  const clustered = session.api.connection.info?.cluster !== undefined;
+  const clustered = mayBeClustered(session.api);
   return clustered ? `${unclear}. If a server in the cluster has just crashed, wait three minutes and retry` : unclear;
 }
 
@@ -61,6 +62,6 @@ export async function removeHalfMade(
  * server answers "stream not found". The name was free when this run started, so this run caused it.
  */
 export async function isStub({ api }: Session, stream: string): Promise<boolean> {
-  if (!api.connection.info?.cluster) return false;
+  if (!mayBeClustered(api)) return false;
   return (await api.streamNames()).includes(stream) && (await isUnusedName(api, stream));
 }

@@ -1,6 +1,7 @@
 import { headers } from "@nats-io/nats-core";
 import { isRelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { mayBeClustered } from "../../jetstream/clustering.ts";
 import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { setAside, withoutAside } from "../../jetstream/set-aside-config.ts";
@@ -66,7 +67,7 @@ async function update({ api }: Session, config: StreamConfig): Promise<StreamInf
 
 /** A 2.15 cluster may never listen for a stream whose restore lost its client. `info` must be set aside. */
 export const isDeaf = async (session: Session, { config }: StreamInfo): Promise<boolean> =>
-  session.api.connection.info?.cluster !== undefined && (await lastAccepted(session, config)) === undefined;
+  mayBeClustered(session.api) && (await lastAccepted(session, config)) === undefined;
 
 /**
  * The last sequence that the stream has accepted, which it may not have stored yet. A message that expects an impossible

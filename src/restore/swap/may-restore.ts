@@ -4,6 +4,7 @@ import { Flag } from "../../hints/flag.ts";
 import { requestError } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { mayBeClustered } from "../../jetstream/clustering.ts";
 import { holderOf, isUnfilled } from "../../jetstream/name-holder.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -91,7 +92,7 @@ async function askServer(
 ): Promise<Refusal | undefined> {
   const { config } = plan;
   // A single server still counts the reservation of the existing stream.
-  const isCounted = !api.connection.info?.cluster && existing.config.storage === (config.storage ?? "file");
+  const isCounted = !mayBeClustered(api) && existing.config.storage === (config.storage ?? "file");
   const freed = isCounted ? Math.max(0, existing.config.max_bytes ?? 0) : 0;
   const needed = Math.max(0, config.max_bytes ?? 0) + bytesBeyondMaxBytes(plan, facts, target);
   const asked = { config: { ...config, max_bytes: needed > freed ? needed - freed : -1 }, state: {} };

@@ -2,6 +2,7 @@ import { nuid } from "@nats-io/nats-core";
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { mayBeClustered } from "../../jetstream/clustering.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { leftoversOf } from "../../jetstream/name-holder.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
@@ -136,7 +137,7 @@ export class NameKeeper {
   }
 
   get #mayCollide(): boolean {
-    const isCluster = this.#api.connection.info?.cluster !== undefined;
+    const isCluster = mayBeClustered(this.#api);
     return isCluster && !this.#placeholder && versionRules(this.#api.hostVersion).restoresCollide;
   }
 }

@@ -1,6 +1,7 @@
 import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
+import { mayBeClustered } from "../../jetstream/clustering.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { mayGetMessages } from "../../jetstream/link-limit.ts";
@@ -49,7 +50,7 @@ async function askFresh(
   const clock = clockOf(context);
   const isGone = hasDeleted(facts) || !findPlannedFact(facts).live;
   const hasFailed = allOf(facts, "setback").length > 0 || findPlannedFact(facts).work === "create";
-  const mayBeOrphaned = isGone && hasFailed && !isSending && api.connection.info?.cluster !== undefined;
+  const mayBeOrphaned = isGone && hasFailed && !isSending && mayBeClustered(api);
   // Every response is late on a slow link, so the limit adapts to the previous round trip.
   for (let allowedMs = freshMs; ; ) {
     const began = clock.now();

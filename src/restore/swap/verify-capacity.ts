@@ -6,6 +6,7 @@ import { Flag } from "../../hints/flag.ts";
 import { hasErrCode, requestError } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { mayBeClustered } from "../../jetstream/clustering.ts";
 import { connectedAs } from "../../jetstream/connected-as.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { maxPayloadOf } from "../../jetstream/link-limit.ts";
@@ -74,7 +75,7 @@ export async function verifyCapacity(
   };
   const within = `of free space within the server's ${limit}`;
   const unreserved = `of unreserved ${limit} on the server`;
-  if (api.connection.info?.cluster) {
+  if (mayBeClustered(api)) {
     // With `max_bytes`, the servers have reserved its room already.
     if ((config.max_bytes ?? -1) > 0) return;
     const whole = room.unreserved ?? 0;

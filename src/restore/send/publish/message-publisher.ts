@@ -1,5 +1,6 @@
 import { createInbox, type MsgHdrs, type NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../../errors.ts";
+import { mayBeClustered } from "../../../jetstream/clustering.ts";
 import { IdleTimer } from "../../../jetstream/idle-timer.ts";
 import { parseAck, permissionDenied, refusedSubject } from "../../../jetstream/permission-denied.ts";
 import { timings } from "../../../jetstream/timings.ts";
@@ -164,7 +165,7 @@ export class MessagePublisher {
 
   /** Waits until the stream answers. It sends a message that the stream has to refuse. */
   async #awaitStreamListening(subject: string): Promise<void> {
-    if (!this.#nc.info?.cluster) return;
+    if (!mayBeClustered({ connection: this.#nc })) return;
     const answers = (): Promise<boolean> =>
       this.#nc.request(subject, "", { timeout: 500, ...rawHeaders(refusedByAll) }).then(
         () => true,
