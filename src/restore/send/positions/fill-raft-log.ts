@@ -33,8 +33,8 @@ export async function fillRaftLogs(
   shouldStop: () => boolean = () => false,
 ): Promise<Set<string>> {
   const answered = new Set<string>();
-  // The connected server only stands in for the leaders. If those are older, the probe is harmless and times out.
-  if (names.length === 0 || !versionRules(api.serverVersion).answersEmptyAcks) return answered;
+  // If a leader is older than this version suggests, the probe is harmless and times out.
+  if (names.length === 0 || !versionRules(api.hostVersion).answersEmptyAcks) return answered;
   if (await mayStoreAcks(api, stream)) return answered;
   let hasFailed = false;
   await inParallel(names, concurrency, async (name) => {

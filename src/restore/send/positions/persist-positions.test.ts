@@ -36,7 +36,7 @@ async function persist(scene: Scene) {
     return { ...info, ack_floor, cluster: { leader: `n${elections}`, replicas }, ...scene.consumer };
   };
   const api = {
-    serverVersion: parseServerVersion(scene.version ?? "2.12.8"),
+    hostVersion: parseServerVersion(scene.version ?? "2.12.8"),
     connection: {
       publish: () => void seen.acks++,
       request: async () => (++seen.acks && scene.acks === "denied" ? denied() : {}),
