@@ -8,6 +8,7 @@ import { deleteStub } from "./delete-stub.ts";
 import { moveStream } from "./move-stream.ts";
 import { restoreConsumers } from "./restore-consumers.ts";
 import { restoreLost } from "./restore-lost.ts";
+import { settleConsumers } from "./settle-consumers.ts";
 import { accountOf, type CarriedOut, type StepContext, sendStepRequest, streamOf, systemApi } from "./step-context.ts";
 import { wakeCopy } from "./wake-copy.ts";
 
@@ -51,7 +52,8 @@ export async function scale(context: StepContext): Promise<CarriedOut> {
   const info = await api.streamInfo(stream);
   const { config } = info;
   const previousReplicas = config.num_replicas ?? 1;
-  const answer = await sendStepRequest(api, `STREAM.UPDATE.${stream}`, { ...config, num_replicas: replicas });
+  const scaledConfig = { ...config, num_replicas: replicas };
+  const answer = await sendStepRequest(api, `STREAM.UPDATE.${stream}`, scaledConfig);
   // On some versions, scaling up from one replica silently stops the stream's mirror or sources.
   const mayStallCopying =
     previousReplicas === 1 &&
@@ -59,7 +61,14 @@ export async function scale(context: StepContext): Promise<CarriedOut> {
     configuredOrigins(config).length > 0 &&
     versionRules(api.hostVersion).scaleUpStopsCopies;
   const restart = mayStallCopying ? await wakeCopy(context, info) : undefined;
-  return { ...restart, evidence: [`previous num_replicas: ${previousReplicas}`, answer, ...(restart?.evidence ?? [])] };
+  const hasNewConsumerGroups = previousReplicas === 1 && replicas > 1 && info.state.consumer_count > 0;
+  const settled = hasNewConsumerGroups ? await settleConsumers(context, { ...info, config: scaledConfig }) : undefined;
+  const followUps = [restart, settled].filter((result) => result !== undefined);
+  const checks = followUps.flatMap((result) => result.checks ?? []);
+  return {
+    evidence: [`previous num_replicas: ${previousReplicas}`, answer, ...followUps.flatMap(({ evidence }) => evidence)],
+    ...(checks.length > 0 && { checks }),
+  };
 }
 
 /**
