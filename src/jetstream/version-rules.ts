@@ -70,6 +70,8 @@ export interface VersionRules {
   readonly mirrorTestsExpectations: boolean;
   /** A request can set a consumer to a sequence (2.14). */
   readonly resetsConsumers: boolean;
+  /** An update can change a consumer's `mem_storage`, and keeps its position (up to 2.14.3). */
+  readonly updatesConsumerStorage: boolean;
   /** Creates a stream although a minority of its servers is offline (2.12). */
   readonly placesOnOfflineServers: boolean;
   /** A cluster drops a restored consumer if somebody has created one of its name during the restore (2.15). */
@@ -160,6 +162,7 @@ function rulesOfRelease(version: ServerVersion): VersionRules {
     copiesByDurable: isAtLeast(version, 2, 14),
     repeatsSourceRequests: !isAtLeast(version, 2, 11, 11),
     resetsConsumers: isAtLeast(version, 2, 14),
+    updatesConsumerStorage: !isAtLeast(version, 2, 14, 4),
     placesOnOfflineServers: isAtLeast(version, 2, 12),
     dropsRestoredConsumers: v2,
     keepsAbandonedRestores: v2,

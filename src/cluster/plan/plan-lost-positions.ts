@@ -120,9 +120,10 @@ function operatorHint(view: View, stream: StreamHealth, loss: LostPosition): str
 
 /**
  * The consumers that would lose their position if this one's were restored. If the server cannot reset the consumer in
- * place, the undo rebuilds the stream. That restarts every in-memory consumer that cannot be reset afterwards.
+ * place, the undo rebuilds the stream. On some servers that restarts the in-memory consumers that cannot be reset.
  */
 function consumersRestartedByUndo({ rules }: View, { seen }: StreamHealth, name: string): readonly string[] {
+  if (!rules.restartsMemoryConsumers) return [];
   const consumers = seen === null ? [] : knownOr(seen.consumers, []);
   const canBeReset = (progress: ConsumerProgress | undefined): boolean =>
     rules.canResetConsumers && progress?.startsAtEnd === false;

@@ -46,6 +46,8 @@ export interface ClusterRules {
   readonly resetsConsumersOnRequest: boolean;
   /** Every server supports that reset. */
   readonly canResetConsumers: boolean;
+  /** A rebuilt stream may restart the in-memory consumers that start at its end (2.14.4 and later patches). */
+  readonly restartsMemoryConsumers: boolean;
   /**
    * Streams on a removed server count against the account's limits until the other servers are restarted (up to
    * 2.14.6).
@@ -93,6 +95,8 @@ export function clusterRules(versions: readonly string[]): ClusterRules {
     streamPeerRemoveDropsAnyway: !every(2, 15),
     resetsSmallerConsumers: !every(2, 15),
     canResetConsumers: every(2, 14),
+    restartsMemoryConsumers:
+      !every(2, 15) && (parsed.length === 0 || parsed.some((version) => isAtLeast(version, 2, 14, 4))),
     resetsConsumersOnRequest: parsed.length === 0 || parsed.some((version) => isAtLeast(version, 2, 14)),
     chargesForDeadPeers: !every(2, 14, 7),
     copiesAnewFromNewOrigins: parsed.length === 0 || parsed.some((version) => isAtLeast(version, 2, 15)),

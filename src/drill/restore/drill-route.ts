@@ -8,9 +8,14 @@ import { entryOutliner, messageOutliner, type Outliner } from "../outliner.ts";
 export type MessageRoute = ReturnType<typeof messageRoute>;
 
 /** How the drill's server gets a stream in memory whose archive it cannot restore; undefined for all others. Pure. */
-export function drillRoute({ config, live }: StreamRecord, version: ServerVersion): MessageRoute {
+export function drillRoute({ config, live, state, consumers }: StreamRecord, version: ServerVersion): MessageRoute {
   const target = { version, clustered: false, account: unlimitedAccount, streams: [], missing: [], maxPayload: 0 };
-  return messageRoute(factsOfState({ messages: live.count }, []), config, target);
+  const positions = consumers.map(({ name, config, delivered, ack_floor, num_ack_pending: pending }) => ({
+    name,
+    config,
+    state: { delivered, ack_floor, pending },
+  }));
+  return messageRoute({ facts: factsOfState({ ...state, messages: live.count }, positions) }, config, target);
 }
 
 /** Outlines all that a route keeps of the messages. */

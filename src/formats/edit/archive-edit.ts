@@ -14,6 +14,8 @@ export interface ConsumerChange {
   readonly fields: Readonly<Record<string, unknown>>;
   /** Its state counts one delivery, so that no server starts it by its deliver policy again. */
   readonly keepsStart?: true | undefined;
+  /** Written without `mem_storage`, so that a server reads its position from a v1 archive. */
+  readonly isSentOnDisk?: true | undefined;
 }
 
 /** An edit of an archive's content. An empty edit keeps everything. */

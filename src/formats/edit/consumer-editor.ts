@@ -86,7 +86,11 @@ export class ConsumerEditor {
   #changed(consumer: ArchivedConsumer): ArchivedConsumer {
     const change = this.#edit.changeConsumers?.find(({ name }) => name === consumer.name);
     if (change === undefined) return consumer;
-    const config = Object.entries({ ...consumer.config, ...change.fields });
+    const config = Object.entries({
+      ...consumer.config,
+      ...change.fields,
+      ...(change.isSentOnDisk && { mem_storage: null }),
+    });
     const state =
       change.keepsStart && consumer.state ? withStartPosition(consumer.state, consumer.config) : consumer.state;
     return { ...consumer, state, config: Object.fromEntries(config.filter(([, value]) => value !== null)) };

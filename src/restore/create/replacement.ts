@@ -111,7 +111,7 @@ export class Replacement implements SwapContent {
       ...restartNotes(info),
       ...(await wakeCopies(this.#context, session.api, plan.copies ?? [], live.copies)),
     ];
-    const faults = [...swapped.faults, ...replicas.faults];
+    const faults = [...(done.outcome.faults ?? []), ...swapped.faults, ...replicas.faults];
     const outcome = withRemarkCodes(
       { ...done.outcome, notes: [...done.outcome.notes, ...notes], faults },
       replicas.remarks,

@@ -9,7 +9,9 @@ import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { Context } from "../../system/context.ts";
 import { formatConsumerNames } from "../plan/consumer-names.ts";
+import { startsAtEnd } from "../plan/consumer-positions.ts";
 import type { Fault, Findings } from "../plan/fault.ts";
+import { recoverSkippedHint } from "../send/consumer-faults.ts";
 import { awaitReplicas } from "../send/scale-up.ts";
 import { reportedConsumers } from "../swap/leader-info.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
@@ -39,17 +41,28 @@ export async function checkLostPositions(
   const isKnown = (one: ConsumerInfo): boolean =>
     Boolean(sent && now) && !late.includes(one.name) && (isHeld(one.config) || isIdle(one, sent?.get(one.name)));
   const unknown = electing.filter((one) => !reset.some(({ name }) => name === one.name) && !isKnown(one));
-  const faults = reset.map(({ name }) => lostPosition(name, config.name, sent?.get(name)?.ackFloor.stream));
+  const faults = reset.map((consumer) =>
+    lostPosition(consumer, config.name, sent?.get(consumer.name)?.ackFloor.stream),
+  );
   const why = "a restore can reset consumers on nats-server versions before 2.15";
   const note = `cannot determine whether ${formatConsumerNames(unknown)} repeated or skipped messages after the interruption (${why})`;
   return { faults, notes: unknown.length > 0 ? [note] : [] };
 }
 
 /** `floor`: it had acknowledged all messages up to this sequence. Pure. */
-export const lostPosition = (consumer: string, stream: string, floor = 0): Fault => ({
-  text: `consumer "${consumer}" lost its position and will repeat or skip messages (expected to resume at sequence ${floor + 1})`,
-  hint: `If necessary, stop the consumer's clients and recreate the consumer at sequence ${floor + 1}. Check its current position: ${shellCommand`nats consumer info ${stream} ${consumer}`}`,
-});
+export function lostPosition(
+  { name, config }: Pick<ConsumerInfo, "name" | "config">,
+  stream: string,
+  floor = 0,
+): Fault {
+  const lost = (effect: string): string =>
+    `consumer "${name}" lost its position and will ${effect} messages (expected to resume at sequence ${floor + 1})`;
+  if (startsAtEnd(config)) return { text: lost("skip"), hint: recoverSkippedHint(stream, name, config, floor + 1) };
+  return {
+    text: lost("repeat or skip"),
+    hint: `If necessary, stop the consumer's clients and recreate the consumer at sequence ${floor + 1}. Check its current position: ${shellCommand`nats consumer info ${stream} ${name}`}`,
+  };
+}
 
 /** A worker that began again would not stop just where it had been. Pure. */
 const isIdle = ({ delivered, num_pending }: ConsumerInfo, sent: ConsumerState | undefined): boolean =>
@@ -60,6 +73,7 @@ const isIdle = ({ delivered, num_pending }: ConsumerInfo, sent: ConsumerState | 
 /** Undefined if the plan has other backups than the killed merge had, whose consumers may be further on. Pure. */
 function sentStates({ unfinished, backups, merge }: PlannedMerge): ReadonlyMap<string, ConsumerState> | undefined {
   if (unfinished?.backups.length !== backups.length) return undefined;
+  // A reset restarts the delivery count of an in-memory consumer, but keeps its position.
   const kept = merge.older.consumers.filter(({ config }) => !config.mem_storage);
   return new Map(kept.flatMap(({ name, state }) => (state ? [[name, state] as const] : [])));
 }

@@ -151,16 +151,17 @@ async function describeRebuilt(
   sent: ExecutedRestore,
 ): Promise<SwapResult> {
   const { merge, notes } = swapSummary(planned, content, swapped);
-  const ackFloors = new Map(planned.merged.consumers.map(({ name, state }) => [name, state?.ackFloor.stream]));
-  const { overtaken = [] } = sent.outcome;
-  const positionFaults = overtaken.map((name) => lostPosition(name, sent.plan.stream, ackFloors.get(name)));
+  const { overtaken = [], jumps = [], faults = [] } = sent.outcome;
+  const positionFaults = planned.merged.consumers
+    .filter(({ name }) => overtaken.includes(name) && !jumps.some((jump) => jump.name === name))
+    .map((consumer) => lostPosition(consumer, sent.plan.stream, consumer.state?.ackFloor.stream));
   const copyNotes = await content.copies.wake(context);
   const safetyBackup = swapped.deleted[0]?.taken.saved.place;
   return {
     ...sent,
     outcome: {
       ...sent.outcome,
-      faults: [...positionFaults, ...swapped.faults],
+      faults: [...faults, ...positionFaults, ...swapped.faults],
       notes: [...notes, ...serverNotes, ...copyNotes, ...sent.outcome.notes],
     },
     plan: { ...content.copies.plan, expected: sent.plan.expected, merge },

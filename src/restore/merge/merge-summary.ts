@@ -5,7 +5,7 @@ import { comparedStream, differingFields } from "../../jetstream/compared-config
 import { overwritesMessages, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
-import { hasSnapshots, versionRules } from "../../jetstream/version-rules.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
 import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import { timeText } from "../../text/text.ts";
@@ -16,7 +16,6 @@ import { roomForSwap } from "../plan/required-space.ts";
 import type { MergePlan, MessageSpan, RestoreTarget } from "../plan/restore-plan.ts";
 import { restoreSeconds } from "../plan/restore-seconds.ts";
 import { withWaitingPulls } from "../plan/workers-in-use.ts";
-import { losesPosition } from "../send/publish/recreate-consumers.ts";
 import { foreignOriginWarnings } from "../swap/keep-at-origins.ts";
 import type { LiveHistory } from "./live-history.ts";
 
@@ -97,7 +96,7 @@ const settingsOf = (backup: StreamConfig, live: StreamConfig): string[] => [
 ];
 
 function toldConsumers(
-  { outcomes, consumers, sequences, description }: Merged,
+  { outcomes, consumers, sequences }: Merged,
   reported: ReadonlyMap<string, ConsumerInfo>,
   version: ServerVersion,
 ): MergedConsumer[] {
@@ -106,7 +105,7 @@ function toldConsumers(
     const consumer = byName.get(one.name);
     // A copy sets its own consumer to where it has got, and the plan says that of the copy.
     if (consumer?.config.sourcing) return [];
-    const startsAgain = consumer && startsAnew(consumer, description.config, version);
+    const startsAgain = consumer && mayRepeatHistory(consumer, version);
     const passed = startsAgain ? sequences.upTo(consumer.state?.delivered.stream ?? 0).count : 0;
     const twice = one.twice + passed + aboveFloor(reported.get(one.name));
     return consumer && !consumer.config.durable_name && (isOrdered(consumer) || one.gets + twice === 0)
@@ -115,12 +114,11 @@ function toldConsumers(
   });
 }
 
-/** A queue has only what is not acknowledged, and an older server gets the consumers of a stream in memory by request. */
-const startsAnew = ({ config }: ArchivedConsumer, stream: StreamConfig, version: ServerVersion): boolean =>
-  Boolean(config.durable_name) &&
-  stream.retention !== "workqueue" &&
-  hasSnapshots(version, stream) &&
-  losesPosition(config, version);
+/** See `planMemoryConsumers`. The other deliver policies keep their position, or restart at the end. */
+const mayRepeatHistory = ({ config }: ArchivedConsumer, version: ServerVersion): boolean =>
+  config.mem_storage === true &&
+  config.deliver_policy === "last_per_subject" &&
+  !versionRules(version).updatesConsumerStorage;
 
 /** A purge up to a sequence takes more than so many. */
 const fewMessages = 10;
@@ -213,12 +211,6 @@ export function mergeWarnings({
   if (config.allow_msg_counter === true && live.sequences.count > 0) {
     warnings.push(
       "counters that restarted after the data loss keep their new totals; add the previous totals manually",
-    );
-  }
-  const forgetting = live.consumers.filter((one) => startsAnew(one, config, version));
-  if (forgetting.length > 0) {
-    warnings.push(
-      `in-memory ${formatConsumerNames(forgetting)} will restart from the position set by the deliver policy`,
     );
   }
   const unbegun = live.consumers.filter(

@@ -4,6 +4,7 @@ import { limitOf } from "../../jetstream/limit-of.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import { consumersLostInV1 } from "./consumer-positions.ts";
 import { consumersAhead } from "./consumers-ahead.ts";
 import type { Refusal, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { maxBytesMeanwhile } from "./share-quota.ts";
@@ -107,13 +108,26 @@ export function staysCompressedAsV2(
   isSwap: boolean,
 ): boolean {
   const { facts } = source;
-  const isV2Possible = facts.format === "v2" && versionRules(version).accepts.includes("v2") && !source.isSentAsV1;
-  if (!isV2Possible || !benefitsFromCompression(config, facts)) return false;
+  if (!isV2Possible(source, version) || !benefitsFromCompression(config, facts)) return false;
   if (isSwap && facts.messages > maxMessagesForV2Swap) return false;
   if (needsSourcePositions(config, version)) return false;
   if (source.hasMessageIds && v2LosesDuplicateWindow(source, config, version)) return false;
   return acceptsAllAsV2(source, config, maxPayload);
 }
+
+/**
+ * Whether to send the stream as v2, because only that format carries the position of an in-memory consumer. Skipped
+ * messages are worse than a slower restore or a lost duplicate window. Pure.
+ */
+export function keepsPositionsAsV2(source: RestoreSource, config: StreamConfig, target: RestoreTarget): boolean {
+  const { version, maxPayload } = target;
+  if (!isV2Possible(source, version) || needsSourcePositions(config, version)) return false;
+  const hasPositionsAtRisk = consumersLostInV1(source.facts.consumers, config, version).length > 0;
+  return hasPositionsAtRisk && acceptsAllAsV2(source, config, maxPayload);
+}
+
+const isV2Possible = ({ facts, isSentAsV1 }: RestoreSource, version: ServerVersion): boolean =>
+  facts.format === "v2" && versionRules(version).accepts.includes("v2") && !isSentAsV1;
 
 /**
  * In a v2 archive, a server rejects messages above `max_payload` or `max_msg_size`, and applies `Nats-TTL` even if TTLs

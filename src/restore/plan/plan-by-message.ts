@@ -4,7 +4,9 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { limitRefusals, limitsFor, withStreamUsage } from "./account-limits.ts";
-import type { Refusal, RestorePlan, RestoreTarget } from "./restore-plan.ts";
+import { formatConsumerNames } from "./consumer-names.ts";
+import { chooseRecreationMethod, consumersNeedingRepublish, floorOf } from "./consumer-positions.ts";
+import type { Refusal, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { targetStreams } from "./target-streams.ts";
 
 /** Gaps are filled with messages that are deleted again. This is the most that a restore may publish. */
@@ -14,15 +16,17 @@ const fillerBytes = 35 + 16;
 
 /**
  * How to restore a stream in memory to a server that cannot restore its archive; undefined if it can. From 2.12 on a
- * mirror can become an ordinary stream, which keeps the times of the messages.
+ * mirror can become an ordinary stream, which keeps the times of the messages. But it copies them all at once, which
+ * is too late for a consumer that can only be created at its position.
  */
 export function messageRoute(
-  facts: ArchiveFacts,
+  { facts, unpublishable }: Pick<RestoreSource, "facts" | "unpublishable">,
   config: StreamConfig,
   target: RestoreTarget,
 ): Extract<RestorePlan["route"], "by-message" | "through-mirror"> | undefined {
   if (config.storage !== "memory" || facts.format !== "v2" || versionRules(target.version).memorySnapshots)
     return undefined;
+  if (!unpublishable && consumersNeedingRepublish(facts, config, target.version).length > 0) return "by-message";
   return mayMirror(facts, target) && hasRoomForFiles(facts, config, target) ? "through-mirror" : "by-message";
 }
 
@@ -109,7 +113,13 @@ export function messageWarnings(
       `${server} cannot restore directly to memory storage, so messages are republished. They keep their sequence numbers, but get ` +
         "new timestamps. Headers that the server acts on may be removed",
     );
-    if (mayMirror(facts, target)) {
+    const needRepublish = consumersNeedingRepublish(facts, config, target.version);
+    if (mayMirror(facts, target) && needRepublish.length > 0) {
+      warnings.push(
+        `only republishing preserves both the position and the deliver policy of ${formatConsumerNames(needRepublish)}. ` +
+          `To preserve timestamps too, pass ${Flag.storage} file or restore to nats-server 2.15 or newer`,
+      );
+    } else if (mayMirror(facts, target)) {
       warnings.push("to preserve timestamps, raise the account's limits to allow one more file stream");
     }
     if (!isAtLeast(target.version, 2, 10)) {
@@ -117,10 +127,16 @@ export function messageWarnings(
     }
     if (Number(config.max_age ?? 0) > 0) warnings.push("max_age is counted from the time of the restore");
   }
-  if (facts.consumers.some((consumer) => (consumer.state?.ack_floor.stream_seq ?? 0) > 0)) {
+  if (facts.consumers.some((consumer) => floorOf(consumer) > 0)) {
+    warnings.push("consumers are recreated and resume after their ack floors. Their delivery counts are not preserved");
+  }
+  const input = { stream: config, bounds: facts, version: target.version, isRepublished: route === "by-message" };
+  const changed = facts.consumers.filter(
+    (consumer) => consumer.config.durable_name && chooseRecreationMethod(consumer, input) === "start-sequence",
+  );
+  if (changed.length > 0) {
     warnings.push(
-      "consumers are recreated, so their delivery counts restart at 1. Consumers with an ack floor resume after " +
-        "it, using deliver policy by_start_sequence",
+      `${formatConsumerNames(changed)} will get a new start sequence (deliver policy by_start_sequence). Declarations with the original configuration will fail`,
     );
   }
   return warnings;

@@ -8,6 +8,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { limitsFor } from "./account-limits.ts";
 import { ConsumerFit } from "./consumer-fit.ts";
 import { formatConsumerNames } from "./consumer-names.ts";
+import { startsAtEnd } from "./consumer-positions.ts";
 import { consumersAhead } from "./consumers-ahead.ts";
 import type { ConsumersPlan, RestoreTarget } from "./restore-plan.ts";
 
@@ -58,9 +59,6 @@ export function planConsumers(
   return { leaveOut, change, warnings: [...warnings, ...fit.warnings] };
 }
 
-/** The deliver policies that choose a later start once the stream has more messages. */
-const movingPolicies: ReadonlySet<unknown> = new Set(["new", "last", "last_per_subject"]);
-
 /**
  * In a cluster before 2.15, a restored consumer that has had no delivery can start by its policy again, at once or after
  * a restart. It then skips the messages that wait for it. Pure.
@@ -69,9 +67,9 @@ export function mayStartAgain(
   { config, state }: ConsumerFacts,
   { clustered, version }: Pick<RestoreTarget, "clustered" | "version">,
 ): boolean {
-  const isUnstarted = state?.delivered.consumer_seq === 0 && !config.mem_storage;
+  const isUnstarted = state?.delivered.consumer_seq === 0 && !isOrdered({ config });
   const isForgotten = clustered && versionRules(version).electsEmptyConsumers;
-  return isUnstarted && isForgotten && movingPolicies.has(config.deliver_policy);
+  return isUnstarted && isForgotten && startsAtEnd(config);
 }
 
 /** A consumer that is left out loses its position: says where a new one has to start. */

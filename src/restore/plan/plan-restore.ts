@@ -5,9 +5,10 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { chooseRoute, staysCompressedAsV2, v2LosesDuplicateWindow } from "./choose-route.ts";
+import { chooseRoute, keepsPositionsAsV2, staysCompressedAsV2, v2LosesDuplicateWindow } from "./choose-route.ts";
 import { withRoomForConsumers } from "./consumer-fit.ts";
 import { formatConsumerNames } from "./consumer-names.ts";
+import { planMemoryConsumers } from "./consumer-positions.ts";
 import { messageRoute } from "./plan-by-message.ts";
 import { runChecks } from "./plan-checks.ts";
 import { planConfig } from "./plan-config.ts";
@@ -16,6 +17,7 @@ import { planLifetimes } from "./plan-lifetimes.ts";
 import { codedRemarks, withRemarkCodes } from "./remarks.ts";
 import { restoreChecks, wayBackRefusals } from "./restore-checks.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
+import { isSentAsV1 } from "./sent-format.ts";
 import { targetStreams } from "./target-streams.ts";
 
 /**
@@ -51,8 +53,10 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
   const ifExists = options.ifExists === "side-by-side" ? "fail" : options.ifExists;
   const outcome = exists || ifExists === "merge" ? ifExists : "create";
 
-  const oneByOne = messageRoute(facts, config, target);
-  const prefersV2 = staysCompressedAsV2(source, config, target, outcome === "replace" || outcome === "merge");
+  const oneByOne = messageRoute(source, config, target);
+  const needsV2 = keepsPositionsAsV2(source, config, target);
+  const prefersV2 =
+    needsV2 || staysCompressedAsV2(source, config, target, outcome === "replace" || outcome === "merge");
   const archiveRoute = prefersV2 ? "as-is" : chooseRoute(source, config, target);
   const isRewritten = oneByOne === undefined && (prefersV2 || archiveRoute === "as-v1");
   const consumers = planConsumers(facts, config, target, isRewritten);
@@ -71,11 +75,15 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
       `${formatConsumerNames(added)}: recreated from the manifest, so messages after the ack floor will be redelivered`,
     );
   }
-  const change = merged([...consumers.change, ...lifetimes.change, ...copies.change]);
-  const changesConsumers = consumers.leaveOut.length + change.length + added.length > 0;
+  const edits = [...consumers.change, ...lifetimes.change, ...copies.change];
+  const changesConsumers = consumers.leaveOut.length + edits.length + added.length > 0;
   // The archive of a stream in memory cannot be converted to v1.
   const mustStayV2 = prefersV2 || config.storage === "memory";
-  const route = oneByOne ?? (changesConsumers && !mustStayV2 ? "as-v1" : archiveRoute);
+  const isV1 = !mustStayV2 && (changesConsumers || isSentAsV1({ route: archiveRoute, format: facts.format }));
+  const inMemory = planMemoryConsumers(isV1 ? restored : [], config, target.version, options.consumer);
+  const change = merged([...edits, ...inMemory.change]);
+  const isConverted = isV1 && (changesConsumers || inMemory.change.length > 0);
+  const route = oneByOne ?? (isConverted ? "as-v1" : archiveRoute);
 
   const halfMade = existing && (holderOf(existing).leftover ?? target.halfMade?.find(({ name }) => name === stream));
   const found = runChecks(restoreChecks, {
@@ -86,12 +94,15 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
     config,
     route,
     dependsOnMessageIds:
-      prefersV2 && source.hasMessageIds === undefined && v2LosesDuplicateWindow(source, config, target.version),
+      prefersV2 &&
+      !needsV2 &&
+      source.hasMessageIds === undefined &&
+      v2LosesDuplicateWindow(source, config, target.version),
     existing,
     halfMade,
     outcome,
     now,
-    consumers: [...consumers.warnings, ...lifetimes.warnings],
+    consumers: [...consumers.warnings, ...inMemory.warnings, ...lifetimes.warnings],
   });
   const { refusals } = found;
   const isSkipped = outcome === "skip" && !halfMade;

@@ -11,10 +11,12 @@ import { inHomeCluster } from "../plan/prepare-restore.ts";
 import type { Reach } from "../plan/receiving-streams.ts";
 import { remarkText, withRemarkCodes } from "../plan/remarks.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
+import { isSentAsV1 } from "../plan/sent-format.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
+import { confirmJumps, skippedFault } from "./consumer-faults.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
-import { recreateConsumers, recreateDropped, resetToFloors } from "./publish/recreate-consumers.ts";
+import { recreateConsumers } from "./publish/recreate-consumers.ts";
 import {
   proveAfterLostAnswer,
   proveRestored,
@@ -23,6 +25,7 @@ import {
   settleConfig,
 } from "./read-back.ts";
 import { removeHalfMade } from "./remove-half-made.ts";
+import { resetToFloors, restoreMemoryStorage } from "./repair-consumers.ts";
 import { scaleUp, withOneReplica } from "./scale-up.ts";
 import { PlanChanged, type SendBackupOptions, sendBackup } from "./send-backup.ts";
 import type { RestoreOutcome } from "./verify-restored.ts";
@@ -90,7 +93,7 @@ export async function executeRestore(
       plan: prepared.plan,
       doubts: [...prepared.backup.warnings, ...(prepared.content.warnings ?? [])],
       info,
-      outcome: withInexactConsumers(outcome, prepared),
+      outcome: withInexactConsumers(await withSkippedMessages(session, { info, outcome }), prepared),
       seconds: (clock.now() - started) / 1000,
     };
   } catch (error) {
@@ -98,6 +101,14 @@ export async function executeRestore(
     const left = await removeHalfMade(options, session, prepared, error, started);
     throw error instanceof PlanChanged ? error : withLeftover(error, left);
   }
+}
+
+/** Adds a fault for each consumer that skips messages. */
+async function withSkippedMessages({ api }: Session, { info, outcome }: ReadBack): Promise<RestoreOutcome> {
+  if (!outcome.jumps) return outcome;
+  const jumps = await confirmJumps(api, info, outcome.jumps);
+  const faults = [...(outcome.faults ?? []), ...jumps.map((jump) => skippedFault(info.config.name, jump))];
+  return { ...outcome, jumps, faults };
 }
 
 /** Adds the consumers that were inexact in the backup already, which reading the stream back cannot show. */
@@ -152,12 +163,15 @@ async function transfer(session: Session, attempt: RestoreAttempt, options: Exec
   // restored closed to publishers gets a new file anyway, when it is opened.
   const needsConfigRewrite = prepared.plan.settleConfig && !prepared.closing;
   if (needsConfigRewrite) await retryUntilFound(api, () => settleConfig(session, interimConfig), options);
-  // Consumers without a position cannot be sent in a v2 archive, and those in memory lose theirs in a restore.
-  await recreateConsumers(api, interimConfig, { ...prepared.facts, consumers: lateConsumers(prepared) });
-  if (!options.isSent) await resetToFloors(api, prepared, (consumer) => consumer.config.mem_storage === true);
+  // Consumers without a position cannot be sent in a v2 archive, and those in memory lose theirs in a v1 archive.
+  await recreateConsumers(options, api, interimConfig, { ...prepared.facts, consumers: lateConsumers(prepared) });
+  await restoreMemoryStorage(options, api, prepared);
+  const mayLosePositions = !options.isSent && isSentAsV1(prepared.plan);
+  if (mayLosePositions) await resetToFloors(api, prepared, (consumer) => consumer.config.mem_storage === true);
 
   // A read-back from before the updates above has a temporary configuration, and does not cover new replicas.
-  const reusableResult = isScaledDown || isPinned ? undefined : earlyResult;
+  const hasMemoryConsumers = prepared.facts.consumers.some(({ config }) => config.mem_storage === true);
+  const reusableResult = isScaledDown || isPinned || hasMemoryConsumers ? undefined : earlyResult;
   let { result, repairNotes } = await verifyAndRepair(session, prepared, { interimConfig, reusableResult }, options);
   if (hasPostponedSettings) {
     await retryUntilFound(api, () => setInterestRetention(session, prepared, options), options);
@@ -217,9 +231,10 @@ async function verifyAndRepair(
   }
 
   const repairNotes: string[] = [];
-  const recreate: RecreateConsumers = (names) => {
+  const recreate: RecreateConsumers = async (names) => {
     repairNotes.push(...names.map((name) => `consumer "${name}" was missing after the restore and was recreated`));
-    return recreateDropped(session.api, interimConfig, prepared, names);
+    const consumers = prepared.facts.consumers.filter(({ name }) => names.includes(name));
+    await recreateConsumers(options, session.api, interimConfig, { ...prepared.facts, consumers });
   };
   const result = reusableResult ?? (await proveRestored(session, prepared, options, recreate));
   const { unstarted: withoutPosition = [] } = result.outcome;
@@ -229,9 +244,22 @@ async function verifyAndRepair(
 
 /** Restores by publishing the messages, or through a mirror. */
 async function publish(session: Session, prepared: PreparedRestore, options: ExecuteOptions): Promise<ReadBack> {
-  const notes = await publishRestore(session, prepared, options);
+  const { notes, positions } = await publishRestore(session, prepared, options);
   const restoredAt = clockOf(options).now();
-  return withExpiryNotes(withNotes(await proveRestored(session, prepared, options), notes), prepared, restoredAt);
+  const result = await proveRestored(session, withEquivalentPositions(prepared, positions), options);
+  return withExpiryNotes(withNotes(result, notes), prepared, restoredAt);
+}
+
+/** A moved consumer stands at its last matching message, which may be before its ack floor. That is no deviation. Pure. */
+function withEquivalentPositions(prepared: PreparedRestore, positions: ReadonlyMap<string, number>): PreparedRestore {
+  const consumers = prepared.facts.consumers.map((consumer) => {
+    const { name, state } = consumer;
+    const stream_seq = positions.get(name);
+    if (!state || state.pending > 0 || stream_seq === undefined) return consumer;
+    const position = { ...state.ack_floor, stream_seq };
+    return { ...consumer, state: { ...state, delivered: position, ack_floor: position } };
+  });
+  return { ...prepared, facts: { ...prepared.facts, consumers } };
 }
 
 /** Prepends notes to those of the verification. */

@@ -13,7 +13,7 @@ import { directorySources } from "../../source/directory-source.ts";
 const cases = [
   { version: "2.15", fate: "created afresh", policy: "all" },
   { version: "2.15", fate: "deleted", policy: "all" },
-  { version: "2.10", fate: "deleted", policy: "by_start_sequence" },
+  { version: "2.10", fate: "deleted", policy: "all" },
 ] as const;
 
 for (const { version, fate, policy } of cases)

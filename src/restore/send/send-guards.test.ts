@@ -27,8 +27,9 @@ import { executeRestore } from "./execute-restore.ts";
 import { findHalfStarted } from "./find-half-started.ts";
 import { isAbandoned } from "./is-abandoned.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
-import { recreateConsumers, resetToFloors } from "./publish/recreate-consumers.ts";
+import { recreateConsumers } from "./publish/recreate-consumers.ts";
 import { proveAfterLostAnswer, proveRestored } from "./read-back.ts";
+import { resetToFloors } from "./repair-consumers.ts";
 import { sendArchive } from "./send-archive.ts";
 import { verifiesWhileSending } from "./send-backup.ts";
 
@@ -127,7 +128,7 @@ it("deletes an existing consumer only after the server has rejected its creation
     [serverError(10148), 5],
   ] as const) {
     const server = new FakeServer().fail(create, error).on("CONSUMER.DELETE.S.c", () => ({}));
-    await assert.rejects(recreateConsumers(server.api, restored.config, facts), { code: error.code });
+    await assert.rejects(recreateConsumers({}, server.api, restored.config, facts), { code: error.code });
     assert.deepEqual([server.writes.length, server.writes.at(-1)], [2 * attempts - 1, create]);
   }
 });
@@ -275,7 +276,10 @@ it("resets only the chosen durable consumers, to the first unacknowledged messag
     archived("new", { deliver_policy: "new" }),
     { ...archived("unstarted"), state: undefined },
   ];
-  const chosen = { ...archived("c"), state: { ...position(4), delivered: position(9).delivered } } as ConsumerFacts;
+  const chosen = {
+    ...archived("c"),
+    state: { ...position(4), delivered: position(9).delivered, pending: 5 },
+  } as ConsumerFacts;
   await resetToFloors(
     server.api,
     await planWith([archived("other"), ...ineligible, chosen]),

@@ -5,9 +5,11 @@ import type { ConsumerOutcome } from "../../source/backup-source.ts";
 import type { Fault } from "../plan/fault.ts";
 import { idleLimit } from "../plan/plan-lifetimes.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
+import { isSentAsV1 } from "../plan/sent-format.ts";
 import { type ComparedConsumer, toComparedConsumer } from "./compare/compare-consumers.ts";
 import { compareStream } from "./compare/compare-stream.ts";
 import { type Deviation, judgeDeviations } from "./compare/deviation.ts";
+import { type ConsumerJump, findChangedSettings, findJump } from "./consumer-faults.ts";
 
 export interface RestoreOutcome {
   /** Differences that make the restore a failure. */
@@ -24,6 +26,8 @@ export interface RestoreOutcome {
   readonly overtaken?: readonly string[];
   /** Those of them that have delivered nothing, so no client is at work there. */
   readonly unstarted?: readonly string[];
+  /** Consumers that have restarted beyond their position. */
+  readonly jumps?: readonly ConsumerJump[];
 }
 
 /** Says what the plan and the archive expect of the restored stream, and judges what deviates. Pure. */
@@ -63,14 +67,24 @@ export function verifyRestored(
   }
   const archived = new Map(facts.consumers.map(({ name, state }) => [name, state?.delivered]));
   const inexact = new Set(outcomes.filter(({ outcome }) => outcome !== "exact").map(({ name }) => name));
+  const sentOnDisk = new Set(plan.consumerEdit.change.flatMap(({ name, isSentOnDisk }) => (isSentOnDisk ? name : [])));
   const overtaken = consumers.filter(({ name, config, delivered: { consumer_seq, stream_seq } }) => {
-    // One in memory loses its position in every restore.
-    const was = !anew && !config.mem_storage && inexact.has(name) && archived.get(name);
+    // One in memory loses its position in a v1 archive without any race.
+    const wasSent = !config.mem_storage || !isSentAsV1(plan) || sentOnDisk.has(name);
+    const was = !anew && wasSent && inexact.has(name) && archived.get(name);
     return was && (consumer_seq < was.consumer_seq || stream_seq < was.stream_seq);
   });
   const unstarted = overtaken.filter(({ delivered }) => delivered.consumer_seq === 0);
   const reset = overtaken.length > 0 && { overtaken: overtaken.map(nameOf), unstarted: unstarted.map(nameOf) };
-  return { mismatches, notes, consumers: outcomes, arrived, ...reset };
+  const actual = new Map(consumers.map((consumer) => [consumer.name, consumer]));
+  const pairs = wanted.flatMap((consumer) => {
+    const restored = actual.get(consumer.name);
+    return restored ? [[consumer, restored] as const] : [];
+  });
+  const jumps = pairs.flatMap((pair) => findJump(...pair, info, anew) ?? []);
+  const faults = pairs.flatMap((pair) => findChangedSettings(plan.stream, ...pair) ?? []);
+  const findings = { ...(jumps.length > 0 && { jumps }), ...(faults.length > 0 && { faults }) };
+  return { mismatches, notes, consumers: outcomes, arrived, ...reset, ...findings };
 }
 
 const nameOf = ({ name }: ConsumerInfo): string => name;

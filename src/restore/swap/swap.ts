@@ -80,7 +80,10 @@ export class Swap {
     const endedAt = clockOf(this.#context).now();
     const isOpen = end === "given-up" || (end === "done" && aim === "swap");
     const { notes = [], faults = [], workers } = isOpen ? await steps.finish() : {};
-    if (end === "given-up") throw await this.#endRollback({ notes, faults });
+    if (end === "given-up") {
+      const rollback = allOf(since(steps.facts, "gave-up"), "restored").at(-1)?.done.outcome;
+      throw await this.#endRollback({ notes, faults: [...(rollback?.faults ?? []), ...faults] });
+    }
     if (end === "stopped") throw this.#stopError();
     const { facts, info } = steps;
     const deleted = new Map(allOf(facts, "deleting").map(({ taken, consumers }) => [taken, consumers]));

@@ -3,7 +3,7 @@ import { RelightError } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { StreamEntry } from "../../../repository/snapshots/snapshot.ts";
 import type { ConsumerUndo } from "../../../restore/plan/choices.ts";
-import { canBeReset } from "../../../restore/send/publish/recreate-consumers.ts";
+import { canBeReset } from "../../../restore/plan/consumer-positions.ts";
 import { findLostPositions, type LostPosition, limitToLedger } from "../../plan/lost-positions.ts";
 import { findRestorablePositions } from "../../plan/plan-lost-positions.ts";
 import { stepLabel } from "../../plan/step-label.ts";

@@ -12,7 +12,7 @@ import { searchedStream, selected } from "../../../source/merge/merge-histories.
 import type { GoBackReason } from "../../../source/merge/rewind-reason.ts";
 import type { Shifts } from "../../../source/merge/shifts.ts";
 import type { ConsumerUndo } from "../../plan/choices.ts";
-import { canBeReset } from "../../send/publish/recreate-consumers.ts";
+import { canBeReset } from "../../plan/consumer-positions.ts";
 import {
   decideMove,
   findDeliveryGaps,

@@ -69,6 +69,8 @@ function fixedSettings(config: StreamConfig, id: string): StreamConfig {
     retention: config.retention === "workqueue" ? "workqueue" : "limits",
     num_replicas: config.num_replicas ?? 1,
     ...(config.placement ? { placement: config.placement } : {}),
+    // Consumers are created before the final update, and some servers then refuse a change of their limits.
+    ...(config.consumer_limits ? { consumer_limits: config.consumer_limits } : {}),
     max_consumers: Number(config.max_consumers ?? -1),
   };
 }

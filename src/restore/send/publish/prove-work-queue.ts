@@ -32,7 +32,7 @@ export async function proveWorkQueue(context: Context, session: Session, prepare
   const toRecreate = facts.consumers.filter(({ name }) => halfStarted.includes(name) || overtaken.includes(name));
   for (const consumer of toRecreate) {
     await api.request(`CONSUMER.DELETE.${plan.stream}.${consumer.name}`).catch(ignoring("API_ERROR", "TIMEOUT"));
-    await recreateConsumers(api, plan.config, { ...facts, consumers: [consumer] });
+    await recreateConsumers(context, api, plan.config, { ...facts, consumers: [consumer] });
   }
   const names = toRecreate.map(({ name }) => name);
   const outdated = outcome.consumers.filter(({ name }) => names.includes(name)).map(({ text }) => text);

@@ -36,10 +36,11 @@ class Target extends MemoryJetStream {
     return this.streams.get("ORDERS")!;
   }
 
-  restore(route: "by-message" | "through-mirror", settings: Partial<StreamConfig> = {}): Promise<string[]> {
+  async restore(route: "by-message" | "through-mirror", settings: Partial<StreamConfig> = {}): Promise<string[]> {
     const plan = { ...prepared.plan, route, config: { ...prepared.plan.config, ...settings } };
     this.clock.every = () => () => {};
-    return publishRestore(this.session, { ...prepared, plan }, { clock: this.clock, signal: this.abort.signal });
+    const context = { clock: this.clock, signal: this.abort.signal };
+    return [...(await publishRestore(this.session, { ...prepared, plan }, context)).notes];
   }
 
   /** Each poll takes 20 s, during which the mirror copies one message, up to the sequence `last`. */

@@ -18,14 +18,14 @@ import { leftOutByMirrors, RemovedHeaders, withoutActedUpon } from "./acted-upon
 import { copyByMirror } from "./copy-by-mirror.ts";
 import { gapConfig, type Interim, interimConfig } from "./interim-config.ts";
 import { MessagePublisher } from "./message-publisher.ts";
-import { recreateConsumers } from "./recreate-consumers.ts";
+import { ConsumerRecreation, type Recreated } from "./recreate-consumers.ts";
 
 const emptyBytes = new Uint8Array(0);
 
 /**
  * Restores a stream in memory to a server that cannot restore its archive: creates the stream, adds the messages with
- * their sequences, and then sets its configuration and consumers. Returns the differences from the backup, as
- * sentences.
+ * their sequences, and then sets its consumers and configuration. The notes of the result are the differences from the
+ * backup.
  *
  * With the route `through-mirror` the server copies the messages from a temporary file stream, with their times. With
  * `by-message` they are published, and gaps are filled with messages that are deleted again.
@@ -37,7 +37,7 @@ export async function publishRestore(
   session: Session,
   prepared: PreparedRestore,
   context: EventContext<StreamRestoreEvent>,
-): Promise<string[]> {
+): Promise<Recreated> {
   const { api } = session;
   const { plan, facts } = prepared;
   const { config } = plan;
@@ -47,16 +47,19 @@ export async function publishRestore(
     const wantsMirror = plan.route === "through-mirror" && facts.messages > 0;
     const mirror = wantsMirror ? await tryMirrorCopy(context, session, prepared, id) : { isCopied: false, notes: [] };
     const notes = [...mirror.notes];
-    const destination = { context, session, prepared, interim };
+    const consumers = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name));
+    const isRepublished = !mirror.isCopied;
+    const recreation = new ConsumerRecreation(context, api, config, { ...facts, consumers }, { isRepublished });
+    const destination = { context, session, prepared, interim, recreation };
     if (mirror.isCopied) await fillTrailingGap(destination);
     else notes.push(...(await createAndPublish(destination)));
     context.onEvent?.({ kind: "finishing", stream: config.name });
-    const consumers = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name));
-    notes.push(
-      ...(await finalizeStream(session, config, () => recreateConsumers(api, config, { ...facts, consumers }))),
-    );
+    // Until the final update the stream is marked as incomplete, so a kill cannot leave a closed consumer behind.
+    if (consumers.length > 0 && (config.num_replicas ?? 1) > 1) await awaitPublishedReplicas(context, api, config.name);
+    const recreated = await recreation.finish();
+    await finalizeStream(session, config);
     if (mirror.isCopied) await api.deleteStream(interimNames.origin(config.name, id));
-    return notes;
+    return { ...recreated, notes: [...notes, ...recreated.notes] };
   } catch (error) {
     await removeInterim(session, config.name, id);
     throw toRestoreError(config.name, error);
@@ -69,6 +72,7 @@ interface Destination {
   readonly prepared: PreparedRestore;
   /** The temporary configuration of the stream, and the subjects to publish to. */
   readonly interim: Interim;
+  readonly recreation: ConsumerRecreation;
 }
 
 /** What a server says if it has no room for the temporary stream. Its own limits are not visible beforehand. */
@@ -163,7 +167,7 @@ interface PublishRequest {
  * filler, which is purged afterwards. Returns notes about the headers that had to be removed.
  */
 async function publishWithFillers(
-  { context, session, prepared, interim }: Destination,
+  { context, session, prepared, interim, recreation }: Destination,
   { firstSequence, fillerSubject, batches }: PublishRequest,
 ): Promise<readonly string[]> {
   const { api } = session;
@@ -183,8 +187,17 @@ async function publishWithFillers(
   const removedHeaders = new RemovedHeaders();
   try {
     let fillerCount = 0;
+    const createDueConsumers = async (): Promise<void> => {
+      await publisher.drained();
+      if ((plan.config.num_replicas ?? 1) > 1) await awaitPublishedReplicas(context, api, name);
+      await recreation.createDue(publisher.next - 1);
+    };
     const fillUpTo = async (sequence: number): Promise<void> => {
-      for (; publisher.next < sequence; fillerCount++) await publisher.publish(fillerSubject, emptyBytes, emptyBytes);
+      for (; ; fillerCount++) {
+        if (recreation.isDue(publisher.next - 1)) await createDueConsumers();
+        if (publisher.next >= sequence) return;
+        await publisher.publish(fillerSubject, emptyBytes, emptyBytes);
+      }
     };
     let messageCount = 0;
     for await (const messages of batches) {
@@ -209,22 +222,12 @@ async function publishWithFillers(
   }
 }
 
-/**
- * Sets the final configuration and creates the consumers. Retention `interest` comes last: without consumers the server
- * would delete the messages.
- */
-async function finalizeStream<Result>(
-  { api }: Session,
-  config: StreamConfig,
-  createConsumers: () => Promise<Result>,
-): Promise<Result> {
+/** Sets the final configuration. Retention `interest` and the seal come last, once the stream is an ordinary one. */
+async function finalizeStream({ api }: Session, config: StreamConfig): Promise<void> {
   const isInterest = config.retention === "interest";
   const { sealed, ...unsealed } = config;
-  const configBeforeConsumers = isInterest ? { ...unsealed, retention: "limits" as const } : unsealed;
-  await api.updateStream(configBeforeConsumers);
-  const result = await createConsumers();
+  await api.updateStream(isInterest ? { ...unsealed, retention: "limits" } : unsealed);
   if (isInterest || sealed) await api.updateStream(config);
-  return result;
 }
 
 function progressEvent({ plan, backup, facts }: PreparedRestore, messages: number): StreamRestoreEvent {

@@ -1,0 +1,158 @@
+import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
+import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { isLongLivedConsumer } from "../../jetstream/held-consumer.ts";
+import type { ServerVersion } from "../../jetstream/server-version.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+import type { ConsumerUndo } from "./choices.ts";
+import { formatConsumerNames } from "./consumer-names.ts";
+
+// A restored consumer needs its position and its original configuration: no update can change the deliver policy, so an
+// application that declares its consumer could not start otherwise. This file decides how to get both where an archive
+// does not carry the position.
+
+type ConsumerConfig = ConsumerFacts["config"];
+
+export type StreamBounds = Pick<ArchiveFacts, "messages" | "firstSequence" | "streamLastSequence">;
+
+/** Whether the deliver policy starts at the stream's end, so that a lost position skips the backlog. Pure. */
+export const startsAtEnd = ({ deliver_policy: policy }: ConsumerConfig): boolean =>
+  policy === "new" || policy === "last" || policy === "last_per_subject";
+
+/** Whether the server can set a consumer to a sequence, as long as that is not before its start. Pure. */
+export const canBeReset = (config: ConsumerConfig, version: ServerVersion): boolean =>
+  versionRules(version).resetsConsumers && !startsAtEnd(config);
+
+/**
+ * The last sequence that a recreated consumer must not receive. Servers report an ack floor of 0 until the first
+ * acknowledgement, so the last delivery counts if nothing is pending. Pure.
+ */
+export function floorOf({ state }: ConsumerFacts): number {
+  if (!state) return 0;
+  return state.pending === 0 ? state.delivered.stream_seq : state.ack_floor.stream_seq;
+}
+
+/**
+ * How a consumer that is created by request gets to its ack floor.
+ *
+ * - `create`: its deliver policy starts there anyway.
+ * - `reset`: the server's reset API moves it.
+ * - `fetch`: Relight fetches and acknowledges the messages up to there.
+ * - `while-publishing`: it is created when the republished stream ends there.
+ * - `start-sequence`: its deliver policy becomes `by_start_sequence`. This is the last resort.
+ */
+export type RecreationMethod = "create" | "reset" | "fetch" | "while-publishing" | "start-sequence";
+
+export interface RecreationCase {
+  readonly stream: StreamConfig;
+  readonly bounds: StreamBounds;
+  readonly version: ServerVersion;
+  /** Relight publishes the stream's messages one by one. */
+  readonly isRepublished: boolean;
+}
+
+/** Fetching downloads every message. Only a memory stream is known to be small enough for that. */
+const maxFetchedFromFiles = 100_000;
+
+/** Pure. */
+export function chooseRecreationMethod(
+  consumer: ConsumerFacts,
+  { stream, bounds, version, isRepublished }: RecreationCase,
+): RecreationMethod {
+  const { config, state } = consumer;
+  // A work queue holds only unacknowledged messages.
+  if (!state || bounds.messages === 0 || stream.retention === "workqueue") return "create";
+  const nextSequence = Math.max(floorOf(consumer) + 1, bounds.firstSequence);
+  const start = startByPolicy(config, bounds);
+  if (start === nextSequence) return "create";
+  const startsTooLate = !startsAtEnd(config) && start !== undefined && start > nextSequence;
+  // No application declares an ephemeral consumer again.
+  if (startsTooLate || !isLongLivedConsumer(config)) return "start-sequence";
+  if (canBeReset(config, version)) return "reset";
+  // A push consumer cannot be stopped at a sequence, and `original` replays at the pace of the publishers.
+  const isFetchable = !startsAtEnd(config) && !config.deliver_subject && config.replay_policy !== "original";
+  const isCheap = stream.storage === "memory" || nextSequence - bounds.firstSequence <= maxFetchedFromFiles;
+  if (isFetchable && isCheap) return "fetch";
+  return isRepublished ? "while-publishing" : "start-sequence";
+}
+
+/** Undefined if the start depends on the subjects or times of the messages. */
+function startByPolicy(
+  config: ConsumerConfig,
+  { firstSequence, streamLastSequence }: StreamBounds,
+): number | undefined {
+  switch (config.deliver_policy ?? "all") {
+    case "all":
+      return firstSequence;
+    case "new":
+      return streamLastSequence + 1;
+    case "by_start_sequence":
+      return Math.max(firstSequence, Number(config.opt_start_seq));
+    default:
+      return undefined;
+  }
+}
+
+/** The consumers that keep their deliver policy only if the messages are republished. Pure. */
+export const consumersNeedingRepublish = (
+  facts: ArchiveFacts,
+  stream: StreamConfig,
+  version: ServerVersion,
+): ConsumerFacts[] =>
+  facts.consumers.filter(
+    (consumer) =>
+      chooseRecreationMethod(consumer, { stream, bounds: facts, version, isRepublished: true }) === "while-publishing",
+  );
+
+/** A server reads no position from a v1 archive for a consumer with `mem_storage`. Pure. */
+export const hasMemoryPosition = ({ config, state }: ConsumerFacts, stream: StreamConfig): boolean =>
+  config.mem_storage === true && state !== undefined && isLongLivedConsumer(config) && stream.retention !== "workqueue";
+
+/** The consumers whose position a v1 archive loses, and no reset can restore. Pure. */
+export const consumersLostInV1 = (
+  consumers: readonly ConsumerFacts[],
+  stream: StreamConfig,
+  version: ServerVersion,
+): ConsumerFacts[] =>
+  consumers.filter((consumer) => hasMemoryPosition(consumer, stream) && !canBeReset(consumer.config, version));
+
+export interface MemoryConsumersPlan {
+  readonly change: readonly ConsumerChange[];
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Plans the consumers with `mem_storage` of a v1 archive. They are sent as file consumers, and get the setting back by an
+ * update. A server that refuses this update forces a choice between position and configuration. The configuration wins,
+ * because skipped messages can still be read, unless an interest stream would delete them or the operator has asked for
+ * the position (`undo`). Pure.
+ */
+export function planMemoryConsumers(
+  consumers: readonly ConsumerFacts[],
+  stream: StreamConfig,
+  version: ServerVersion,
+  undo: ConsumerUndo | undefined,
+): MemoryConsumersPlan {
+  const affected = consumersLostInV1(consumers, stream, version);
+  const sendOnDisk = ({ name }: ConsumerFacts): ConsumerChange => ({ name, fields: {}, isSentOnDisk: true });
+  if (versionRules(version).updatesConsumerStorage) return { change: affected.map(sendOnDisk), warnings: [] };
+
+  const moved = undo ? [undo, ...(undo.others ?? [])].map(({ name }) => name) : [];
+  const { onDisk = [], restarted = [] } = Object.groupBy(affected, ({ name }) =>
+    stream.retention === "interest" || moved.includes(name) ? "onDisk" : "restarted",
+  );
+  const reason = `nats-server ${version.text} cannot restore the position of an in-memory consumer`;
+  const warnings: string[] = [];
+  if (onDisk.length > 0) {
+    warnings.push(
+      `${formatConsumerNames(onDisk)} will be restored without mem_storage, because ${reason}. Declarations with mem_storage will fail`,
+    );
+  }
+  if (restarted.length > 0) {
+    warnings.push(
+      `${formatConsumerNames(restarted)} will restart at the end of the stream and skip any backlog, because ${reason}. ` +
+        "The result will include a command that recovers skipped messages",
+    );
+  }
+  return { change: onDisk.map(sendOnDisk), warnings };
+}
