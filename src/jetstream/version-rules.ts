@@ -114,6 +114,7 @@ const capabilities: ReadonlySet<string> = new Set<keyof VersionRules>([
   "placesOnOfflineServers",
   "readsDeletes",
   "resetsConsumers",
+  "updatesConsumerStorage",
   "restoresClosed",
   "restoresDuplicateWindow",
   "windowSize",

@@ -138,9 +138,13 @@ export function planMemoryConsumers(
   if (versionRules(version).updatesConsumerStorage) return { change: affected.map(sendOnDisk), warnings: [] };
 
   const moved = undo ? [undo, ...(undo.others ?? [])].map(({ name }) => name) : [];
-  const { onDisk = [], restarted = [] } = Object.groupBy(affected, ({ name }) =>
-    stream.retention === "interest" || moved.includes(name) ? "onDisk" : "restarted",
-  );
+  const fateOf = ({ name, config }: ConsumerFacts): "onDisk" | "skipping" | "repeating" => {
+    if (moved.includes(name)) return "onDisk";
+    // Only in a cluster of mixed versions, which supports neither the reset nor the update.
+    if (!startsAtEnd(config)) return "repeating";
+    return stream.retention === "interest" ? "onDisk" : "skipping";
+  };
+  const { onDisk = [], skipping = [], repeating = [] } = Object.groupBy(affected, fateOf);
   const reason = `nats-server ${version.text} cannot restore the position of an in-memory consumer`;
   const warnings: string[] = [];
   if (onDisk.length > 0) {
@@ -148,10 +152,15 @@ export function planMemoryConsumers(
       `${formatConsumerNames(onDisk)} will be restored without mem_storage, because ${reason}. Declarations with mem_storage will fail`,
     );
   }
-  if (restarted.length > 0) {
+  if (skipping.length > 0) {
     warnings.push(
-      `${formatConsumerNames(restarted)} will restart at the end of the stream and skip any backlog, because ${reason}. ` +
+      `${formatConsumerNames(skipping)} will restart at the end of the stream and skip any backlog, because ${reason}. ` +
         "The result will include a command that recovers skipped messages",
+    );
+  }
+  if (repeating.length > 0) {
+    warnings.push(
+      `in-memory ${formatConsumerNames(repeating)} will restart by the deliver policy and repeat messages, because the servers run different versions`,
     );
   }
   return { change: onDisk.map(sendOnDisk), warnings };

@@ -1,0 +1,60 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
+import { chooseRecreationMethod, planMemoryConsumers, type RecreationCase } from "./consumer-positions.ts";
+
+const release = (text: string): ServerVersion => parseServerVersion(text) ?? assert.fail(text);
+
+function consumer(config: object, position = 60): ConsumerFacts {
+  const pair = { consumer_seq: position, stream_seq: position };
+  return {
+    name: "c",
+    config: { durable_name: "c", ...config },
+    state: { delivered: pair, ack_floor: pair, pending: 0 },
+  };
+}
+
+it("changes the deliver policy of a recreated consumer only if nothing else reaches its position", () => {
+  const usual: RecreationCase = {
+    stream: { name: "S", storage: "memory" },
+    bounds: { messages: 100, firstSequence: 1, streamLastSequence: 100 },
+    version: release("2.12.8"),
+    isRepublished: true,
+  };
+  const large = { messages: 1e6, firstSequence: 1, streamLastSequence: 1e6 };
+  const largeFiles = { stream: { name: "S", storage: "file" }, bounds: large, isRepublished: false } as const;
+  const cases: readonly (readonly [ConsumerFacts, Partial<RecreationCase>, string])[] = [
+    [consumer({}, 0), {}, "create"],
+    [consumer({ deliver_policy: "new" }, 100), {}, "create"],
+    [consumer({}), { stream: { name: "S", retention: "workqueue" } }, "create"],
+    [consumer({}), {}, "fetch"],
+    [consumer({ deliver_subject: "out" }), { version: release("2.14.6") }, "reset"],
+    [consumer({ deliver_subject: "out" }), {}, "while-publishing"],
+    [consumer({ replay_policy: "original" }), {}, "while-publishing"],
+    [consumer({ deliver_policy: "last" }), { version: release("2.14.6") }, "while-publishing"],
+    [consumer({ deliver_policy: "new" }), { isRepublished: false }, "start-sequence"],
+    [consumer({ deliver_policy: "by_start_sequence", opt_start_seq: 70 }), {}, "start-sequence"],
+    [consumer({ durable_name: undefined }), {}, "start-sequence"],
+    [consumer({}, 900_000), largeFiles, "start-sequence"],
+  ];
+  for (const [archived, changes, method] of cases)
+    assert.equal(chooseRecreationMethod(archived, { ...usual, ...changes }), method, JSON.stringify(archived));
+});
+
+it("lets an in-memory consumer skip only messages that stay readable, and warns of it", () => {
+  const plan = (version: ServerVersion, policy: string, stream: Partial<StreamConfig> = {}, moved?: string): string => {
+    const consumers = [consumer({ mem_storage: true, deliver_policy: policy })];
+    const undo = moved === undefined ? undefined : { name: moved, former: [] };
+    const { change, warnings } = planMemoryConsumers(consumers, { name: "S", ...stream }, version, undo);
+    return `${change[0]?.isSentOnDisk ? "on disk" : "in memory"}: ${warnings.join()}`;
+  };
+  const strict = release("2.14.4");
+  assert.equal(plan(release("2.14.3"), "new"), "on disk: ");
+  assert.equal(plan(strict, "all"), "in memory: ");
+  assert.match(plan(strict, "new", {}, "other"), /^in memory: .*skip any backlog/);
+  assert.match(plan(strict, "new", { retention: "interest" }), /^on disk: .*without mem_storage/);
+  assert.match(plan(strict, "new", {}, "c"), /^on disk: .*without mem_storage/);
+  assert.match(plan({ ...release("2.12.8"), alternatives: [strict] }, "all"), /^in memory: .*repeat messages/);
+});
