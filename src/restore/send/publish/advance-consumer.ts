@@ -35,7 +35,9 @@ export async function advanceConsumer(context: Context, api: JetStreamApi, advan
   while (info.num_pending > backlog) {
     throwIfCancelled(context);
     const before = info;
-    const lastSequence = await acknowledgeBatch(context, api, before, floor, before.num_pending - backlog);
+    // In a cluster, the first pulls may find no responder.
+    const receive = (): Promise<number> => acknowledgeBatch(context, api, before, floor, before.num_pending - backlog);
+    const lastSequence = await until(context, polling, receive);
     const hasApplied = (current: ConsumerInfo): boolean =>
       isSettled(current) && current.delivered.stream_seq >= lastSequence;
     if (lastSequence === 0 || lastSequence > floor) throw notAdvanced(before, floor);
@@ -72,20 +74,23 @@ async function acknowledgeBatch(
     : Math.min(count, maxBatch, positive(config.max_batch), positive(config.max_ack_pending));
   const { promise: ended, resolve: end } = Promise.withResolvers<void>();
   using silence = new IdleTimer(silenceMs, (tooLong) => void (tooLong && end()), { clock });
+  let expected = batch;
   let received = 0;
   let lastSequence = 0;
   const receive = (message: Msg): void => {
     const delivery = parseDelivery(message.reply ?? "");
     if (!delivery) {
-      // 100 is a heartbeat or a flow control request. Any other status ends a pull.
+      // 100 is a heartbeat or a flow control request. Any other status ends a pull, but a replicated consumer may send
+      // it before the messages.
       if (message.headers?.code === 100) message.respond();
-      else end();
+      else expected = batch - Number(message.headers?.get("Nats-Pending-Messages") || batch);
+      if (received >= expected) end();
       return;
     }
     silence.heard();
     if (delivery.streamSequence <= floor && config.ack_policy !== "none") message.respond();
     lastSequence = Math.max(lastSequence, delivery.streamSequence);
-    if (++received === batch) end();
+    if (++received === expected) end();
   };
   const subscription = connection.subscribe(inbox, {
     ...(isPush && config.deliver_group ? { queue: String(config.deliver_group) } : {}),
