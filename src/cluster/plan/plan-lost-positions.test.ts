@@ -143,14 +143,17 @@ describe("the plan for a consumer that lost its position with its server", () =>
   });
 
   it("CP-151: does not rebuild a stream if that would reset a memory consumer", () => {
-    assert.deepEqual(planLines(situation(observed({ ...skipped, isInMemory: true }))), question);
+    const version = "2.14.6";
+    const inMemory = observed({ ...skipped, isInMemory: true });
+    assert.deepEqual(planLines(situation(inMemory, { version })), question);
+    for (const other of ["2.12.8", "2.15.1"])
+      assert.deepEqual(planLines(situation(inMemory, { version: other })), restore);
     const bystander = { ...observed({ isInMemory: true }, "n1"), name: "cache" };
     const beside = (consumer: ObservedConsumer): Situation =>
-      situation(consumer, { streams: [{ ...whole(), consumers: [consumer, bystander] }] });
+      situation(consumer, { version, streams: [{ ...whole(), consumers: [consumer, bystander] }] });
     assert.deepEqual(planLines(beside(observed(skipped))), question);
     const resettable = beside(observed({ ...at(0, 0), startsAtEnd: false, isInMemory: true }));
     assert.deepEqual(planLines(resettable), restore);
-    assert.deepEqual(planLines({ ...resettable, version: "2.12.8" }), question);
   });
 
   it("CP-151: does not skip a replay that began after the backup", () => {
@@ -266,7 +269,9 @@ it("a resettable neighbour does not permit a rebuild that resets a memory consum
   const resettable = { ...observed({ startsAtEnd: false }), name: "first" };
   const inMemory = { ...observed({ isInMemory: true }), name: "cache" };
   assert.deepEqual(
-    planLines(situation(observed(skipped), withConsumers(resettable, observed(skipped), inMemory))),
+    planLines(
+      situation(observed(skipped), { ...withConsumers(resettable, observed(skipped), inMemory), version: "2.14.6" }),
+    ),
     question,
   );
 });

@@ -11,6 +11,7 @@ import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import { timeText } from "../../text/text.ts";
 import type { UnfinishedMerge } from "../journal/swap-journal.ts";
 import { formatConsumerNames } from "../plan/consumer-names.ts";
+import { canBeReset } from "../plan/consumer-positions.ts";
 import { isOrdered } from "../plan/plan-consumers.ts";
 import { roomForSwap } from "../plan/required-space.ts";
 import type { MergePlan, MessageSpan, RestoreTarget } from "../plan/restore-plan.ts";
@@ -114,10 +115,11 @@ function toldConsumers(
   });
 }
 
-/** See `planMemoryConsumers`. The other deliver policies keep their position, or restart at the end. */
+/** An in-memory consumer that restarts by its deliver policy: see `planMemoryConsumers`. `new` repeats nothing. */
 const mayRepeatHistory = ({ config }: ArchivedConsumer, version: ServerVersion): boolean =>
-  config.mem_storage === true &&
-  config.deliver_policy === "last_per_subject" &&
+  Boolean(config.durable_name && config.mem_storage) &&
+  config.deliver_policy !== "new" &&
+  !canBeReset(config, version) &&
   !versionRules(version).updatesConsumerStorage;
 
 /** A purge up to a sequence takes more than so many. */
