@@ -121,7 +121,7 @@ describe("the verification of a restored stream", () => {
 
 it("deletes an existing consumer only after the server has rejected its creation, and never as the last step", async () => {
   const create = "CONSUMER.CREATE.S.c";
-  const { facts } = await planWith([archived("c")]);
+  const { facts } = await planWith([{ ...archived("c"), state: undefined }]);
   for (const [error, attempts] of [
     [timedOut(), 1],
     [permissionError(), 1],
@@ -154,10 +154,12 @@ describe("a restore that publishes its messages", () => {
   it("deletes its own stream after a failure, unless publishers could reach it", async () => {
     for (const [step, isKept] of [
       ["STREAM.PURGE.S", false],
-      ["CONSUMER.CREATE.S.c", true],
+      ["CONSUMER.CREATE.S.c", false],
+      ["STREAM.UPDATE.S", true],
     ] as const) {
-      const server = new FakeServer().fail(step, timedOut());
-      await assert.rejects(publish(server), { code: "TIMEOUT" });
+      // The first update opens the stream, and the second one sets its retention.
+      const server = new FakeServer().once("STREAM.UPDATE.S").fail(step, timedOut());
+      await assert.rejects(publish(server, { retention: "interest" }), { code: "TIMEOUT" });
       assert.equal(server.streams.has("S"), isKept);
     }
   });

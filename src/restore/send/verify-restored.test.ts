@@ -8,6 +8,7 @@ import { type RestoreOutcome, verifyRestored } from "./verify-restored.ts";
 const plan = {
   stream: "S",
   config: {},
+  consumerEdit: { change: [] },
   expected: { messages: 10, atLeast: 10, firstSequence: 1, lastSequence: 10, streamLastSequence: 12, consumers: ["c"] },
 } as unknown as RestorePlan;
 

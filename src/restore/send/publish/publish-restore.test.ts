@@ -145,7 +145,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9", "2.11", "2.12")) {
       }
       await answer(story.nc, await fetchMessages(story.nc, "READ", "begun", 20), "+ACK");
       const { result } = await comesBack("READ", { ...times, ...madeAnew });
-      assert.ok(result.plan.warnings.some((warning) => /with an ack floor resume after it/.test(warning)));
+      assert.ok(result.plan.warnings.some((warning) => /resume after their ack floors/.test(warning)));
       const [next] = await fetchMessages(story.nc, "READ", "begun", 1);
       const [first] = await fetchMessages(story.nc, "READ", "begins", 1);
       assert.deepEqual([next?.sequence, first?.sequence], [21, 1]);

@@ -184,12 +184,12 @@ export class ConsumerRecreation {
   async #create(name: string, config: ConsumerConfig, action?: "create"): Promise<ConsumerInfo> {
     const subject = `${this.#stream.name}.${name}`;
     const remove = (): Promise<unknown> => this.#api.request(`CONSUMER.DELETE.${subject}`);
-    const isOwn = this.#created.has(name);
-    this.#created.add(name);
-    if (isOwn) await remove().catch(ignoring("API_ERROR"));
+    if (this.#created.has(name)) await remove().catch(ignoring("API_ERROR"));
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.#put(name, config, action);
+        const info = await this.#put(name, config, action);
+        this.#created.add(name);
+        return info;
       } catch (error) {
         if (attempt === maxAttempts || !isRelightError(error) || error.context.errCode === undefined) throw error;
         await remove().catch(() => Promise.reject(error));
