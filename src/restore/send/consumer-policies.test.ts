@@ -128,7 +128,7 @@ for (const { version, storage, consumers, route, replicas = 1, skips } of cases)
     for (const name of names) await work(nc, name, matching(name, sequences(1, 30)).length);
     await publish(nc, 31, 45);
     const deleted = [10, 30, 40];
-    for (const sequence of deleted) await deleteMessage(nc, "S", sequence);
+    for (const sequence of deleted) await deleteMessage(nc, "S", sequence, false);
     const original = await configs();
     await backupStream(session, { stream: "S", directory, tool });
     await session.api.deleteStream("S");
