@@ -72,6 +72,11 @@ export interface VersionRules {
   readonly resetsConsumers: boolean;
   /** An update can change a consumer's `mem_storage`, and keeps its position (up to 2.14.3). */
   readonly updatesConsumerStorage: boolean;
+  /**
+   * A new replica of a `last_per_subject` consumer lists the newest message of each subject, whatever its position. As the
+   * leader, it delivers only those (seen on 2.10.26; same code in 2.11.11; not 2.12.8).
+   */
+  readonly replicasSkipSuperseded: boolean;
   /** Creates a stream although a minority of its servers is offline (2.12). */
   readonly placesOnOfflineServers: boolean;
   /** A cluster drops a restored consumer if somebody has created one of its name during the restore (2.15). */
@@ -164,6 +169,7 @@ function rulesOfRelease(version: ServerVersion): VersionRules {
     repeatsSourceRequests: !isAtLeast(version, 2, 11, 11),
     resetsConsumers: isAtLeast(version, 2, 14),
     updatesConsumerStorage: !isAtLeast(version, 2, 14, 4),
+    replicasSkipSuperseded: !isAtLeast(version, 2, 12, 8),
     placesOnOfflineServers: isAtLeast(version, 2, 12),
     dropsRestoredConsumers: v2,
     keepsAbandonedRestores: v2,

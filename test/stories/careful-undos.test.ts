@@ -179,7 +179,7 @@ it(
   },
 );
 
-it("an undo says that an older server starts a consumer in memory again", widens, async () => {
+it("an undo keeps the position of an in-memory consumer on an older server", widens, async () => {
   await using stage = await UndoStage.start({ version: "2.10" });
   await stage.create("S");
   await createConsumer(stage.nc, "S", { durable_name: "work", mem_storage: true });
@@ -187,10 +187,9 @@ it("an undo says that an older server starts a consumer in memory again", widens
   await answer(stage.nc, await fetchMessages(stage.nc, "S", "work", 20));
   await stage.expect(0, "backup");
   await purgeStream(stage.nc, "S");
-  assert.match(
-    await stage.expect(0, "undo", "S", "--yes"),
-    /Up to 20 messages may be delivered twice.*in-memory consumer "work" will restart/s,
-  );
+  assert.match(await stage.expect(0, "undo", "S", "--yes"), /No messages will be delivered twice/);
+  const { config, num_pending } = await jsRequest<ConsumerInfo>(stage.nc, "CONSUMER.INFO.S.work");
+  assert.deepEqual([config.mem_storage, num_pending], [true, 0]);
 });
 
 it("an undo on 2.9 refuses a stream that cannot be blocked, and can append to it", needs29, async () => {

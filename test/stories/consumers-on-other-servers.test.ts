@@ -73,7 +73,7 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.14"], ["2.14"])) {
     it("comes back in the cluster, and continues after what it had acknowledged", async () => {
       const said = await restore(story.session, { ifExists: "replace" });
       assert.match(said, /consumers "away".*"memory": recreated from the manifest/);
-      assert.match(said, /"memory" is behind its previous position/);
+      assert.doesNotMatch(said, /"memory" is behind its previous position/);
       await assertContinues(nc);
       const { config } = await jsRequest<ConsumerInfo>(nc, "CONSUMER.INFO.S.away");
       assert.deepEqual([config.deliver_policy, config.num_replicas], ["all", 1]);

@@ -3,7 +3,12 @@ import { it } from "node:test";
 import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
-import { chooseRecreationMethod, planMemoryConsumers, type RecreationCase } from "./consumer-positions.ts";
+import {
+  chooseRecreationMethod,
+  planMemoryConsumers,
+  type RecreationCase,
+  supersededWarnings,
+} from "./consumer-positions.ts";
 
 const release = (text: string): ServerVersion => parseServerVersion(text) ?? assert.fail(text);
 
@@ -41,6 +46,17 @@ it("changes the deliver policy of a recreated consumer only if nothing else reac
   ];
   for (const [archived, changes, method] of cases)
     assert.equal(chooseRecreationMethod(archived, { ...usual, ...changes }), method, JSON.stringify(archived));
+});
+
+it("warns of replicas that skip superseded messages in a backlog", () => {
+  const warns = (version: string, num_replicas: number, position: number): boolean => {
+    const facts = { consumers: [consumer({ deliver_policy: "last_per_subject" }, position)], streamLastSequence: 100 };
+    return supersededWarnings(facts, { name: "S", num_replicas }, release(version)).length > 0;
+  };
+  assert.deepEqual(
+    [warns("2.10.26", 3, 60), warns("2.12.8", 3, 60), warns("2.10.26", 1, 60), warns("2.10.26", 3, 100)],
+    [true, false, false, false],
+  );
 });
 
 it("lets an in-memory consumer skip only messages that stay readable, and warns of it", () => {

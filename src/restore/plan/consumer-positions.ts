@@ -116,6 +116,24 @@ export const consumersLostInV1 = (
 ): ConsumerFacts[] =>
   consumers.filter((consumer) => hasMemoryPosition(consumer, stream) && !canBeReset(consumer.config, version));
 
+/** Warns of a server bug that no read-back can see, because the consumer reports the right position. Pure. */
+export function supersededWarnings(
+  { consumers, streamLastSequence }: Pick<ArchiveFacts, "consumers" | "streamLastSequence">,
+  stream: StreamConfig,
+  version: ServerVersion,
+): string[] {
+  if (!versionRules(version).replicasSkipSuperseded || stream.max_msgs_per_subject === 1) return [];
+  const affected = consumers.filter(({ config, state }) => {
+    const isReplicated = (stream.num_replicas ?? 1) > 1 && config.num_replicas !== 1;
+    const hasBacklog = state !== undefined && state.delivered.stream_seq < streamLastSequence;
+    return config.deliver_policy === "last_per_subject" && isLongLivedConsumer(config) && isReplicated && hasBacklog;
+  });
+  if (affected.length === 0) return [];
+  return [
+    `on nats-server ${version.text}, replicated ${formatConsumerNames(affected)} (last_per_subject) may receive only the newest backlog message of each subject`,
+  ];
+}
+
 export interface MemoryConsumersPlan {
   readonly change: readonly ConsumerChange[];
   readonly warnings: readonly string[];

@@ -8,7 +8,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { chooseRoute, keepsPositionsAsV2, staysCompressedAsV2, v2LosesDuplicateWindow } from "./choose-route.ts";
 import { withRoomForConsumers } from "./consumer-fit.ts";
 import { formatConsumerNames } from "./consumer-names.ts";
-import { planMemoryConsumers } from "./consumer-positions.ts";
+import { planMemoryConsumers, supersededWarnings } from "./consumer-positions.ts";
 import { messageRoute } from "./plan-by-message.ts";
 import { runChecks } from "./plan-checks.ts";
 import { planConfig } from "./plan-config.ts";
@@ -102,7 +102,12 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
     halfMade,
     outcome,
     now,
-    consumers: [...consumers.warnings, ...inMemory.warnings, ...lifetimes.warnings],
+    consumers: [
+      ...consumers.warnings,
+      ...inMemory.warnings,
+      ...(oneByOne ? [] : supersededWarnings({ ...facts, consumers: restored }, config, target.version)),
+      ...lifetimes.warnings,
+    ],
   });
   const { refusals } = found;
   const isSkipped = outcome === "skip" && !halfMade;

@@ -34,6 +34,8 @@ const startingAtEnd: Record<string, ConsumerConfig> = {
 };
 const push: Record<string, ConsumerConfig> = { push: { deliver_subject: "jobs", deliver_group: "workers" } };
 const every = { ...fetchable, ...startingAtEnd, ...push };
+/** See `replicasSkipSuperseded`. */
+const { subjects: _, ...withoutSubjects } = every;
 
 interface Case {
   readonly version: string;
@@ -60,7 +62,7 @@ const cases = testedCases<Case>(
   { version: "2.14", storage: "memory", consumers: every, route: "by-message" },
   { version: "2.14", storage: "memory", consumers: { ...fetchable, ...push }, route: "through-mirror" },
   { version: "2.15", storage: "memory", consumers: every, route: "as-is" },
-  { version: "2.10", storage: "file", consumers: every, route: "as-v1", replicas: 3 },
+  { version: "2.10", storage: "file", consumers: withoutSubjects, route: "as-v1", replicas: 3 },
   { version: "2.12", storage: "file", consumers: every, route: "as-v1", replicas: 3 },
   { version: "2.15", storage: "file", consumers: every, route: "as-is", replicas: 3 },
   { version: "2.10", storage: "memory", consumers: every, route: "by-message", replicas: 3 },
