@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { TestClock } from "../../test/support/test-clock.ts";
 import { JetStreamApi } from "./jetstream-api.ts";
 import { isAtLeast } from "./server-version.ts";
-import { versionRules } from "./version-rules.ts";
+import { mayIgnoreRestoredConsumers, versionRules } from "./version-rules.ts";
 import type { Wire } from "./wire/wire.ts";
 
 const hub = { version: "2.15.1", jetstream: true, server_name: "hub", domain: "hub" };
@@ -76,6 +76,20 @@ describe("in a cluster", () => {
     const { accepts, resetsConsumers, snapshotBlocksDeletes, dropsRestoredConsumers } = versionRules(api.hostVersion);
     assert.deepEqual([accepts, resetsConsumers], [["v1"], false]);
     assert.deepEqual([snapshotBlocksDeletes, dropsRestoredConsumers], [true, true]);
+  });
+
+  it("restored consumers may be ignored only while some servers are older than 2.15, and some are not", async () => {
+    const mayIgnore = async (connected: string, other: string): Promise<boolean> => {
+      const { api, streamOn } = scriptedApi({ ...member, version: connected });
+      await streamOn("n2", other);
+      return mayIgnoreRestoredConsumers(api.hostVersion);
+    };
+    const results = [
+      await mayIgnore("2.14.6", "2.15.1"),
+      await mayIgnore("2.12.8", "2.14.6"),
+      await mayIgnore("2.15.1", "2.15.3"),
+    ];
+    assert.deepEqual(results, [true, false, false]);
   });
 
   it("an older cluster of a supercluster does not count for the streams of another", async () => {

@@ -194,3 +194,11 @@ function rulesOfRelease(version: ServerVersion): VersionRules {
 /** Whether a server of this version can make a snapshot of the stream. */
 export const hasSnapshots = (version: ServerVersion, { storage }: StreamConfig): boolean =>
   storage !== "memory" || versionRules(version).memorySnapshots;
+
+/**
+ * Whether a cluster can lose every consumer of a restored stream. A server from 2.15 on asks the meta leader to assign
+ * them, with a request that an older meta leader ignores. Another transfer may fail in the same way. Pure.
+ */
+export function mayIgnoreRestoredConsumers(version: ServerVersion): boolean {
+  return !isAtLeast(version, 2, 15) && (version.alternatives ?? []).some((other) => isAtLeast(other, 2, 15));
+}

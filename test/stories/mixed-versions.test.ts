@@ -83,7 +83,7 @@ for (const layout of isLong ? allLayouts : [usualLayout]) {
       it(accident, async () => {
         const repository = ["--repository", join(home, accident)];
         const relight = async (...words: string[]): Promise<string> => {
-          const { code, stdout, stderr } = await runRelight(home, [...words, ...repository, ...servers.flags]);
+          const { code, stdout, stderr } = await runRelight(home, [...words, ...repository, ...servers.flags], home);
           assert.equal(code, 0, stdout + stderr);
           return stdout + stderr;
         };

@@ -2,6 +2,7 @@ import { RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { mayIgnoreRestoredConsumers } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { configToSend, lateConsumers, setInterestRetention } from "../plan/interest-last.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
@@ -221,12 +222,13 @@ async function verifyAndRepair(
   }: { readonly interimConfig: StreamConfig; readonly reusableResult: ReadBack | undefined },
   options: ExecuteOptions,
 ): Promise<{ readonly result: ReadBack; readonly repairNotes: readonly string[] }> {
-  const isMerge = prepared.plan.action === "merge";
+  // Where another transfer would lose the consumers again, a merge and its rollback must repair them too.
+  const mayRestoreAgain = prepared.plan.action === "merge" && !mayIgnoreRestoredConsumers(session.api.hostVersion);
   const isReplicatedQueue = interimConfig.retention === "workqueue" && (interimConfig.num_replicas ?? 1) > 1;
   // A merge or a resumed transfer is only verified. A mismatch throws, and the calling swap can then restore again.
-  if (isMerge && isReplicatedQueue)
+  if (mayRestoreAgain && isReplicatedQueue)
     return { result: await proveWorkQueue(options, session, prepared), repairNotes: [] };
-  if (isMerge || options.isSent) {
+  if (mayRestoreAgain || options.isSent) {
     return { result: reusableResult ?? (await proveRestored(session, prepared, options)), repairNotes: [] };
   }
 

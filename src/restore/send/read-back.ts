@@ -10,6 +10,7 @@ import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { largestPossible, maxPayloadOf } from "../../jetstream/link-limit.ts";
 import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { mayIgnoreRestoredConsumers } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { type Patience, until } from "../../system/until.ts";
@@ -83,6 +84,7 @@ async function pollUntilMatching(
   const assignmentDeadline = clock.monotonic() + assignMs;
   const awaitsAssignment = ({ info, outcome }: ReadBack): boolean =>
     Boolean(info.cluster?.name) &&
+    !mayIgnoreRestoredConsumers(api.hostVersion) &&
     clock.monotonic() < assignmentDeadline &&
     outcome.consumers.some((consumer) => consumer.outcome === "missing");
   const isFinal = (result: ReadBack): boolean => {
