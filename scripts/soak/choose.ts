@@ -11,6 +11,7 @@ await runNamed("soak", import.meta.url, {
   month: ["month.ts", "runs the agent through ordinary days and accidents beside ten applications"],
   move: ["move.ts", "moves a cluster to new servers in each way, and measures the pauses of its applications"],
   retention: ["retention.ts", "plays 400 days of retention per stream, and compares the backups with a model"],
+  simulate: ["simulate.ts", "plays random histories of a whole installation, and checks seven invariants"],
   site: ["site.ts", "wipes a site of many accounts, and restores it with one command"],
   "three-servers": ["three-servers.ts", "plays failures of three servers, and follows only what Relight says"],
   "two-sites": ["two-sites.ts", "plays failovers, old hosts and rehearsals of two sites that share a repository"],

@@ -16,11 +16,16 @@ export class AgentProcess implements AsyncDisposable {
   readonly #file: string;
   #stdout = "";
 
-  /** `settings`: lines of its configuration, which is written to `file`. */
-  constructor(home: string, file: string, settings: readonly string[]) {
+  /** `settings`: lines of its configuration, which is written to `file`. Undefined: the file exists. */
+  constructor(
+    home: string,
+    file: string,
+    settings: readonly string[] | undefined,
+    { entry, variables }: { readonly entry?: string; readonly variables?: Readonly<Record<string, string>> } = {},
+  ) {
     this.#file = file;
-    this.configure(settings);
-    this.#process = startRelight(home, ["agent", "--config", file, "--json"]);
+    if (settings) this.configure(settings);
+    this.#process = startRelight(home, ["agent", "--config", file, "--json"], entry, variables);
     this.#process.child.stdout?.on("data", (text: string) => {
       this.#stdout += text;
     });

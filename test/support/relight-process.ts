@@ -124,9 +124,14 @@ export function runRelight(home: string, args: readonly string[], directory = pr
 }
 
 /** Like `runRelight`, with the program that was built in another checkout. */
-export function runRelightOf(checkout: string, home: string, args: readonly string[]): Promise<RelightRun> {
+export function runRelightOf(
+  checkout: string,
+  home: string,
+  args: readonly string[],
+  variables: Readonly<Record<string, string>> = {},
+): Promise<RelightRun> {
   const module = pathToFileURL(join(checkout, "dist", "program", "main.js"));
-  return runInSharedProcess(module, { args, directory: process.cwd(), env: environment(home) });
+  return runInSharedProcess(module, { args, directory: home, env: { ...environment(home), ...variables } });
 }
 
 /** The last line of JSON output. */

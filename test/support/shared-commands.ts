@@ -6,7 +6,7 @@ import { heapFlags, sharedProcessFlags } from "./node-flags.ts";
 import type { RelightRun } from "./relight-process.ts";
 
 const mark = randomUUID();
-const keptIdle = 3;
+const keptIdle = 6;
 /** Processes that wait for a command, each with its module and the variables that Node reads only at its start. */
 const idle: { readonly child: ChildProcess; readonly startedWith: string }[] = [];
 

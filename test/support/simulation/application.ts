@@ -1,0 +1,193 @@
+import { createHash } from "node:crypto";
+import { connect, type NatsConnection } from "@nats-io/transport-node";
+import { awaitInterest } from "../await-interest.ts";
+import { eventually } from "../eventually.ts";
+import { JsApiError, jsRequest } from "../js-request.ts";
+import { type Outgoing, publishAll } from "../publish.ts";
+import { answer, fetchAvailable } from "../pull.ts";
+import { settingUp } from "../stream-setup.ts";
+import {
+  type ConsumerSpec,
+  isCopy,
+  type Place,
+  type Setup,
+  type StreamSpec,
+  type StreamView,
+  streamKey,
+  type World,
+} from "./history.ts";
+import { payloadOf, readStreamView, streamNames } from "./read-streams.ts";
+import { type Servers, userOf } from "./servers.ts";
+
+const keyCount = 12;
+
+/** Publishers and workers, which use only the NATS client. */
+export class Application implements AsyncDisposable {
+  readonly #setup: Setup;
+  readonly #servers: Servers;
+  readonly #connections = new Map<Place, NatsConnection>();
+  #lastId = 0;
+
+  constructor(setup: Setup, servers: Servers) {
+    this.#setup = setup;
+    this.#servers = servers;
+  }
+
+  /** Call this after a server has restarted. */
+  async reconnect(): Promise<void> {
+    await this[Symbol.asyncDispose]();
+    for (const place of new Set(this.#setup.streams.map((stream) => stream.place))) {
+      const user = userOf(place);
+      this.#connections.set(
+        place,
+        await connect({ servers: this.#servers.urlsOf(place), user, pass: user, reconnect: false }),
+      );
+    }
+  }
+
+  #nc({ place }: Pick<StreamSpec, "place">): NatsConnection {
+    return this.#connections.get(place) as NatsConnection;
+  }
+
+  /** Creates or updates the streams and consumers. Returns the servers' refusals, which would stop a real service. */
+  async declare(streams: readonly StreamSpec[]): Promise<string[]> {
+    const refusals: string[] = [];
+    const request = async (stream: StreamSpec, subject: string, body: object): Promise<void> => {
+      await settingUp(this.#nc(stream), subject, body).catch((error: unknown) => {
+        if (!(error instanceof JsApiError)) throw error;
+        refusals.push(`${stream.place}: ${error.message}`);
+      });
+    };
+    for (const stream of streams) {
+      const nc = this.#nc(stream);
+      const config = streamConfig(stream);
+      const verb = (await streamNames(nc)).includes(stream.name) ? "UPDATE" : "CREATE";
+      await request(stream, `STREAM.${verb}.${stream.name}`, config);
+      if (!isCopy(stream) && this.#setup.topology === "cluster") await awaitInterest(nc, config.subjects ?? []);
+      for (const consumer of stream.consumers) {
+        const body = { stream_name: stream.name, config: consumerConfig(stream, consumer) };
+        await request(stream, `CONSUMER.DURABLE.CREATE.${stream.name}.${consumer.name}`, body);
+      }
+    }
+    return refusals;
+  }
+
+  /** Returns the subject of each new id. */
+  async publish(stream: StreamSpec, count: number): Promise<Map<number, string>> {
+    const ids = Array.from({ length: count }, () => ++this.#lastId);
+    const messages = ids.map((id) => this.#messagesOf(stream, id));
+    await publishAll(this.#nc(stream), messages.flat());
+    return new Map(ids.map((id, index) => [id, messages[index]?.[0]?.subject as string]));
+  }
+
+  overwriteKeys(bucket: StreamSpec): Promise<Map<number, string>> {
+    return this.publish(bucket, keyCount);
+  }
+
+  #messagesOf({ name, kind, isLarge }: StreamSpec, id: number): Outgoing[] {
+    const payload = payloadOf(id, isLarge ? 100_000 : 24);
+    const bucket = name.replace(/^(?:KV|OBJ)_/, "");
+    if (kind === "kv") return [{ subject: `$KV.${bucket}.key${id % keyCount}`, payload }];
+    if (kind === "objects") return objectMessages(bucket, id, payload);
+    const detail = this.#setup.hasSmallPayloads ? `${id}`.padEnd(700, "x") : `${id % 5}`;
+    return [{ subject: `${name}.${id % 2 === 0 ? "even" : "odd"}.${detail}`, payload }];
+  }
+
+  /** Returns the ids that the worker has acknowledged. */
+  async work(stream: StreamSpec, consumer: string, count: number, isStuck: boolean): Promise<number[]> {
+    const nc = this.#nc(stream);
+    const deliveries = await eventually(() => fetchAvailable(nc, stream.name, consumer, count));
+    const finished = deliveries.slice(isStuck ? 1 : 0);
+    await answer(nc, finished);
+    return finished.map(({ payload }) => Number.parseInt(Buffer.from(payload).toString().slice(1), 10));
+  }
+
+  async request(stream: StreamSpec, verb: "PURGE" | "DELETE" | "INFO", body?: object): Promise<void> {
+    await jsRequest(this.#nc(stream), `STREAM.${verb}.${stream.name}`, body);
+  }
+
+  /** Makes other replicas lead. */
+  async stepDown(stream: StreamSpec): Promise<void> {
+    const subjects = stream.consumers.map(({ name }) => `CONSUMER.LEADER.STEPDOWN.${stream.name}.${name}`);
+    for (const subject of [...subjects, `STREAM.LEADER.STEPDOWN.${stream.name}`])
+      await jsRequest(this.#nc(stream), subject, undefined, { timeout: 2_000 }).catch(() => {});
+  }
+
+  /** `previous`: see {@link readStreamView}. */
+  async readWorld(previous?: World): Promise<World> {
+    const read = async (stream: StreamSpec): Promise<(readonly [string, StreamView])[]> => {
+      const view = await readStreamView(this.#nc(stream), stream.name, previous?.get(streamKey(stream)));
+      return view ? [[streamKey(stream), view]] : [];
+    };
+    return new Map((await Promise.all(this.#setup.streams.map(read))).flat());
+  }
+
+  /** Streams that the application did not create. */
+  async strangers(): Promise<string[]> {
+    const declared = new Set(this.#setup.streams.map(streamKey));
+    const listing = [...this.#connections].map(async ([place, nc]) =>
+      (await streamNames(nc)).map((name) => streamKey({ place, name })),
+    );
+    return (await Promise.all(listing)).flat().filter((key) => !declared.has(key));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#connections.values()].map((nc) => nc.close()));
+    this.#connections.clear();
+  }
+}
+
+function streamConfig(stream: StreamSpec): { readonly subjects?: readonly string[] } {
+  const { name, kind, origin, maxAgeSeconds = 0 } = stream;
+  const bucket = name.replace(/^(?:KV|OBJ)_/, "");
+  const ofBuckets = { allow_rollup_hdrs: true, allow_direct: true, discard: "new" };
+  const ofKind = {
+    limits: { subjects: [`${name}.>`] },
+    workqueue: { subjects: [`${name}.>`], retention: kind },
+    interest: { subjects: [`${name}.>`], retention: kind },
+    kv: { ...ofBuckets, subjects: [`$KV.${bucket}.>`], max_msgs_per_subject: 1, deny_delete: true },
+    objects: { ...ofBuckets, subjects: [`$O.${bucket}.C.>`, `$O.${bucket}.M.>`] },
+    mirror: { mirror: { name: origin } },
+    source: { sources: [{ name: origin }] },
+  }[kind];
+  const common = {
+    name,
+    storage: stream.isInMemory ? "memory" : "file",
+    num_replicas: stream.isReplicated ? 3 : 1,
+    compression: stream.isCompressed ? "s2" : "none",
+    max_age: maxAgeSeconds * 1e9,
+    max_msgs: stream.maxMessages ?? -1,
+  };
+  return { ...common, ...ofKind };
+}
+
+function consumerConfig(stream: StreamSpec, { name, policy, isFiltered, isInMemory }: ConsumerSpec): object {
+  return {
+    durable_name: name,
+    ack_policy: "explicit",
+    // No redelivery may happen by itself during a history.
+    ack_wait: 3_600e9,
+    deliver_policy: policy,
+    filter_subject: isFiltered ? `${stream.name}.even.>` : `${stream.name}.>`,
+    ...(policy === "by_start_sequence" && { opt_start_seq: 3 }),
+    ...(policy === "by_start_time" && { opt_start_time: "2020-01-01T00:00:00Z" }),
+    ...(isInMemory && { mem_storage: true }),
+  };
+}
+
+/** An object of one chunk, as the official clients store it. */
+function objectMessages(bucket: string, id: number, payload: string): Outgoing[] {
+  const base64 = (bytes: Buffer): string => bytes.toString("base64").replaceAll("+", "-").replaceAll("/", "_");
+  const name = `object-${id}`;
+  const nuid = `N${id}`.padEnd(22, "X");
+  const digest = `SHA-256=${base64(createHash("sha256").update(payload).digest())}`;
+  const description = { name, bucket, nuid, size: payload.length, chunks: 1, digest, mtime: "2027-01-01T00:00:00Z" };
+  return [
+    { subject: `$O.${bucket}.C.${nuid}`, payload },
+    {
+      subject: `$O.${bucket}.M.${base64(Buffer.from(name))}`,
+      payload: JSON.stringify(description),
+      headers: [["Nats-Rollup", "sub"]],
+    },
+  ];
+}

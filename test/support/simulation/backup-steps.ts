@@ -1,0 +1,150 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { expiresQuickly, isCopy } from "./history.ts";
+import type { Installation } from "./installation.ts";
+import { type Alarm, isAboutLateBackups, isCritical, judgeAgreement, replayNotifications } from "./oracle/alarms.ts";
+import { type Finding, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
+
+export interface Status {
+  readonly alarms: readonly Alarm[];
+  readonly streams: readonly {
+    readonly account: string;
+    readonly stream: string;
+    readonly state: string;
+    readonly messages: number;
+  }[];
+}
+
+/** The agent tells its receivers within this time. */
+const settleMs = 8_000;
+
+export async function readStatus({ parts }: Installation): Promise<Status> {
+  const { alarms = [], streams = [] } = (await parts.relight.run<Status>(["status"], { isQuiet: true })).summary;
+  return { alarms, streams };
+}
+
+/** Backs up everything, or one stream with a command, and then checks what Relight says about the installation. */
+export async function backUp(installation: Installation, only?: string): Promise<void> {
+  const { relight, agent } = installation.parts;
+  const onlySpec = only === undefined ? undefined : installation.ledgers.get(only)?.spec;
+  if (only !== undefined && !installation.world.has(only)) return;
+  await agent?.start();
+  await installation.registerRuns();
+  const packsBefore = new Set(await relight.list("packs"));
+  const snapshotsBefore = await installation.snapshotIds();
+  let isComplete: boolean;
+  if (agent && !onlySpec) isComplete = await agent.backUp();
+  else {
+    const selection = onlySpec ? [onlySpec.name, "--context", relight.contextOf(onlySpec.place)] : ["--allow-empty"];
+    const ran = await relight.run(["backup", ...selection]);
+    isComplete = ran.code === 0 || ran.code === 16;
+    if (!isComplete && !installation.isDisturbed)
+      installation.report([{ invariant: 7, code: "backup-failed", text: ran.brief }]);
+  }
+  await installation.registerRuns(only === undefined ? installation.keys : [only]);
+  if (only !== undefined) installation.note("repeated-backups");
+  await installation.observeCommand();
+  const snapshot = (await installation.snapshotIds()).at(-1);
+  if (!isComplete || snapshot === undefined || snapshotsBefore.includes(snapshot)) return;
+
+  const status = await readStatus(installation);
+  const world = new Map([...installation.world].filter(([key]) => only === undefined || key === only));
+  for (const key of world.keys()) installation.ledgers.get(key)?.backedUp();
+  const rows = status.streams.filter(
+    ({ account }) => account.startsWith(relight.accountOf({ place: "APP" })) || account === "SHOP",
+  );
+  const addresses = new Map(
+    rows.map(({ account, stream }) => [installation.keyOf(account, stream) ?? "", `${account}/${stream}`]),
+  );
+  const newPacks = (await relight.list("packs")).filter((path) => !packsBefore.has(path));
+  installation.backups.push({ snapshot, time: new Date(relight.now()).toISOString(), world, addresses, newPacks });
+  // Times have whole milliseconds, so the next write must not share this one.
+  await sleep(2);
+  if (only !== undefined) return;
+  for (const [key, ledger] of installation.ledgers)
+    installation.report(judgeStream(installation, { key, ledger, status, rows }), key);
+  await judgeAlarms(installation, status);
+}
+
+/** A backup reports a tenth of a stream, or a fifth of a bucket's keys. Only limits and rewrites leave so few missing. */
+function minReported({ spec }: StreamLedger): number {
+  if (spec.kind === "kv") return 3;
+  return spec.maxMessages ? 5 : 1;
+}
+
+function judgeStream(
+  installation: Installation,
+  { key, ledger, status, rows }: { key: string; ledger: StreamLedger; status: Status; rows: Status["streams"] },
+): Finding[] {
+  const findings: Finding[] = [];
+  const isThis = ({ account, stream }: Pick<Alarm, "account" | "stream">): boolean =>
+    installation.keyOf(account, stream) === key;
+  const isNamed = status.alarms.some(isThis) || status.streams.some((row) => isThis(row) && row.state !== "safe");
+  const [lost, expired] = [ledger.missing("lost"), ledger.missing("expired")];
+  if (!isNamed && lost.length >= minReported(ledger))
+    findings.push({
+      invariant: 2,
+      code: "missing-silently",
+      text: `the status is green, but backed-up messages are missing: ${listIds(lost)}`,
+    });
+  if (!isNamed && expired.length > 0)
+    findings.push({
+      invariant: 2,
+      code: "expired-silently",
+      text: `a limit removed backed-up messages before a consumer got them: ${listIds(expired)}`,
+    });
+  if (!isNamed) ledger.excuse();
+
+  const stated = rows.find(isThis)?.messages;
+  const isSteady = !isCopy(ledger.spec) && !expiresQuickly(ledger.spec);
+  if (ledger.view && isSteady && stated !== ledger.view.messageCount)
+    findings.push({
+      invariant: 4,
+      code: "wrong-status-count",
+      text: `the status counts ${stated} messages instead of ${ledger.view.messageCount}`,
+    });
+  return findings;
+}
+
+async function judgeAlarms(installation: Installation, status: Status): Promise<void> {
+  const { agent } = installation.parts;
+  const critical = status.alarms.filter((alarm) => isCritical(alarm) && !installation.ignoredAlarms.has(alarm.id));
+  const sent = agent?.notifications.flatMap(({ began = [] }) => began).filter(isCritical) ?? [];
+  for (const alarm of [...critical, ...sent]) {
+    const isExplained = installation.isDisturbed || (isAboutLateBackups(alarm) && installation.has("pause"));
+    if (!isExplained && !installation.explainedAlarms.has(alarm.id))
+      installation.report(
+        [{ invariant: 7, code: "false-alarm", text: `${alarm.kind}: ${alarm.text}` }],
+        installation.keyOf(alarm.account, alarm.stream),
+      );
+    installation.explainedAlarms.add(alarm.id);
+  }
+  if (agent) installation.report(await compareViews(installation, status));
+  if (!status.alarms.some(isCritical)) installation.isDisturbed = false;
+}
+
+async function compareViews(installation: Installation, first: Status): Promise<Finding[]> {
+  const agent = installation.parts.agent;
+  let status = first;
+  for (const began = Date.now(); agent; status = await readStatus(installation)) {
+    const { web, metrics } = await agent.openAlarms();
+    const { open, findings } = replayNotifications(agent.notifications);
+    const differences = judgeAgreement(status.alarms, { "web API": web, webhook: open });
+    if (metrics !== web.length)
+      differences.push({
+        invariant: 7,
+        code: "views-differ",
+        text: `the metrics count ${metrics} alarms, and the web API ${web.length}`,
+      });
+    if (differences.length === 0 || Date.now() - began > settleMs) return [...findings, ...differences];
+    await sleep(Math.max(100, (Date.now() - began) / 2));
+  }
+  return [];
+}
+
+/** Backups that cannot succeed, because the servers or the repository are away. */
+export async function attemptBackups({ parts: { agent, relight } }: Installation, attempts: number): Promise<void> {
+  for (let attempt = 0; attempt < attempts; attempt++) {
+    if (agent?.isRunning) await agent.pressBackup().then(() => sleep(300));
+    else await relight.run(["backup", "--timeout", "1s"]);
+  }
+}

@@ -1,0 +1,200 @@
+import { rename, rm } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import { attemptBackups } from "./backup-steps.ts";
+import {
+  type Accident,
+  type ApplicationStep,
+  isQueue,
+  type RoutineStep,
+  type StreamSpec,
+  shortMaxAgeSeconds,
+  streamKey,
+} from "./history.ts";
+import type { Installation } from "./installation.ts";
+import { idsOf, type StreamLedger } from "./oracle/stream-ledger.ts";
+
+/** The ledger of a stream that exists. */
+function liveLedger({ ledgers }: Installation, key: string): StreamLedger | undefined {
+  const ledger = ledgers.get(key);
+  return ledger?.view && ledger;
+}
+
+export async function playApplicationStep(installation: Installation, step: ApplicationStep): Promise<void> {
+  const { application } = installation.parts;
+  if (step.do === "start-application") return await installation.startApplication();
+  const ledger = liveLedger(installation, step.stream);
+  if (!ledger) return;
+  const { spec } = ledger;
+  if (step.do === "publish") ledger.published(await application.publish(spec, step.count));
+  if (step.do === "list-subjects") await application.request(spec, "INFO", { subjects_filter: ">" });
+  if (step.do === "work") {
+    const consumer = spec.consumers[step.pick % spec.consumers.length]?.name;
+    if (consumer && ledger.view?.consumers[consumer])
+      ledger.acknowledged(consumer, await application.work(spec, consumer, step.count, step.isStuck ?? false));
+  }
+  if (step.do === "tenant-leaves") {
+    await application.request(spec, "DELETE");
+    installation.note("tenant-left", step.stream);
+    // Without evidence that the deletion was no lost disk, it is reported.
+    if (!installation.parts.agent?.hearsPurges) installation.isDisturbed = true;
+  }
+  // A queue removes acknowledged messages a moment after it has answered.
+  if (step.do === "work" && isQueue(spec)) await sleep(spec.isReplicated ? 200 : 30);
+  await installation.observe(undefined, { hasOnlyTraffic: step.do !== "tenant-leaves" });
+}
+
+/** Reads the servers after some of them have restarted, which empties memory streams without an accident. */
+async function afterRestart(
+  installation: Installation,
+  isLost: (spec: StreamSpec) => boolean = () => false,
+): Promise<void> {
+  const before = installation.world;
+  await installation.parts.application.reconnect();
+  await installation.observe((spec) => !spec.isInMemory && isLost(spec));
+  for (const [key, { spec, view }] of installation.ledgers) {
+    if (!spec.isInMemory || !before.has(key) || idsOf(view).length >= Math.max(1, idsOf(before.get(key)).length))
+      continue;
+    installation.note("memory-restart", key);
+    // Through a hub, Relight cannot see that a leaf node has restarted.
+    if (spec.place === "LEAF") installation.isDisturbed = true;
+  }
+}
+
+export async function playRoutineStep(installation: Installation, step: RoutineStep): Promise<void> {
+  const { servers, relight, agent, application, setup } = installation.parts;
+  switch (step.do) {
+    case "restart":
+      await servers.whileDown(step.pick, async () => {});
+      return await afterRestart(installation);
+    case "upgrade":
+      await servers.upgrade(step.pick);
+      return await afterRestart(installation);
+    case "copy-disks":
+      await servers.copyDisks();
+      return await afterRestart(installation);
+    case "elect":
+      return await keepingPositions(installation, async () => {
+        for (const spec of setup.streams) if (spec.isReplicated) await application.stepDown(spec);
+        await installation.observe();
+      });
+    case "outage":
+      return await playOutage(installation, step);
+    case "stop-agent":
+      installation.note("pause");
+      return await agent?.stop();
+    case "edit-policy":
+      await agent?.stop();
+      await relight.configure(step.policy, installation.policy);
+      installation.policy = step.policy;
+      installation.note("policy-edit");
+      return await agent?.start();
+    case "skip-days":
+      await agent?.stop();
+      installation.note("pause");
+      return relight.skipDays(step.days);
+    case "expire":
+      await sleep(shortMaxAgeSeconds * 1_000 + 300);
+      return await installation.observe();
+  }
+}
+
+async function playOutage(installation: Installation, { of, attempts }: RoutineStep & { do: "outage" }): Promise<void> {
+  const { servers, relight } = installation.parts;
+  installation.note("pause");
+  await installation.registerRuns();
+  if (of === "store") {
+    await rename(relight.repository, `${relight.repository}-away`);
+    await attemptBackups(installation, attempts);
+    await rename(`${relight.repository}-away`, relight.repository);
+    return await installation.observeCommand();
+  }
+  installation.note("repeated-backups");
+  await servers.whileDown("all", async () => {
+    await attemptBackups(installation, attempts);
+    await installation.registerRuns([]);
+  });
+  await afterRestart(installation);
+}
+
+/** An election or the loss of one replica must not move a replicated consumer, however it was created. */
+async function keepingPositions(installation: Installation, event: () => Promise<void>): Promise<void> {
+  const before = installation.world;
+  await event();
+  for (const [key, { spec, view }] of installation.ledgers) {
+    if (!spec.isReplicated || spec.isInMemory || spec.maxAgeSeconds) continue;
+    for (const { name } of spec.consumers.filter(({ isInMemory }) => !isInMemory)) {
+      const [earlier, now] = [before.get(key)?.consumers[name]?.backlog, view?.consumers[name]?.backlog];
+      if (earlier && now && earlier.join() !== now.join() && installation.has("recovery"))
+        installation.report(
+          [
+            {
+              invariant: 1,
+              code: "position-not-durable",
+              text: `${name} had ${earlier.length} messages waiting, and now has ${now.length}`,
+            },
+          ],
+          key,
+        );
+    }
+  }
+}
+
+export async function playAccident(installation: Installation, step: Accident): Promise<void> {
+  const { servers, setup } = installation.parts;
+  if ("stream" in step && !liveLedger(installation, step.stream)) return;
+  installation.note("accident");
+  installation.note(step.do, "stream" in step ? step.stream : "");
+  // A flood and overwritten keys are ordinary traffic to a server, and must page nobody.
+  installation.isDisturbed ||= step.do !== "flood" && step.do !== "overwrite-keys";
+  switch (step.do) {
+    case "lose-disk": {
+      const loseDisks = async (): Promise<void> => {
+        await servers.loseDisks(step.isTotal ? "all" : step.pick);
+        await afterRestart(installation, () => true);
+      };
+      return await (setup.topology === "cluster" && !step.isTotal
+        ? keepingPositions(installation, loseDisks)
+        : loseDisks());
+    }
+    case "rollback":
+    case "disk-returns":
+      await servers.returnDisks(step.do === "rollback" ? "copy" : "lost");
+      return await afterRestart(installation, () => true);
+    case "rename-account":
+      await servers.renameAccount();
+      return await afterRestart(installation, () => true);
+    case "lose-packs":
+      return await losePacks(installation);
+    default:
+      return await strikeStream(installation, step, liveLedger(installation, step.stream) as StreamLedger);
+  }
+}
+
+async function strikeStream(
+  installation: Installation,
+  step: Accident & { stream: string },
+  ledger: StreamLedger,
+): Promise<void> {
+  const { application, agent } = installation.parts;
+  const { spec } = ledger;
+  if (step.do === "flood") ledger.published(await application.publish(spec, spec.maxMessages ?? 0));
+  else if (step.do === "overwrite-keys") ledger.published(await application.overwriteKeys(spec));
+  else await application.request(spec, step.do === "purge" ? "PURGE" : "DELETE");
+  // Only an audit event tells the purge of a queue from its workers' progress.
+  const isUndetectable = step.do === "purge" && isQueue(spec) && !agent?.hearsPurges;
+  const isExpected = step.do === "delete" && spec.isTenant;
+  const isLoss = (step.do === "purge" || step.do === "delete") && !isUndetectable && !isExpected;
+  await installation.observe((other) => isLoss && streamKey(other) === step.stream);
+}
+
+async function losePacks(installation: Installation): Promise<void> {
+  const { backups, ledgers } = installation;
+  const last = backups.at(-1);
+  if (!last || last.newPacks.length === 0) return;
+  installation.note("lost-packs");
+  for (const path of last.newPacks) await rm(path, { force: true });
+  for (const [key, ledger] of ledgers) {
+    const inEarlierBackups = new Set(backups.slice(0, -1).flatMap(({ world }) => idsOf(world.get(key))));
+    ledger.unbacked((id) => !inEarlierBackups.has(id));
+  }
+}

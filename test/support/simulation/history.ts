@@ -1,0 +1,187 @@
+// A history is plain data, so that it can be shrunk and saved. Every step is valid in every state: one that does not
+// apply, such as a purge of a missing stream, does nothing.
+
+/** An account in one JetStream domain. SHOP has streams of the same names as APP, and LEAF is APP on the leaf node. */
+export type Place = "APP" | "SHOP" | "LEAF";
+
+export interface ConsumerSpec {
+  readonly name: string;
+  readonly policy: "all" | "new" | "last" | "last_per_subject" | "by_start_sequence" | "by_start_time";
+  /** It gets only every second message. */
+  readonly isFiltered?: boolean;
+  readonly isInMemory?: boolean;
+}
+
+export interface StreamSpec {
+  readonly place: Place;
+  readonly name: string;
+  readonly kind: "limits" | "workqueue" | "interest" | "kv" | "objects" | "mirror" | "source";
+  /** For a mirror or a source: a stream of the same place. */
+  readonly origin?: string;
+  readonly isInMemory?: boolean;
+  readonly isReplicated?: boolean;
+  readonly isCompressed?: boolean;
+  /** Its messages have 100 KB, so that it crosses the size thresholds of Relight and the servers. */
+  readonly isLarge?: boolean;
+  readonly maxAgeSeconds?: number;
+  readonly maxMessages?: number;
+  /** It matches `expect_deletions`. */
+  readonly isTenant?: boolean;
+  /** The agent backs it up continuously. */
+  readonly isFollowed?: boolean;
+  readonly consumers: readonly ConsumerSpec[];
+}
+
+/** With the key names of the configuration file, and `keep_within` in days. */
+export interface Rules {
+  readonly keep_last?: number;
+  readonly keep_daily?: number;
+  readonly keep_within?: number;
+}
+
+export interface Policy {
+  readonly global: Rules;
+  /** By stream name. */
+  readonly perStream: Readonly<Record<string, Rules>>;
+}
+
+export interface Setup {
+  readonly topology: "single" | "cluster" | "leaf";
+  /** One for each server. With a leaf, the hub's comes first. */
+  readonly versions: readonly string[];
+  readonly isEncrypted?: boolean;
+  /** `max_payload` is 16 KB and subjects are long, which scales a large installation's API responses down. */
+  readonly hasSmallPayloads?: boolean;
+  readonly hasAgent?: boolean;
+  readonly hasCopy?: boolean;
+  readonly policy: Policy;
+  readonly streams: readonly StreamSpec[];
+}
+
+/** `stream` is "PLACE/NAME". `pick` selects one of the candidates that exist when the step runs. */
+export type Step = ApplicationStep | RoutineStep | Accident | RelightStep | OperatorStep;
+
+export type ApplicationStep =
+  | { readonly do: "publish"; readonly stream: string; readonly count: number }
+  /** A stuck worker leaves its first message unacknowledged. */
+  | {
+      readonly do: "work";
+      readonly stream: string;
+      readonly pick: number;
+      readonly count: number;
+      readonly isStuck?: boolean;
+    }
+  | { readonly do: "list-subjects"; readonly stream: string }
+  | { readonly do: "tenant-leaves"; readonly stream: string }
+  /** The application declares its streams and consumers. */
+  | { readonly do: "start-application" };
+
+export type RoutineStep =
+  | { readonly do: "restart" | "upgrade"; readonly pick: number }
+  | { readonly do: "elect" }
+  /** Backups are attempted while the servers or the repository are away. */
+  | { readonly do: "outage"; readonly of: "nats" | "store"; readonly attempts: number }
+  /** The agent stays down until the next backup. */
+  | { readonly do: "stop-agent" }
+  | { readonly do: "edit-policy"; readonly policy: Policy }
+  | { readonly do: "skip-days"; readonly days: number }
+  /** Waits until a short `max_age` has removed the messages. */
+  | { readonly do: "expire" }
+  /** Remembers the disks for a later "rollback". */
+  | { readonly do: "copy-disks" };
+
+export type Accident =
+  | { readonly do: "purge" | "delete" | "flood" | "overwrite-keys"; readonly stream: string }
+  /** The server that `pick` selects, or with `isTotal` every server, returns with an empty disk. */
+  | { readonly do: "lose-disk"; readonly pick: number; readonly isTotal?: boolean }
+  /** The servers return with the disks of the last "copy-disks", or with those that the last "lose-disk" took. */
+  | { readonly do: "rollback" | "disk-returns" }
+  | { readonly do: "rename-account" }
+  /** Deletes the packs that the last backup wrote. */
+  | { readonly do: "lose-packs" };
+
+export type RelightStep =
+  /** With `stream`, only that stream is backed up. */
+  | { readonly do: "backup"; readonly stream?: string }
+  /** `stale-file`: with the flags and the file from before the last policy edit, beside an agent. */
+  | { readonly do: "forget"; readonly using: "file" | "flags" | "stale-file" }
+  | { readonly do: "copy" }
+  /** Verifies a repository, and restores one of its backups on a spare server. */
+  | { readonly do: "audit"; readonly pick: number; readonly of: "repository" | "copy"; readonly byTime?: boolean };
+
+export type OperatorStep =
+  /** Starts with the commands of the alarms, or with a command from the guide, and then runs what Relight prints. */
+  | {
+      readonly do: "recover";
+      readonly via: "alarms" | "undo" | "merge" | "cluster-apply";
+      readonly hasDryRun?: boolean;
+    }
+  | { readonly do: "release" }
+  /** Returns a stream to one of its backups: a bucket with `undo --at`, and others by replacement. */
+  | { readonly do: "revert"; readonly stream: string; readonly pick: number };
+
+export interface History {
+  /** "SEED/NUMBER" of the history that it was planned as. */
+  readonly origin: string;
+  readonly setup: Setup;
+  readonly steps: readonly Step[];
+}
+
+export const streamKey = ({ place, name }: Pick<StreamSpec, "place" | "name">): string => `${place}/${name}`;
+
+export const isCopy = ({ kind }: StreamSpec): boolean => kind === "mirror" || kind === "source";
+export const isQueue = ({ kind }: StreamSpec): boolean => kind === "workqueue" || kind === "interest";
+export const isBucket = ({ kind }: StreamSpec): boolean => kind === "kv" || kind === "objects";
+
+/** A `max_age` that "expire" waits for. Messages of such a stream can vanish during any step. */
+export const shortMaxAgeSeconds = 3;
+export const expiresQuickly = ({ maxAgeSeconds }: StreamSpec): boolean => maxAgeSeconds === shortMaxAgeSeconds;
+
+/** "publish stream=APP/S1 count=5". */
+export const describeStep = ({ do: action, ...fields }: Step): string =>
+  [
+    action,
+    ...Object.entries(fields).map(([name, value]) => `${name}=${JSON.stringify(value).replaceAll('"', "")}`),
+  ].join(" ");
+
+/** A stream as its leader has it. A message's id is in its payload, because a restore may change everything else. */
+export interface StreamView {
+  readonly created: string;
+  /** JSON, without the server's own metadata. */
+  readonly config: string;
+  readonly lastSequence: number;
+  /** Without the messages that have no id: delete markers and the descriptions of objects. */
+  readonly messages: readonly MessageView[];
+  /** With those. */
+  readonly messageCount: number;
+  readonly consumers: Readonly<Record<string, ConsumerView>>;
+}
+
+export interface MessageView {
+  readonly id: number;
+  readonly sequence: number;
+  readonly subject: string;
+  /** The payload is not the one that was published. */
+  readonly isCorrupt: boolean;
+}
+
+export interface ConsumerView {
+  readonly config: string;
+  /** The ids that it has not received yet. */
+  readonly backlog: readonly number[];
+  /** The ids between its ack floor and its position, if any of them is unacknowledged. */
+  readonly inFlight: readonly number[];
+}
+
+/** By stream key. A stream that does not exist has no entry. */
+export type World = ReadonlyMap<string, StreamView>;
+
+export interface Violation {
+  /** The number of the invariant in the README. 0: the simulation itself could not continue. */
+  readonly invariant: 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7;
+  /** Shrinking keeps this the same. */
+  readonly code: string;
+  readonly text: string;
+  /** What had happened to the stream or the repository before. */
+  readonly circumstances: readonly string[];
+}

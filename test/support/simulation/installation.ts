@@ -1,0 +1,129 @@
+import { basename } from "node:path";
+import type { Agent } from "./agent.ts";
+import type { Application } from "./application.ts";
+import { type Policy, type Setup, type StreamSpec, streamKey, type Violation, type World } from "./history.ts";
+import { RetentionModel } from "./oracle/retention-model.ts";
+import { type Announcement, type Finding, StreamLedger } from "./oracle/stream-ledger.ts";
+import type { RelightHost } from "./relight.ts";
+import type { Servers } from "./servers.ts";
+
+/** A backup that the history asked for, with the streams as the servers had them. */
+export interface KnownBackup {
+  readonly snapshot: string;
+  /** A time after the backup and before the next step; RFC 3339. */
+  readonly time: string;
+  readonly world: World;
+  /** By stream key: "ACCOUNT/STREAM" as Relight prints it. */
+  readonly addresses: ReadonlyMap<string, string>;
+  readonly newPacks: readonly string[];
+}
+
+export interface Parts {
+  readonly setup: Setup;
+  readonly servers: Servers;
+  readonly application: Application;
+  readonly relight: RelightHost;
+  readonly agent: Agent | undefined;
+  /** The URL of an empty server for test restores. */
+  readonly spareUrl: string;
+  readonly transcript: string[];
+}
+
+/** The running parts of a history, and what the oracle knows about them. */
+export class Installation {
+  readonly parts: Parts;
+  readonly ledgers: ReadonlyMap<string, StreamLedger>;
+  readonly retention = new RetentionModel();
+  readonly backups: KnownBackup[] = [];
+  readonly violations: Violation[] = [];
+  /** Alarms that were already reported as a violation. */
+  readonly ignoredAlarms = new Set<string>();
+  /** Critical alarms that have been judged, with or without a violation. */
+  readonly explainedAlarms = new Set<string>();
+  policy: Policy;
+  /** Something has happened that may raise a critical alarm, and no green status has followed yet. */
+  isDisturbed = false;
+  /** By stream key, or "" for all streams. */
+  readonly #circumstances = new Map<string, Set<string>>();
+
+  constructor(parts: Parts) {
+    this.parts = parts;
+    this.policy = parts.setup.policy;
+    this.ledgers = new Map(parts.setup.streams.map((spec) => [streamKey(spec), new StreamLedger(spec)]));
+  }
+
+  get keys(): string[] {
+    return [...this.ledgers.keys()];
+  }
+
+  get world(): World {
+    return new Map([...this.ledgers].flatMap(([key, { view }]) => (view ? [[key, view] as const] : [])));
+  }
+
+  /** The key of the stream that Relight calls so. Only SHOP has names that another place has too. */
+  keyOf(account: string | null | undefined, stream: string | null): string | undefined {
+    const isMatch = ({ name, place }: StreamSpec): boolean =>
+      name === stream && (place === "SHOP") === (account === "SHOP");
+    const spec = this.parts.setup.streams.find(isMatch);
+    return spec && streamKey(spec);
+  }
+
+  /** Remembers something that can explain a later violation. */
+  note(circumstance: string, key = ""): void {
+    this.#circumstances.set(key, new Set([...(this.#circumstances.get(key) ?? []), circumstance]));
+  }
+
+  /** For any stream. */
+  has(circumstance: string): boolean {
+    return [...this.#circumstances.values()].some((noted) => noted.has(circumstance));
+  }
+
+  report(findings: readonly Finding[], key?: string): void {
+    const sets =
+      key === undefined
+        ? [...this.#circumstances.values()]
+        : [this.#circumstances.get(""), this.#circumstances.get(key)];
+    const circumstances = [...new Set(sets.flatMap((noted) => [...(noted ?? [])]))];
+    for (const { text, ...finding } of findings) {
+      const violation = { ...finding, text: key === undefined ? text : `${key}: ${text}`, circumstances };
+      if (this.violations.some((earlier) => earlier.text === violation.text)) continue;
+      this.violations.push(violation);
+      this.parts.transcript.push(`    ! ${violation.invariant} ${violation.code}: ${violation.text}`);
+    }
+  }
+
+  /** Reads the servers after a step without a command. `isLost`: whether an accident has hit a stream. */
+  async observe(isLost: (spec: StreamSpec) => boolean = () => false, { hasOnlyTraffic = false } = {}): Promise<void> {
+    const world = await this.parts.application.readWorld(hasOnlyTraffic ? this.world : undefined);
+    for (const [key, ledger] of this.ledgers) ledger.observe(world.get(key), isLost(ledger.spec));
+  }
+
+  /** Reads the servers after a command, and checks that it has changed only what it announced. */
+  async observeCommand(announcements: ReadonlyMap<string, Announcement> = new Map()): Promise<void> {
+    const { application } = this.parts;
+    const world = await application.readWorld(announcements.size === 0 ? this.world : undefined);
+    for (const [key, ledger] of this.ledgers)
+      this.report(ledger.observeCommand(world.get(key), announcements.get(key)), key);
+    const strangers = await application.strangers();
+    if (strangers.length > 0)
+      this.report([{ invariant: 1, code: "left-streams", text: `streams were left behind: ${strangers.join(", ")}` }]);
+  }
+
+  /** The ids of the repository's snapshots, oldest first. */
+  async snapshotIds(): Promise<string[]> {
+    const names = (await this.parts.relight.list("snapshots")).map((path) => basename(path));
+    return names.filter((name) => /^2\d{7}T[\d.]+Z-[0-9a-f]+$/.test(name)).sort();
+  }
+
+  /** Tells the retention model about new snapshots. `streams`: those that their runs can have backed up. */
+  async registerRuns(streams: readonly string[] = this.keys): Promise<void> {
+    for (const id of await this.snapshotIds()) this.retention.addRun(id, streams);
+  }
+
+  /** The application declares its streams and consumers, which must always succeed. */
+  async startApplication(): Promise<void> {
+    const refusals = await this.parts.application.declare(this.parts.setup.streams);
+    this.report(refusals.map((text) => ({ invariant: 1, code: "application-refused", text })));
+    await this.observe();
+  }
+}

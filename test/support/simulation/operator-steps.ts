@@ -1,0 +1,176 @@
+import { backUp, readStatus } from "./backup-steps.ts";
+import { expiresQuickly, isBucket, type OperatorStep } from "./history.ts";
+import type { Installation } from "./installation.ts";
+import { type Alarm, isAboutLateBackups, isCritical } from "./oracle/alarms.ts";
+import { type Announcement, idsOf, listIds } from "./oracle/stream-ledger.ts";
+import { announcementsOf, printedCommands } from "./read-output.ts";
+import type { Ran } from "./relight.ts";
+import { listBackups } from "./repository-steps.ts";
+
+type Of<Action> = Extract<OperatorStep, { readonly do: Action }>;
+type Command = readonly string[];
+
+/** Each round ends with a backup, which can show a loss that the last one did not. */
+const maxRounds = 3;
+const maxCommandsPerRound = 10;
+
+const isRecovery = (command: Command): boolean => /^(?:undo|restore|verify|cluster apply)\b/.test(command.join(" "));
+
+async function openAlarms(installation: Installation): Promise<Alarm[]> {
+  const { alarms } = await readStatus(installation);
+  return alarms.filter(
+    (alarm) => isCritical(alarm) && !isAboutLateBackups(alarm) && !installation.ignoredAlarms.has(alarm.id),
+  );
+}
+
+export async function recover(installation: Installation, { via, hasDryRun = false }: Of<"recover">): Promise<void> {
+  let firstCommands = await guideCommands(installation, via);
+  const attempts = new Map<string, number>();
+  for (let round = 0; round < maxRounds; round++) {
+    const alarms = (await openAlarms(installation)).filter(({ id }) => (attempts.get(id) ?? 0) < 1);
+    const commands =
+      firstCommands.length > 0
+        ? firstCommands
+        : alarms.flatMap(({ cure }) => printedCommands(cure).filter(isRecovery).slice(0, 1));
+    if (firstCommands.length === 0) for (const { id } of alarms) attempts.set(id, 1);
+    if (commands.length === 0) break;
+    firstCommands = [];
+    await follow(installation, commands, hasDryRun);
+    await installation.startApplication();
+    await backUp(installation);
+  }
+  if (attempts.size === 0) return;
+  for (const alarm of (await openAlarms(installation)).filter(({ id }) => attempts.has(id))) {
+    const key = installation.keyOf(alarm.account, alarm.stream);
+    const missing = installation.ledgers.get(key ?? "")?.missing("lost") ?? [];
+    const text = `after its commands, this alarm is open and ${listIds(missing)} messages are missing: ${alarm.text} => ${alarm.cure}`;
+    installation.report([{ invariant: 3, code: missing.length > 0 ? "not-restored" : "alarm-stays", text }], key);
+    installation.ignoredAlarms.add(alarm.id);
+  }
+}
+
+/** What the guide says to type after an accident, without waiting for an alarm. */
+async function guideCommands(installation: Installation, via: Of<"recover">["via"]): Promise<Command[]> {
+  const { relight } = installation.parts;
+  const contexts = relight.places.map((place) =>
+    relight.places.length > 1 ? ["--context", relight.contextOf(place)] : [],
+  );
+  if (via === "alarms" || (!installation.isDisturbed && via !== "undo")) return [];
+  if (via === "merge") return contexts.map((context) => ["restore", "latest", "--if-exists", "merge", ...context]);
+  if (via === "cluster-apply")
+    return [["cluster", "apply", "--if-exists", "merge", "--system-context", relight.contextOf("system")]];
+  type Listing = { readonly accidents: readonly { readonly account: string; readonly stream: string }[] };
+  const commands: Command[] = [];
+  for (const context of contexts) {
+    const { accidents = [] } = (await relight.run<Listing>(["undo", ...context])).summary;
+    commands.push(...accidents.map(({ account, stream }) => ["undo", `${account}/${stream}`, ...context]));
+  }
+  return commands;
+}
+
+/** Runs the commands, and then those that an unsuccessful one prints. */
+async function follow(installation: Installation, commands: readonly Command[], hasDryRun: boolean): Promise<void> {
+  const queue = [...new Map(commands.map((command) => [command.join(" "), command])).values()];
+  for (let index = 0; index < Math.min(queue.length, maxCommandsPerRound); index++) {
+    const ran = await change(installation, queue[index] as Command, { hasDryRun });
+    if (ran.code === 0) continue;
+    // The way back to the state before a command, and a copy under another name, are offers and not advice.
+    const advice = printedCommands(ran.summary).filter(
+      (command) =>
+        isRecovery(command) &&
+        !command.includes("replace") &&
+        !command.includes("--as") &&
+        !command.includes("side-by-side"),
+    );
+    for (const command of advice)
+      if (!queue.some((known) => known.join(" ") === command.join(" "))) queue.push(command);
+  }
+  for (const [key, ledger] of installation.ledgers) installation.report(ledger.judgeSkipped(), key);
+}
+
+/** Runs a command that may change streams, and compares its effect with its plan. */
+async function change(installation: Installation, command: Command, { hasDryRun = false } = {}): Promise<Ran> {
+  const { relight } = installation.parts;
+  const words = command.filter((word) => word !== "--dry-run" && word !== "--yes");
+  const isVerification = words[0] === "verify";
+  const read = (ran: Ran): Map<string, Announcement> => announcementsOf(ran, installation);
+  const preview =
+    hasDryRun && !isVerification && words[0] !== "cluster" ? await relight.run([...words, "--dry-run"]) : undefined;
+  if (preview) await installation.observeCommand();
+  const ran = await relight.run(isVerification ? words : [...words, "--yes"]);
+  installation.note("recovery");
+  await installation.observeCommand(read(ran));
+  if (ran.code === 2 || ran.summary.error?.code === "INTERNAL")
+    installation.report([{ invariant: 3, code: "command-unusable", text: ran.brief }]);
+  if (!preview || ran.code !== 0) return ran;
+  for (const [key, { returning }] of read(ran)) {
+    const predicted = read(preview).get(key)?.returning;
+    const spec = installation.ledgers.get(key)?.spec;
+    if (predicted !== returning && spec?.kind === "limits" && !expiresQuickly(spec))
+      installation.report(
+        [
+          {
+            invariant: 4,
+            code: "dry-run-differs",
+            text: `the dry run restores ${predicted} messages, and the run ${returning}`,
+          },
+        ],
+        key,
+      );
+  }
+  return ran;
+}
+
+export async function release(installation: Installation): Promise<void> {
+  const alarm = (await openAlarms(installation)).find(({ cure }) =>
+    printedCommands(cure).some(([verb]) => verb === "release"),
+  );
+  if (!alarm) return;
+  const command = printedCommands(alarm.cure).find(([verb]) => verb === "release") as Command;
+  const before = await openAlarms(installation);
+  const ran = await installation.parts.relight.run(command);
+  await installation.observeCommand();
+  const after = await openAlarms(installation);
+  // The command of an incident releases all of its streams.
+  for (const { account, stream } of before.filter(({ cure }) => cure === alarm.cure))
+    if (ran.code === 0) installation.ledgers.get(installation.keyOf(account, stream) ?? "")?.excuse();
+  if (after.some(({ id }) => id === alarm.id) && !ran.summary.error?.hint)
+    installation.report([
+      { invariant: 3, code: "alarm-stays", text: `${ran.brief} left this alarm open: ${alarm.text}` },
+    ]);
+}
+
+export async function revert(installation: Installation, { stream: key, pick }: Of<"revert">): Promise<void> {
+  const { relight } = installation.parts;
+  const ledger = installation.ledgers.get(key);
+  const address = installation.backups.at(-1)?.addresses.get(key);
+  if (!ledger || !address || expiresQuickly(ledger.spec) || installation.has("lost-packs")) return;
+  const listed = await listBackups(installation, address);
+  const candidates = installation.backups.filter(({ snapshot, world }) => world.has(key) && listed.includes(snapshot));
+  const backup = candidates[pick % candidates.length];
+  if (!backup) return;
+  installation.isDisturbed = true;
+  installation.note("accident");
+  installation.note("revert", key);
+  const isUndo = isBucket(ledger.spec) && ledger.view !== undefined && relight.offsetMs === 0;
+  const words = isUndo
+    ? ["undo", address, "--at", backup.time]
+    : ["restore", backup.snapshot, address, "--if-exists", "replace"];
+  const ran = await change(installation, [...words, "--context", relight.contextOf(ledger.spec.place)]);
+  ledger.excuse();
+  ledger.judgeSkipped();
+  const sorted = (ids: readonly number[]): number[] => ids.toSorted((a, b) => a - b);
+  const [expected, actual] = [sorted(idsOf(backup.world.get(key))), sorted(idsOf(ledger.view))];
+  if (ran.code === 0 && expected.join() !== actual.join())
+    installation.report(
+      [
+        {
+          invariant: 5,
+          code: "reverted-differently",
+          text: `${ran.brief} left ${listIds(actual)} instead of ${listIds(expected)}`,
+        },
+      ],
+      key,
+    );
+  await installation.startApplication();
+}

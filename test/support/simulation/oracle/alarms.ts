@@ -1,0 +1,60 @@
+import type { Finding } from "./stream-ledger.ts";
+
+/** An alarm in `status --json`, the web API or a webhook. The first two have `state`, and the last has `severity`. */
+export interface Alarm {
+  readonly id: string;
+  readonly kind: string;
+  readonly state?: string;
+  readonly severity?: string;
+  readonly account: string | null;
+  readonly stream: string | null;
+  readonly text: string;
+  readonly cure: string;
+}
+
+export interface Notification {
+  readonly began?: readonly Alarm[];
+  readonly ended?: readonly Alarm[];
+}
+
+export const isCritical = ({ state, severity }: Alarm): boolean => state === "wrong" || severity === "critical";
+
+/** These are true whenever no backup could run for some time, which is no accident. */
+export const isAboutLateBackups = ({ kind }: Alarm): boolean =>
+  ["no-backup", "stream-not-backed-up", "no-access"].includes(kind);
+
+/** Replays notifications: which alarms are open at the end, and which did not begin and end in turn. Pure. */
+export function replayNotifications(notifications: readonly Notification[]): { open: Alarm[]; findings: Finding[] } {
+  const open = new Map<string, Alarm>();
+  const findings: Finding[] = [];
+  for (const { began = [], ended = [] } of notifications) {
+    for (const { id } of ended)
+      if (!open.delete(id))
+        findings.push({ invariant: 7, code: "ended-unopened", text: `"${id}" ended, but was not open` });
+    for (const alarm of began) {
+      if (open.has(alarm.id)) findings.push({ invariant: 7, code: "began-twice", text: `"${alarm.id}" began twice` });
+      open.set(alarm.id, alarm);
+    }
+  }
+  return { open: [...open.values()], findings };
+}
+
+/** Compares the critical alarms of each view with those of `status`. Pure. */
+export function judgeAgreement(
+  status: readonly Alarm[],
+  others: Readonly<Record<string, readonly Alarm[]>>,
+): Finding[] {
+  const idsText = (alarms: readonly Alarm[]): string =>
+    alarms
+      .filter(isCritical)
+      .map(({ id }) => id)
+      .sort()
+      .join(", ");
+  return Object.entries(others)
+    .filter(([, alarms]) => idsText(alarms) !== idsText(status))
+    .map(([view, alarms]) => ({
+      invariant: 7,
+      code: "views-differ",
+      text: `status has [${idsText(status)}], but the ${view} has [${idsText(alarms)}]`,
+    }));
+}

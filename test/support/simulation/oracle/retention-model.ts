@@ -1,0 +1,50 @@
+import type { Policy, Rules } from "../history.ts";
+
+const dayMs = 86_400_000;
+
+/** A snapshot's id begins with its time: "20270104T153012.874Z-2a658d4b". */
+export const timeOfSnapshot = (id: string): number =>
+  Date.parse(id.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d+Z).*/, "$1-$2-$3T$4:$5:$6"));
+
+/** The snapshots that rules keep, as restic documents them. `ids`: oldest first. Pure. */
+export function selectSnapshots(ids: readonly string[], rules: Rules, nowMs: number): Set<string> {
+  const lastOfEachDay = [...new Map(ids.map((id) => [id.slice(0, 8), id])).values()];
+  const newest = (list: readonly string[], count = 0): readonly string[] => (count > 0 ? list.slice(-count) : []);
+  const within = ids.filter((id) => timeOfSnapshot(id) > nowMs - (rules.keep_within ?? 0) * dayMs);
+  return new Set([
+    ...newest(ids, 1),
+    ...newest(ids, rules.keep_last),
+    ...newest(lastOfEachDay, rules.keep_daily),
+    ...within,
+  ]);
+}
+
+/** Which backups the policy requires. Streams are named by their keys. */
+export class RetentionModel {
+  /** By snapshot: the streams that its run backed up. It only repeats the last backup of the others. */
+  readonly #runs = new Map<string, readonly string[]>();
+  readonly #dispensable = new Map<string, Set<string>>();
+
+  addRun(snapshot: string, streams: readonly string[]): void {
+    if (!this.#runs.has(snapshot)) this.#runs.set(snapshot, streams);
+  }
+
+  selected(stream: string, { global, perStream }: Policy, nowMs: number): Set<string> {
+    const gone = this.#dispensable.get(stream);
+    const ids = [...this.#runs].flatMap(([id, streams]) => (streams.includes(stream) ? id : [])).sort();
+    const selected = selectSnapshots(ids, perStream[stream.split("/")[1] as string] ?? global, nowMs);
+    return new Set([...selected].filter((id) => !gone?.has(id)));
+  }
+
+  /** Retention may have run now. A backup that it was free to remove is never required again. */
+  mayHaveRun(streams: readonly string[], policy: Policy, nowMs: number): void {
+    for (const stream of streams) {
+      const selected = this.selected(stream, policy, nowMs);
+      this.#dispensable.set(stream, new Set([...this.#runs.keys()].filter((id) => !selected.has(id))));
+    }
+  }
+
+  isRequired(stream: string, snapshot: string): boolean {
+    return !this.#dispensable.get(stream)?.has(snapshot);
+  }
+}

@@ -1,0 +1,212 @@
+import { expiresQuickly, isCopy, type StreamSpec, type StreamView } from "../history.ts";
+
+/** What is wrong, before the simulation adds the circumstances. */
+export interface Finding {
+  readonly invariant: 1 | 2 | 3 | 4 | 5 | 6 | 7;
+  readonly code: string;
+  readonly text: string;
+}
+
+/** What a command's plan has said about one stream. */
+export interface Announcement {
+  /** Live messages may go, as in a replacement. */
+  readonly removesMessages: boolean;
+  readonly changesSettings: boolean;
+  /** How many messages return. Undefined if the plan has no such figure. */
+  readonly returning?: number | undefined;
+  /** By consumer: how many messages it may receive again. */
+  readonly maxRepeats: ReadonlyMap<string, number>;
+}
+
+export const idsOf = (view: StreamView | undefined): number[] => view?.messages.map(({ id }) => id) ?? [];
+
+export const listIds = (ids: readonly number[]): string =>
+  `${ids.length} (${ids.slice(0, 6).join(" ")}${ids.length > 6 ? " ..." : ""})`;
+
+function without(ids: Iterable<number>, others: Iterable<number>): number[] {
+  const excluded = new Set(others);
+  return [...new Set(ids)].filter((id) => !excluded.has(id));
+}
+
+/** What became of each message of one stream, from the application's records and reads of the server. */
+export class StreamLedger {
+  readonly spec: StreamSpec;
+  view: StreamView | undefined;
+  readonly #subjects = new Map<number, string>();
+  readonly #backedUp = new Set<number>();
+  /** The absent messages that nothing excuses. `expired`: a limit removed it before a consumer had received it. */
+  readonly #absent = new Map<number, "lost" | "expired">();
+  readonly #acknowledged = new Map<string, Set<number>>();
+  /** By consumer: the messages that a backup saw waiting for it. */
+  readonly #awaited = new Map<string, Set<number>>();
+  /** By consumer: the messages that a recovery must leave within its reach. */
+  readonly #owed = new Map<string, Set<number>>();
+  #declaredConfig: string | undefined;
+
+  constructor(spec: StreamSpec) {
+    this.spec = spec;
+  }
+
+  /** The backed-up messages that are absent for this reason. */
+  missing(reason: "lost" | "expired"): number[] {
+    return [...this.#absent].flatMap(([id, why]) => (why === reason && this.#backedUp.has(id) ? id : []));
+  }
+
+  published(subjects: ReadonlyMap<number, string>): void {
+    for (const [id, subject] of subjects) this.#subjects.set(id, subject);
+    const written = new Set(subjects.values());
+    if (this.spec.kind === "kv") this.excuse((id) => written.has(this.#subjects.get(id) as string));
+  }
+
+  acknowledged(consumer: string, ids: readonly number[]): void {
+    for (const id of ids) setOf(this.#acknowledged, consumer).add(id);
+  }
+
+  backedUp(): void {
+    for (const id of idsOf(this.view)) this.#backedUp.add(id);
+    for (const [name, { backlog }] of Object.entries(this.view?.consumers ?? {}))
+      this.#awaited.set(name, new Set([...this.#stillAwaited(name), ...backlog]));
+  }
+
+  /** A consumer that has passed a present message no longer awaits it, whatever made it pass. */
+  #stillAwaited(consumer: string): number[] {
+    const inFlight = this.view?.consumers[consumer]?.inFlight ?? [];
+    return without(setOf(this.#awaited, consumer), without(idsOf(this.view), inFlight));
+  }
+
+  /** The only copies of these messages in the repository are gone. */
+  unbacked(isAffected: (id: number) => boolean): void {
+    for (const id of this.#backedUp) if (isAffected(id)) this.#backedUp.delete(id);
+  }
+
+  excuse(applies: (id: number) => boolean = () => true): void {
+    for (const id of this.#absent.keys()) if (applies(id)) this.#absent.delete(id);
+  }
+
+  /** Takes a read after a step that ran no command. `isAccident`: messages that are gone now were lost. */
+  observe(view: StreamView | undefined, isAccident: boolean): void {
+    const hasLimits = this.spec.maxMessages !== undefined || expiresQuickly(this.spec);
+    const unreceived = new Set(Object.values(this.view?.consumers ?? {}).flatMap(({ backlog }) => backlog));
+    for (const id of without(idsOf(this.view), idsOf(view))) {
+      // A copy gets its messages from its origin again, and a short max_age would have removed them anyway.
+      if (isAccident && !isCopy(this.spec) && !expiresQuickly(this.spec)) this.#absent.set(id, "lost");
+      if (!isAccident && hasLimits && unreceived.has(id) && view?.created === this.view?.created)
+        this.#absent.set(id, "expired");
+    }
+    this.#declaredConfig ??= view?.config;
+    this.#accept(view);
+  }
+
+  #accept(view: StreamView | undefined): void {
+    this.view = view;
+    const present = idsOf(view);
+    for (const id of present) this.#absent.delete(id);
+    const newestFirst = [...present, ...this.missing("lost")].sort((a, b) => b - a);
+    const withoutRoom = new Set(newestFirst.slice(this.spec.maxMessages ?? Number.POSITIVE_INFINITY));
+    this.excuse((id) => withoutRoom.has(id) && this.#absent.get(id) === "lost");
+  }
+
+  /** Takes a read after a command. `announcement` is undefined if its plan did not name this stream. */
+  observeCommand(view: StreamView | undefined, announcement: Announcement | undefined): Finding[] {
+    const findings = [...this.#judgeMessages(view, announcement), ...this.#judgeSettings(view, announcement)];
+    if (announcement) findings.push(...this.#judgeConsumers(view, announcement));
+    if (announcement?.removesMessages) this.excuse();
+    this.#accept(view);
+    return findings;
+  }
+
+  *#judgeMessages(view: StreamView | undefined, announcement: Announcement | undefined): Generator<Finding> {
+    const { spec } = this;
+    const [before, after] = [idsOf(this.view), idsOf(view)];
+    const corrupt = view?.messages.filter(
+      ({ id, subject, isCorrupt }) =>
+        isCorrupt || (spec.kind !== "objects" && !isCopy(spec) && subject !== this.#subjects.get(id)),
+    );
+    if (corrupt?.length)
+      yield { invariant: 1, code: "wrong-content", text: `wrong content in ${listIds(corrupt.map(({ id }) => id))}` };
+    if (expiresQuickly(spec)) return;
+    const removed = without(before, after);
+    if (removed.length > 0 && !announcement?.removesMessages)
+      yield { invariant: 1, code: "removed-messages", text: `live messages were removed: ${listIds(removed)}` };
+    if (isCopy(spec)) return;
+    const added = without(after, before);
+    if (added.length > 0 && !announcement)
+      yield { invariant: 1, code: "unplanned-change", text: `messages appeared without a plan: ${listIds(added)}` };
+    const duplicates = (ids: readonly number[]): number => ids.length - new Set(ids).size;
+    if (duplicates(after) > duplicates(before))
+      yield { invariant: 1, code: "stored-twice", text: `${duplicates(after)} messages are stored twice` };
+    const stated = announcement?.returning;
+    if (stated !== undefined && spec.kind === "limits" && stated !== added.length)
+      yield {
+        invariant: 4,
+        code: "wrong-count",
+        text: `the plan restores ${stated} messages, but ${added.length} appeared`,
+      };
+  }
+
+  *#judgeSettings(view: StreamView | undefined, announcement: Announcement | undefined): Generator<Finding> {
+    const before = this.view;
+    if (before && !view) yield { invariant: 1, code: "removed-stream", text: "the stream was deleted" };
+    if (!view || isCopy(this.spec)) return;
+    const isSameConfig = view.config === (before?.config ?? this.#declaredConfig);
+    if (!isSameConfig && !announcement?.changesSettings)
+      yield {
+        invariant: 1,
+        code: "changed-settings",
+        text: `the settings changed from ${before?.config ?? this.#declaredConfig} to ${view.config}`,
+      };
+    const removed = Object.keys(before?.consumers ?? {}).filter((name) => !view.consumers[name]);
+    if (removed.length > 0 && !announcement?.removesMessages)
+      yield { invariant: 1, code: "removed-consumer", text: `consumers were deleted: ${removed.join(", ")}` };
+    if (announcement || expiresQuickly(this.spec)) return;
+    const fingerprint = (of: StreamView | undefined): string =>
+      JSON.stringify([of?.created, of?.lastSequence, of?.consumers]);
+    if (fingerprint(before) !== fingerprint(view))
+      yield {
+        invariant: 1,
+        code: "unplanned-change",
+        text: `changed without a plan from ${fingerprint(before)} to ${fingerprint(view)}`,
+      };
+  }
+
+  *#judgeConsumers(view: StreamView | undefined, { maxRepeats, removesMessages }: Announcement): Generator<Finding> {
+    const returned = without(idsOf(view), idsOf(this.view));
+    for (const [name, { backlog }] of Object.entries(view?.consumers ?? {})) {
+      const earlierBacklog = this.view?.consumers[name]?.backlog ?? [];
+      const awaited = setOf(this.#awaited, name);
+      // A replacement returns to the backup's positions, so only what a backup saw waiting is owed then.
+      const stillOwed = removesMessages ? earlierBacklog.filter((id) => awaited.has(id)) : earlierBacklog;
+      for (const id of [...stillOwed, ...returned.filter((one) => awaited.has(one))]) setOf(this.#owed, name).add(id);
+      const repeats = without(backlog, earlierBacklog).filter((id) => setOf(this.#acknowledged, name).has(id));
+      const bound = maxRepeats.get(name) ?? Number.POSITIVE_INFINITY;
+      if (repeats.length > bound)
+        yield {
+          invariant: 4,
+          code: "too-many-repeats",
+          text: `${name} gets finished messages again: ${listIds(repeats)}, but the plan allows ${bound}`,
+        };
+    }
+  }
+
+  /** Call this when the operator has run every command that was printed. */
+  judgeSkipped(): Finding[] {
+    const findings: Finding[] = [];
+    const present = new Set(idsOf(this.view));
+    for (const [name, owed] of this.#owed) {
+      const consumer = this.view?.consumers[name];
+      if (!consumer) continue;
+      const reachable = [...consumer.backlog, ...consumer.inFlight, ...setOf(this.#acknowledged, name)];
+      const skipped = without(owed, reachable).filter((id) => present.has(id));
+      if (skipped.length > 0)
+        findings.push({ invariant: 1, code: "skipped-messages", text: `${name} will never get ${listIds(skipped)}` });
+    }
+    this.#owed.clear();
+    return findings;
+  }
+}
+
+function setOf(sets: Map<string, Set<number>>, name: string): Set<number> {
+  const set = sets.get(name) ?? new Set();
+  sets.set(name, set);
+  return set;
+}

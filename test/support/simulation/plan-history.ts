@@ -1,0 +1,242 @@
+import { Dice } from "../trials/dice.ts";
+import {
+  type ConsumerSpec,
+  expiresQuickly,
+  type History,
+  isCopy,
+  type Place,
+  type Policy,
+  type Rules,
+  type Setup,
+  type Step,
+  type StreamSpec,
+  shortMaxAgeSeconds,
+  streamKey,
+} from "./history.ts";
+
+export const serverVersions = ["2.10", "2.11", "2.12", "2.14", "2.15"] as const;
+
+export interface PlanOptions {
+  readonly topology?: Setup["topology"] | undefined;
+  readonly hasAgent?: boolean | undefined;
+  /** Plans no accident. */
+  readonly isRoutine?: boolean | undefined;
+}
+
+/**
+ * Plans a history by swarm testing: each seed first turns off a random half of the features and kinds of step. The rest
+ * then occur often enough to meet, which they would rarely do if every history had everything.
+ */
+export function planHistory(seed: number, number: number, options: PlanOptions = {}): History {
+  const dice = new Dice(`simulate ${seed} ${number}`);
+  const setup = planSetup(dice, options);
+  return { origin: `${seed}/${number}`, setup, steps: planSteps(dice, setup, options) };
+}
+
+/** A feature that is on in some histories, and then applies to half of its candidates. */
+function swarmFeature(dice: Dice, percent = 50): () => boolean {
+  const isOn = dice.chance(percent);
+  return () => isOn && dice.chance(50);
+}
+
+function planSetup(dice: Dice, options: PlanOptions): Setup {
+  // Most histories use one server, which starts in a twentieth of a cluster's time.
+  const usualTopology = dice.pick([...Array<"single">(7).fill("single"), "leaf", "leaf", "cluster"] as const);
+  const topology = options.topology ?? usualTopology;
+  const version = dice.pick(serverVersions);
+  const isMixed = dice.chance(topology === "leaf" ? 70 : 25);
+  const otherVersion = isMixed ? dice.pick(serverVersions) : version;
+  const versions = { single: [version], leaf: [version, otherVersion], cluster: [version, version, otherVersion] }[
+    topology
+  ];
+  const usuallyHasAgent = dice.chance(30);
+  const hasAgent = options.hasAgent ?? usuallyHasAgent;
+  const hasSmallPayloads = dice.chance(25);
+  const streams = planStreams(dice, { topology, hasAgent, hasSmallPayloads });
+  const policy = planPolicy(dice, streams);
+  return {
+    topology,
+    versions,
+    isEncrypted: dice.chance(25),
+    hasSmallPayloads,
+    hasAgent,
+    hasCopy: dice.chance(40),
+    policy,
+    streams,
+  };
+}
+
+function planStreams(dice: Dice, setup: Pick<Setup, "topology" | "hasAgent" | "hasSmallPayloads">): StreamSpec[] {
+  const rareKinds = (["workqueue", "interest", "kv", "objects", "mirror", "source"] as const).filter(() =>
+    dice.chance(35),
+  );
+  const isInMemory = swarmFeature(dice, 40);
+  const isCompressed = swarmFeature(dice);
+  const hasMaxAge = swarmFeature(dice, 20);
+  const hasMaxMessages = swarmFeature(dice, 30);
+  const isTenant = swarmFeature(dice, 25);
+  const isFollowed = swarmFeature(dice, setup.hasAgent ? 30 : 0);
+  const isLarge = swarmFeature(dice, setup.hasSmallPayloads ? 0 : 20);
+  const planConsumer = consumerPlanner(dice);
+
+  const streams: StreamSpec[] = [];
+  for (let index = 1, count = dice.between(2, 4); index <= count; index++) {
+    const place: Place = setup.topology === "leaf" && index > 1 ? "LEAF" : "APP";
+    const origin = streams.find((other) => other.place === place && other.kind === "limits" && !other.isTenant)?.name;
+    const kinds = rareKinds.filter((kind) => origin !== undefined || (kind !== "mirror" && kind !== "source"));
+    const kind = index === 1 ? "limits" : dice.pick(["limits", ...kinds] as const);
+    const isPlain = kind === "limits";
+    const isTenantStream = isPlain && index > 2 && isTenant();
+    const prefix = { kv: "KV_", objects: "OBJ_" }[kind as string] ?? (isTenantStream ? "TENANT_" : "");
+    const consumerCount =
+      { limits: dice.between(0, 2), workqueue: 1, interest: dice.between(1, 2) }[kind as string] ?? 0;
+    streams.push({
+      place,
+      name: `${prefix}S${index}`,
+      kind,
+      ...((kind === "mirror" || kind === "source") && { origin: origin as string }),
+      // The first stream stays in files, so that a restart never leaves the account without streams.
+      ...(index > 1 && kind !== "mirror" && isInMemory()
+        ? { isInMemory: true }
+        : isCompressed() && { isCompressed: true }),
+      ...(setup.topology === "cluster" && dice.chance(65) && { isReplicated: true }),
+      ...(isPlain && isLarge() && { isLarge: true }),
+      ...(isPlain && hasMaxAge() && { maxAgeSeconds: dice.pick([shortMaxAgeSeconds, 3_600]) }),
+      ...(isPlain && hasMaxMessages() && { maxMessages: 40 }),
+      ...(isTenantStream && { isTenant: true }),
+      ...(isFollowed() && { isFollowed: true }),
+      consumers: Array.from({ length: consumerCount }, (_, at) => planConsumer(`c${at + 1}`, kind)),
+    });
+  }
+  const hasSecondAccount = setup.topology !== "leaf" && dice.chance(25);
+  return hasSecondAccount ? [...streams, { ...(streams[0] as StreamSpec), place: "SHOP" }] : streams;
+}
+
+function consumerPlanner(dice: Dice): (name: string, kind: StreamSpec["kind"]) => ConsumerSpec {
+  const policies = (["new", "last", "last_per_subject", "by_start_sequence", "by_start_time"] as const).filter(() =>
+    dice.chance(40),
+  );
+  const isFiltered = swarmFeature(dice);
+  const isInMemory = swarmFeature(dice, 35);
+  return (name, kind) => ({
+    name,
+    policy: kind === "workqueue" ? "all" : dice.pick(["all", ...policies] as const),
+    ...(isFiltered() && { isFiltered: true }),
+    ...(kind === "limits" && isInMemory() && { isInMemory: true }),
+  });
+}
+
+function planPolicy(dice: Dice, streams: readonly StreamSpec[]): Policy {
+  const planRules = (): Rules =>
+    dice.pick([
+      { keep_last: dice.between(1, 4) },
+      { keep_last: dice.between(1, 4) },
+      { keep_within: dice.pick([2, 30]) },
+      { keep_within: 2, keep_daily: dice.between(2, 4) },
+    ]);
+  const hasOwnRules = swarmFeature(dice);
+  const names = [...new Set(streams.map(({ name }) => name))].filter(hasOwnRules);
+  return { global: planRules(), perStream: Object.fromEntries(names.map((name) => [name, planRules()])) };
+}
+
+/** Its weight, whether the setup allows it, and the steps of one occurrence. */
+type StepKind = readonly [weight: number, isPossible: boolean, plan: () => readonly Step[]];
+
+function planSteps(dice: Dice, setup: Setup, { isRoutine = false }: PlanOptions): Step[] {
+  const { topology, streams, hasAgent = false, hasCopy = false } = setup;
+  const written = streams.filter((stream) => !isCopy(stream));
+  const consumed = streams.filter(({ consumers }) => consumers.length > 0);
+  const tenants = streams.filter(({ isTenant }) => isTenant);
+  const limited = streams.filter(({ maxMessages }) => maxMessages);
+  const buckets = streams.filter(({ kind }) => kind === "kv");
+  const key = (from: readonly StreamSpec[]): string => streamKey(dice.pick(from));
+  const pick = (): number => dice.between(0, 11);
+  const backup: Step = { do: "backup" };
+  const start: Step = { do: "start-application" };
+  const publish = (stream: StreamSpec): Step => ({
+    do: "publish",
+    stream: streamKey(stream),
+    count: stream.isLarge ? 30 : dice.between(4, 25),
+  });
+  const isStuck = swarmFeature(dice, 30);
+  const work = (): Step => ({
+    do: "work",
+    stream: key(consumed),
+    pick: pick(),
+    count: dice.pick([3, 10, 500]),
+    ...(isStuck() && { isStuck: true }),
+  });
+  // The servers' clock does not skip, so Relight would take every message of such a stream for expired.
+  const maySkipDays = streams.every(({ maxAgeSeconds }) => maxAgeSeconds === undefined);
+  const ways = [
+    "alarms",
+    "alarms",
+    "undo",
+    "merge",
+    ...(topology === "cluster" ? (["cluster-apply"] as const) : []),
+  ] as const;
+  const recover = (): Step => ({ do: "recover", via: dice.pick(ways), ...(dice.chance(30) && { hasDryRun: true }) });
+  const audit = (): Step => ({
+    do: "audit",
+    pick: pick(),
+    of: hasCopy && dice.chance(50) ? "copy" : "repository",
+    ...(dice.chance(30) && { byTime: true }),
+  });
+
+  const everyday: StepKind[] = [
+    [10, true, () => [publish(dice.pick(written))]],
+    [6, consumed.length > 0, () => [work()]],
+    [8, true, () => [backup]],
+    [1, true, () => [audit()]],
+    [2, hasCopy, () => [{ do: "copy" }]],
+  ];
+  const routine: StepKind[] = [
+    [3, true, () => [{ do: "restart", pick: pick() }, start]],
+    [1, topology !== "cluster", () => [{ do: "upgrade", pick: pick() }, start]],
+    [2, topology === "cluster", () => [{ do: "elect" }]],
+    [1, true, () => [{ do: "outage", of: dice.pick(["nats", "store"] as const), attempts: dice.between(1, 4) }, start]],
+    [1, hasAgent, () => [{ do: "stop-agent" }]],
+    [2, true, () => [{ do: "backup", stream: key(streams) }]],
+    [3, true, () => [{ do: "forget", using: dice.pick(["file", "flags", "stale-file"] as const) }]],
+    [1, true, () => [{ do: "edit-policy", policy: planPolicy(dice, streams) }]],
+    [2, maySkipDays, () => [{ do: "skip-days", days: dice.pick([1, 1, 3, 45]) }]],
+    [1, streams.some(expiresQuickly), () => [{ do: "expire" }]],
+    [2, true, () => [{ do: "list-subjects", stream: key(streams) }]],
+    [2, tenants.length > 0, () => [{ do: "tenant-leaves", stream: key(tenants) }]],
+    [1, true, () => [start]],
+  ];
+  /** The application usually restarts and continues, and the operator is sometimes late. */
+  const accident = (step: Step): readonly Step[] => [
+    step,
+    ...(dice.chance(65) ? [start, ...written.filter(() => dice.chance(50)).map(publish)] : []),
+    ...(consumed.length > 0 && dice.chance(50) ? [work()] : []),
+    ...(dice.chance(60) ? [...(dice.chance(75) ? [backup] : []), recover()] : []),
+  ];
+  const mishaps: StepKind[] = [
+    [2, true, () => accident({ do: "purge", stream: key(written) })],
+    [2, true, () => accident({ do: "delete", stream: key(written) })],
+    [2, limited.length > 0, () => accident({ do: "flood", stream: key(limited) })],
+    [2, buckets.length > 0, () => [{ do: "overwrite-keys", stream: key(buckets) }]],
+    [2, true, () => accident({ do: "lose-disk", pick: pick(), ...(dice.chance(40) && { isTotal: true }) })],
+    [1, topology !== "cluster", () => accident({ do: "disk-returns" })],
+    [
+      1,
+      topology !== "cluster",
+      () => [{ do: "copy-disks" }, start, ...written.map(publish), backup, ...accident({ do: "rollback" })],
+    ],
+    [0.5, topology === "single", () => accident({ do: "rename-account" })],
+    [0.5, true, () => [{ do: "lose-packs" }]],
+    [1, true, () => [{ do: "release" }]],
+    [1, true, () => [{ do: "revert", stream: key(written), pick: pick() }]],
+  ];
+  const optional = [...routine, ...(isRoutine ? [] : mishaps)].filter(() => dice.chance(50));
+  const kinds: StepKind[] = [...everyday, ...optional, [2, !isRoutine, () => [recover()]]];
+  const urn = kinds.flatMap(([weight, isPossible, plan]) => Array<typeof plan>(isPossible ? 2 * weight : 0).fill(plan));
+
+  const steps: Step[] = [start, ...written.map(publish), backup];
+  const ending: Step[] = [start, backup, ...(isRoutine ? [] : [{ do: "recover", via: "alarms" } as const]), audit()];
+  // Short histories are more likely, because they find most bugs at a lower cost.
+  const length = Math.min(dice.between(20, 90), dice.between(20, 90));
+  while (steps.length + ending.length < length) steps.push(...dice.pick(urn)());
+  return [...steps.slice(0, 100 - ending.length), ...ending];
+}

@@ -1,0 +1,129 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { startHooks } from "../hook-server.ts";
+import { Agent } from "./agent.ts";
+import { Application } from "./application.ts";
+import { backUp } from "./backup-steps.ts";
+import { playAccident, playApplicationStep, playRoutineStep } from "./event-steps.ts";
+import { describeStep, type History, type Step, type Violation } from "./history.ts";
+import { Installation } from "./installation.ts";
+import { recover, release, revert } from "./operator-steps.ts";
+import { RelightHost } from "./relight.ts";
+import { audit, copy, forget } from "./repository-steps.ts";
+import { Servers } from "./servers.ts";
+
+export interface PlayOptions {
+  /** A checkout of Relight that has been built. */
+  readonly build: string;
+  /** The URL of an empty server that no other history uses meanwhile. */
+  readonly spareUrl: string;
+  /** The history continues after such a violation, so that a known bug does not hide others. */
+  readonly isExpected: (violation: Violation) => boolean;
+  /** Leaves the repository and the configuration behind. */
+  readonly keepsFiles?: boolean | undefined;
+}
+
+export interface Played {
+  readonly history: History;
+  readonly violations: readonly Violation[];
+  /** The first violation that was not expected. */
+  readonly failure: Violation | undefined;
+  readonly playedSteps: number;
+  readonly transcript: readonly string[];
+}
+
+/** Plays a history on servers of its own, and checks the invariants after each step. Never throws. */
+export async function playHistory(history: History, options: PlayOptions): Promise<Played> {
+  const transcript: string[] = [];
+  let violations: Violation[] = [];
+  let playedSteps = 0;
+  const findFailure = (): Violation | undefined => violations.find((violation) => !options.isExpected(violation));
+  try {
+    await using opened = new AsyncDisposableStack();
+    const installation = await install(opened, history, options, transcript);
+    ({ violations } = installation);
+    for (const step of history.steps) {
+      transcript.push(`${++playedSteps}. ${describeStep(step)}`);
+      await playStep(installation, step);
+      await afterStep(installation);
+      if (findFailure()) break;
+    }
+    if (findFailure())
+      transcript.push(...(installation.parts.agent?.log.slice(-8) ?? []).map((line) => `agent: ${line}`));
+  } catch (error) {
+    const text = error instanceof Error ? error.message : String(error);
+    transcript.push(`    ! ${error instanceof Error ? error.stack : text}`);
+    violations.push({ invariant: 0, code: "cannot-continue", text, circumstances: [] });
+  }
+  return { history, violations, failure: findFailure(), playedSteps, transcript };
+}
+
+async function install(
+  opened: AsyncDisposableStack,
+  { setup }: History,
+  options: PlayOptions,
+  transcript: string[],
+): Promise<Installation> {
+  const home = await mkdtemp(join(tmpdir(), "relight-simulation-"));
+  if (options.keepsFiles) transcript.push(`files: ${home}`);
+  else opened.defer(() => rm(home, { recursive: true, force: true }));
+  const servers = opened.use(await Servers.start(setup, home));
+  const application = opened.use(new Application(setup, servers));
+  await application.reconnect();
+  const relight = new RelightHost(setup, servers, { build: options.build, home, transcript });
+  const hooks = setup.hasAgent ? opened.use(await startHooks()) : undefined;
+  relight.webhook = hooks?.url;
+  await relight.install();
+  const agent = hooks && opened.use(new Agent(relight, hooks));
+  return new Installation({ setup, servers, application, relight, agent, spareUrl: options.spareUrl, transcript });
+}
+
+function playStep(installation: Installation, step: Step): Promise<void> {
+  switch (step.do) {
+    case "publish":
+    case "work":
+    case "list-subjects":
+    case "tenant-leaves":
+    case "start-application":
+      return playApplicationStep(installation, step);
+    case "restart":
+    case "upgrade":
+    case "elect":
+    case "outage":
+    case "stop-agent":
+    case "edit-policy":
+    case "skip-days":
+    case "expire":
+    case "copy-disks":
+      return playRoutineStep(installation, step);
+    case "backup":
+      return backUp(installation, step.stream);
+    case "forget":
+      return forget(installation, step);
+    case "copy":
+      return copy(installation);
+    case "audit":
+      return audit(installation, step);
+    case "recover":
+      return recover(installation, step);
+    case "release":
+      return release(installation);
+    case "revert":
+      return revert(installation, step);
+    default:
+      return playAccident(installation, step);
+  }
+}
+
+async function afterStep(installation: Installation): Promise<void> {
+  const { agent, relight, servers } = installation.parts;
+  if (agent?.isRunning) {
+    await installation.registerRuns();
+    installation.retention.mayHaveRun(installation.keys, installation.policy, relight.now());
+  }
+  if (await servers.hasClosedLink())
+    installation.report([
+      { invariant: 1, code: "closed-link", text: "a server closed the leaf link because a message was too large" },
+    ]);
+}

@@ -1,0 +1,65 @@
+import type { Announcement } from "./oracle/stream-ledger.ts";
+import type { Ran } from "./relight.ts";
+
+/** The commands in a text, or in any string of a JSON value, as arguments. Those with a placeholder are left out. */
+export function printedCommands(output: unknown): string[][] {
+  if (typeof output === "object" && output !== null) return Object.values(output).flatMap(printedCommands);
+  if (typeof output !== "string") return [];
+  // A command is in backticks, or it ends its sentence.
+  const commands = Array.from(
+    output.matchAll(/(?:^|[`\s])relight ((?:[^`\n.]|\.(?=[^\s`]))+)/g),
+    ([, command = ""]) => command,
+  );
+  const words = (command: string): string[] =>
+    (command.match(/'[^']*'|\S+/g) ?? []).map((word) => word.replace(/^'(.*)'$/, "$1"));
+  return commands.filter((command) => !command.includes("<")).map(words);
+}
+
+/** The fields that are read of a plan in the JSON of `restore` and `undo`. */
+interface Plan {
+  readonly stream: string;
+  readonly action: string;
+  readonly target?: { readonly account: string | null };
+  readonly changes: readonly string[];
+  readonly expected: { readonly messages: number };
+  readonly redeliveries?: readonly { readonly consumer: string; readonly atMost: number }[];
+  readonly keys?: object;
+  readonly merge?: {
+    readonly returning: { readonly messages: number };
+    readonly consumers: readonly { readonly name: string; readonly twice: number }[];
+  };
+}
+
+interface Streams {
+  readonly keys: readonly string[];
+  keyOf(account: string | null | undefined, stream: string): string | undefined;
+}
+
+/** By stream key: what a command has said that it would do. */
+export function announcementsOf({ args, lines }: Ran, streams: Streams): Map<string, Announcement> {
+  // Its JSON has steps instead of such plans, so it gets the benefit of the doubt for all but removals.
+  const unspecific: Announcement = { removesMessages: false, changesSettings: false, maxRepeats: new Map() };
+  if (args[0] === "cluster") return new Map(streams.keys.map((key) => [key, unspecific]));
+  const results = lines.flatMap((line) => [line, ...(Array.isArray(line.streams) ? line.streams : [])]);
+  const plans = results
+    .flatMap(({ plan }) => (plan ? [plan as Plan] : []))
+    .filter(({ action }) => action !== "skip" && action !== "refuse");
+  return new Map(
+    plans.map((plan) => [streams.keyOf(plan.target?.account, plan.stream) ?? "", announcementOf(plan, args)]),
+  );
+}
+
+function announcementOf(
+  { action, changes, expected, redeliveries = [], merge, keys }: Plan,
+  args: readonly string[],
+): Announcement {
+  const bounds =
+    merge?.consumers.map(({ name, twice }) => [name, twice] as const) ??
+    redeliveries.map(({ consumer, atMost }) => [consumer, atMost] as const);
+  return {
+    removesMessages: action === "replace" || (keys !== undefined && args.includes("--at")),
+    changesSettings: changes.length > 0 || action === "replace",
+    returning: merge?.returning.messages ?? (action === "create" ? expected.messages : undefined),
+    maxRepeats: new Map(bounds),
+  };
+}

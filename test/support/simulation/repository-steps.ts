@@ -1,0 +1,187 @@
+import { cp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { connect } from "@nats-io/transport-node";
+import { jsRequest } from "../js-request.ts";
+import { expiresQuickly, isCopy, type RelightStep, type StreamSpec, type StreamView } from "./history.ts";
+import type { Installation, KnownBackup } from "./installation.ts";
+import { type Finding, idsOf, listIds } from "./oracle/stream-ledger.ts";
+import { readStreamView, streamNames } from "./read-streams.ts";
+
+type Of<Action> = Extract<RelightStep, { readonly do: Action }>;
+
+/** The snapshots that have a backup of a stream. */
+export async function listBackups(
+  { parts: { relight } }: Installation,
+  address: string,
+  repository = relight.repository,
+): Promise<string[]> {
+  type Listing = { readonly snapshots: readonly { readonly id: string }[] };
+  const { summary } = await relight.run<Listing>(["snapshots", address, "--repository", repository], { isQuiet: true });
+  return summary.snapshots?.map(({ id }) => id) ?? [];
+}
+
+export async function forget(installation: Installation, { using }: Of<"forget">): Promise<void> {
+  const { relight, agent } = installation.parts;
+  const { policy, retention, keys } = installation;
+  await installation.registerRuns();
+  const flags = Object.entries(policy.global).flatMap(([rule, value]) => [
+    `--${rule.replace("_", "-")}`,
+    rule === "keep_within" ? `${value}d` : `${value}`,
+  ]);
+  const isStale = using === "stale-file" && agent !== undefined;
+  if (isStale && installation.has("policy-edit")) installation.note("stale-file");
+  const args = [
+    "forget",
+    ...(using === "file" ? ["--stream", "*"] : flags),
+    "--prune",
+    "--grace",
+    agent?.isRunning ? "1h" : "0",
+  ];
+  const ran = await relight.run(args, { configFile: isStale ? relight.staleConfigFile : relight.configFile });
+  if (ran.code !== 0) installation.report([{ invariant: 6, code: "forget-failed", text: ran.brief }]);
+  installation.note("retention");
+  retention.mayHaveRun(keys, policy, relight.now());
+  await installation.observeCommand();
+  for (const key of keys)
+    installation.report(await judgeRetention(installation, key, { isExact: using === "file" }), key);
+}
+
+/** `isExact`: the whole policy has just been applied. */
+async function judgeRetention(
+  installation: Installation,
+  key: string,
+  { isExact }: { readonly isExact: boolean },
+): Promise<Finding[]> {
+  const { retention, policy, keys, parts } = installation;
+  const address = installation.backups.findLast(({ addresses }) => addresses.has(key))?.addresses.get(key);
+  if (address === undefined) return [];
+  const listed = await listBackups(installation, address);
+  const known = installation.backups
+    .filter(({ world, addresses }) => world.has(key) && addresses.get(key) === address)
+    .map(({ snapshot }) => snapshot);
+  const removed = known.filter((id) => retention.isRequired(key, id) && !listed.includes(id));
+  if (removed.length > 0)
+    return [
+      {
+        invariant: 6,
+        code: "removed-required",
+        text: `retention removed backups that the policy requires: ${removed.join(", ")}`,
+      },
+    ];
+
+  // Losses, holds and continuous backups keep more, and without rules of its own a stream stays in every kept snapshot.
+  const keepsMore =
+    parts.agent !== undefined ||
+    installation.has("accident") ||
+    installation.has("memory-restart") ||
+    installation.has("tenant-left");
+  if (!isExact || keepsMore) return [];
+  const keepers = policy.perStream[key.split("/")[1] as string] ? [key] : keys;
+  const surplus = known.filter(
+    (id) => listed.includes(id) && !keepers.some((keeper) => retention.isRequired(keeper, id)),
+  );
+  return surplus.length > 0
+    ? [
+        {
+          invariant: 6,
+          code: "kept-expired",
+          text: `retention kept backups that no rule requires: ${surplus.join(", ")}`,
+        },
+      ]
+    : [];
+}
+
+export async function copy(installation: Installation): Promise<void> {
+  const { relight } = installation.parts;
+  const ran = await relight.run(["copy", "--to", relight.copy]);
+  if (ran.code !== 0) return installation.report([{ invariant: 5, code: "copy-failed", text: ran.brief }]);
+  const last = installation.backups.at(-1);
+  const [key] = last?.world.keys() ?? [];
+  const address = last?.addresses.get(key ?? "");
+  if (!last || !address || !installation.retention.isRequired(key as string, last.snapshot)) return;
+  if (!(await listBackups(installation, address, relight.copy)).includes(last.snapshot))
+    installation.report([{ invariant: 6, code: "copy-behind", text: `the copy lacks ${last.snapshot}` }], key);
+}
+
+/** Works on a clone of the repository, because a verification and a restore leave records that later steps would read. */
+export async function audit(installation: Installation, { pick, of, byTime = false }: Of<"audit">): Promise<void> {
+  const { relight, agent } = installation.parts;
+  const clone = join(relight.home, "clone");
+  await rm(clone, { recursive: true, force: true });
+  await agent?.whilePaused(() => cloneRepository(relight[of], clone));
+  if (!agent) await cloneRepository(relight[of], clone);
+  const mayBeDamaged = of === "repository" && installation.has("lost-packs");
+  const verified = await relight.run(["verify", "--read-data", "--repository", clone]);
+  if (verified.code !== 0 && !mayBeDamaged)
+    installation.report([{ invariant: 5, code: "verify-failed", text: verified.brief }]);
+
+  const comparable = [...installation.ledgers].filter(([, { spec }]) => !isCopy(spec) && !expiresQuickly(spec));
+  const [key, { spec } = { spec: undefined }] = comparable[pick % comparable.length] ?? [];
+  const known = installation.backups.filter(({ world, addresses }) => world.has(key ?? "") && addresses.has(key ?? ""));
+  const address = known.at(-1)?.addresses.get(key ?? "");
+  if (!key || !spec || !address) return;
+  if (of === "repository") installation.report(await judgeRetention(installation, key, { isExact: false }), key);
+  const listed = await listBackups(installation, address, clone);
+  // The copy may be behind, and the times of messages do not skip days.
+  const usesTime = byTime && of === "repository" && relight.offsetMs === 0;
+  const candidates = known.filter(
+    ({ snapshot, addresses }) => addresses.get(key) === address && (usesTime || listed.includes(snapshot)),
+  );
+  const backup = candidates[(pick * 7) % candidates.length];
+  if (!backup) return;
+  const isListed = listed.includes(backup.snapshot);
+  const { code, brief, view } = await restoreOnSpare(installation, {
+    spec,
+    words: [usesTime ? backup.time : backup.snapshot, address, "--repository", clone],
+  });
+  const failure: Finding[] = isListed && !mayBeDamaged ? [{ invariant: 5, code: "restore-failed", text: brief }] : [];
+  installation.report(code === 0 ? compareRestored(backup, key, view, isListed) : failure, key);
+}
+
+const cloneRepository = (from: string, to: string): Promise<void> =>
+  cp(from, to, { recursive: true, preserveTimestamps: true });
+
+/** A time without a backup of its own may get deleted messages too, but must lack none. */
+function compareRestored(
+  { world, snapshot }: KnownBackup,
+  key: string,
+  view: StreamView | undefined,
+  isListed: boolean,
+): Finding[] {
+  const original = world.get(key) as StreamView;
+  const lacking = idsOf(original).filter((id) => !idsOf(view).includes(id));
+  if (!isListed)
+    return lacking.length > 0
+      ? [
+          {
+            invariant: 5,
+            code: "time-lacks-messages",
+            text: `a restore to the time of ${snapshot} lacks ${listIds(lacking)}`,
+          },
+        ]
+      : [];
+  if (JSON.stringify(view?.messages) === JSON.stringify(original.messages)) return [];
+  return [
+    {
+      invariant: 5,
+      code: "restored-differently",
+      text: `${snapshot} restores ${listIds(idsOf(view))} instead of ${listIds(idsOf(original))}`,
+    },
+  ];
+}
+
+async function restoreOnSpare(
+  { parts: { relight, spareUrl } }: Installation,
+  { spec, words }: { spec: StreamSpec; words: readonly string[] },
+) {
+  const nc = await connect({ servers: spareUrl });
+  try {
+    for (const name of await streamNames(nc)) await jsRequest(nc, `STREAM.DELETE.${name}`);
+    const { code, brief } = await relight.run(["restore", ...words, "--server", spareUrl, "--replicas", "1"], {
+      configFile: "",
+    });
+    return { code, brief, view: await readStreamView(nc, spec.name) };
+  } finally {
+    await nc.close();
+  }
+}
