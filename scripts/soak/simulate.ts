@@ -110,7 +110,7 @@ async function playInTurn(lane: number): Promise<void> {
     if (values.verbose) console.log([JSON.stringify(history.setup), ...played.transcript].join("\n"));
     if (!failure) continue;
     console.log(`       invariant ${failure.invariant}, ${failure.code}: ${failure.text.slice(0, 400)}`);
-    const shrinks = values.shrink && !shrunkCodes.has(failure.code);
+    const shrinks = values.shrink && (values.replay !== undefined || !shrunkCodes.has(failure.code));
     shrunkCodes.add(failure.code);
     const smallest = shrinks ? await shrinkFailure(played, failure, options) : played;
     const file = await save(

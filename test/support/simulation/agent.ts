@@ -70,6 +70,8 @@ export class Agent implements AsyncDisposable {
     const agent = this.#process as AgentProcess;
     const whenIdle = (minCount: number): Promise<number> =>
       eventually(async () => {
+        // The agent then starts over in another site, with new counters.
+        if (this.log.some((line) => line.includes("claim to be site"))) return minCount;
         const count = await this.#metric(/^relight_jobs_total\{.*kind="backup"/);
         const { backups } = await this.#get<{ backups: { isRunning: boolean } | null }>("/api/agent");
         assert.ok(count >= minCount && backups?.isRunning === false, `no backup: ${this.log.slice(-3).join("; ")}`);
@@ -77,7 +79,7 @@ export class Agent implements AsyncDisposable {
       }, 25);
     const countBefore = await whenIdle(0);
     const linesBefore = agent.lines.length;
-    await eventually(() => this.#post("/api/backups", {}));
+    await this.pressBackup();
     await whenIdle(countBefore + 1);
     return !agent.lines.slice(linesBefore).some(({ type }) => type === "backup-failed" || type === "paused");
   }

@@ -84,6 +84,17 @@ export class Application implements AsyncDisposable {
     return this.publish(bucket, keyCount);
   }
 
+  async deleteKeys(bucket: StreamSpec, subjects: readonly string[]): Promise<void> {
+    await publishAll(
+      this.#nc(bucket),
+      subjects.map((subject) => ({ subject, headers: [["KV-Operation", "DEL"]] })),
+    );
+  }
+
+  async lowerLimit(stream: StreamSpec): Promise<void> {
+    await this.request(stream, "UPDATE", { ...streamConfig(stream), max_msgs: 2 });
+  }
+
   #messagesOf({ name, kind, isLarge }: StreamSpec, id: number): Outgoing[] {
     const payload = payloadOf(id, isLarge ? 100_000 : 24);
     const bucket = name.replace(/^(?:KV|OBJ)_/, "");
@@ -102,7 +113,7 @@ export class Application implements AsyncDisposable {
     return finished.map(({ payload }) => Number.parseInt(Buffer.from(payload).toString().slice(1), 10));
   }
 
-  async request(stream: StreamSpec, verb: "PURGE" | "DELETE" | "INFO", body?: object): Promise<void> {
+  async request(stream: StreamSpec, verb: "PURGE" | "DELETE" | "INFO" | "UPDATE", body?: object): Promise<void> {
     await jsRequest(this.#nc(stream), `STREAM.${verb}.${stream.name}`, body);
   }
 

@@ -3,6 +3,7 @@ import { expiresQuickly, isCopy } from "./history.ts";
 import type { Installation } from "./installation.ts";
 import { type Alarm, isAboutLateBackups, isCritical, judgeAgreement, replayNotifications } from "./oracle/alarms.ts";
 import { type Finding, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
+import { printedCommands } from "./read-output.ts";
 
 export interface Status {
   readonly alarms: readonly Alarm[];
@@ -44,7 +45,8 @@ export async function backUp(installation: Installation, only?: string): Promise
   if (only !== undefined) installation.note("repeated-backups");
   await installation.observeCommand();
   const snapshot = (await installation.snapshotIds()).at(-1);
-  if (!isComplete || snapshot === undefined || snapshotsBefore.includes(snapshot)) return;
+  if (snapshot === undefined || snapshotsBefore.includes(snapshot)) return await resolveSiteConflict(installation);
+  if (!isComplete) return;
 
   const status = await readStatus(installation);
   const world = new Map([...installation.world].filter(([key]) => only === undefined || key === only));
@@ -63,6 +65,26 @@ export async function backUp(installation: Installation, only?: string): Promise
   for (const [key, ledger] of installation.ledgers)
     installation.report(judgeStream(installation, { key, ledger, status, rows }), key);
   await judgeAlarms(installation, status);
+}
+
+/** An old disk that returns counts as a second set of servers. Only that set still runs, so the operator chooses it. */
+async function resolveSiteConflict(installation: Installation): Promise<void> {
+  const { relight, agent } = installation.parts;
+  const conflict = (await readStatus(installation)).alarms.find(({ kind }) => kind === "site");
+  const move = printedCommands(conflict?.cure).find(([, verb]) => verb === "move");
+  if (!conflict || !move) return;
+  if (!installation.has("disk-returns") && !installation.has("rollback"))
+    installation.report([{ invariant: 7, code: "false-alarm", text: conflict.text }]);
+  installation.isOver = true;
+  installation.note("site-move");
+  await agent?.stop();
+  const moved = await relight.run([...move, "--yes"]);
+  await relight.run(["backup", "--allow-empty"]);
+  const status = await readStatus(installation);
+  if (status.alarms.some(({ kind }) => kind === "site"))
+    installation.report([{ invariant: 3, code: "alarm-stays", text: `${moved.brief} left the site conflict open` }]);
+  for (const [key, ledger] of installation.ledgers)
+    installation.report(judgeStream(installation, { key, ledger, status, rows: status.streams }), key);
 }
 
 /** A backup reports a tenth of a stream, or a fifth of a bucket's keys. Only limits and rewrites leave so few missing. */

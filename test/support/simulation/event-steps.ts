@@ -1,6 +1,6 @@
 import { rename, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { attemptBackups } from "./backup-steps.ts";
+import { attemptBackups, backUp } from "./backup-steps.ts";
 import {
   type Accident,
   type ApplicationStep,
@@ -32,6 +32,7 @@ export async function playApplicationStep(installation: Installation, step: Appl
     if (consumer && ledger.view?.consumers[consumer])
       ledger.acknowledged(consumer, await application.work(spec, consumer, step.count, step.isStuck ?? false));
   }
+  if (step.do === "tidy-bucket") await tidyBucket(installation, ledger);
   if (step.do === "tenant-leaves") {
     await application.request(spec, "DELETE");
     installation.note("tenant-left", step.stream);
@@ -40,7 +41,15 @@ export async function playApplicationStep(installation: Installation, step: Appl
   }
   // A queue removes acknowledged messages a moment after it has answered.
   if (step.do === "work" && isQueue(spec)) await sleep(spec.isReplicated ? 200 : 30);
-  await installation.observe(undefined, { hasOnlyTraffic: step.do !== "tenant-leaves" });
+  await installation.observe(undefined, { hasOnlyTraffic: step.do !== "tenant-leaves" && step.do !== "tidy-bucket" });
+}
+
+async function tidyBucket({ parts: { application } }: Installation, { spec, view }: StreamLedger): Promise<void> {
+  const [first, ...others] = view?.messages ?? [];
+  // In a smaller bucket, one key counts as a mass deletion.
+  if (!first || others.length < 9) return;
+  await application.deleteKeys(spec, [first.subject]);
+  await application.request(spec, "PURGE", { filter: first.subject });
 }
 
 /** Reads the servers after some of them have restarted, which empties memory streams without an accident. */
@@ -55,6 +64,8 @@ async function afterRestart(
     if (!spec.isInMemory || !before.has(key) || idsOf(view).length >= Math.max(1, idsOf(before.get(key)).length))
       continue;
     installation.note("memory-restart", key);
+    // A restart hides an earlier accident that no backup has seen.
+    installation.ledgers.get(key)?.excuse();
     // Through a hub, Relight cannot see that a leaf node has restarted.
     if (spec.place === "LEAF") installation.isDisturbed = true;
   }
@@ -144,8 +155,8 @@ export async function playAccident(installation: Installation, step: Accident): 
   if ("stream" in step && !liveLedger(installation, step.stream)) return;
   installation.note("accident");
   installation.note(step.do, "stream" in step ? step.stream : "");
-  // A flood and overwritten keys are ordinary traffic to a server, and must page nobody.
-  installation.isDisturbed ||= step.do !== "flood" && step.do !== "overwrite-keys";
+  // These three look like the application's own doing, and must page nobody.
+  installation.isDisturbed ||= !["flood", "overwrite-keys", "lower-limit"].includes(step.do);
   switch (step.do) {
     case "lose-disk": {
       const loseDisks = async (): Promise<void> => {
@@ -163,6 +174,12 @@ export async function playAccident(installation: Installation, step: Accident): 
     case "rename-account":
       await servers.renameAccount();
       return await afterRestart(installation, () => true);
+    case "lower-limit":
+      await installation.parts.application.lowerLimit(liveLedger(installation, step.stream)?.spec as StreamSpec);
+      await installation.observe();
+      installation.ledgers.get(step.stream)?.excuse();
+      await backUp(installation);
+      return await installation.startApplication();
     case "lose-packs":
       return await losePacks(installation);
     default:
@@ -179,11 +196,13 @@ async function strikeStream(
   const { spec } = ledger;
   if (step.do === "flood") ledger.published(await application.publish(spec, spec.maxMessages ?? 0));
   else if (step.do === "overwrite-keys") ledger.published(await application.overwriteKeys(spec));
+  else if (step.do === "delete-keys")
+    await application.deleteKeys(spec, ledger.view?.messages.map(({ subject }) => subject) ?? []);
   else await application.request(spec, step.do === "purge" ? "PURGE" : "DELETE");
   // Only an audit event tells the purge of a queue from its workers' progress.
   const isUndetectable = step.do === "purge" && isQueue(spec) && !agent?.hearsPurges;
   const isExpected = step.do === "delete" && spec.isTenant;
-  const isLoss = (step.do === "purge" || step.do === "delete") && !isUndetectable && !isExpected;
+  const isLoss = ["purge", "delete", "delete-keys"].includes(step.do) && !isUndetectable && !isExpected;
   await installation.observe((other) => isLoss && streamKey(other) === step.stream);
 }
 

@@ -9,12 +9,34 @@ export interface ExpectedFailure {
 }
 
 export const expectedFailures: readonly ExpectedFailure[] = [
-  { cause: "a limit removes an unprocessed backlog without a warning", codes: ["expired-silently"], after: [] },
-  { cause: "a renamed account leaves the status", codes: ["missing-silently"], after: ["rename-account"] },
+  {
+    cause: "retention counts a repeated backup as a new one",
+    codes: ["removed-required", "kept-expired"],
+    after: ["repeated-backups"],
+  },
+  { cause: "an outdated file overrides the agent's rule", codes: ["removed-required"], after: ["stale-file"] },
+  { cause: "a rule that was removed from the file still applies", codes: ["kept-expired"], after: ["policy-edit"] },
+  {
+    cause: "prune deletes a pack that a pin of a memory stream names",
+    codes: ["verify-failed", "copy-failed"],
+    after: ["memory-restart", "retention"],
+  },
+  { cause: "a restore to a time whose backups have expired exits with 0", codes: ["time-lacks-messages"], after: [] },
   {
     cause: "after a pack is lost, the hints do not lead to the newest intact backup",
     codes: ["not-restored", "alarm-stays", "missing-silently", "copy-failed", "forget-failed"],
     after: ["lost-packs"],
+  },
+  { cause: "a limit removes an unprocessed backlog without a warning", codes: ["expired-silently"], after: [] },
+  {
+    cause: "a renamed account leaves the status, and no printed command restores into it",
+    codes: ["missing-silently", "not-restored", "alarm-stays"],
+    after: ["rename-account"],
+  },
+  {
+    cause: "`site move` sets backed-up messages aside without a warning",
+    codes: ["missing-silently"],
+    after: ["site-move"],
   },
 ];
 

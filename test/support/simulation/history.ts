@@ -72,6 +72,8 @@ export type ApplicationStep =
       readonly isStuck?: boolean;
     }
   | { readonly do: "list-subjects"; readonly stream: string }
+  /** Deletes one key, and removes the delete markers as `nats kv compact` does. */
+  | { readonly do: "tidy-bucket"; readonly stream: string }
   | { readonly do: "tenant-leaves"; readonly stream: string }
   /** The application declares its streams and consumers. */
   | { readonly do: "start-application" };
@@ -91,7 +93,9 @@ export type RoutineStep =
   | { readonly do: "copy-disks" };
 
 export type Accident =
-  | { readonly do: "purge" | "delete" | "flood" | "overwrite-keys"; readonly stream: string }
+  | { readonly do: "purge" | "delete" | "flood" | "overwrite-keys" | "delete-keys"; readonly stream: string }
+  /** A backup sees a lower `max_msgs`, and then the application restores its own. */
+  | { readonly do: "lower-limit"; readonly stream: string }
   /** The server that `pick` selects, or with `isTotal` every server, returns with an empty disk. */
   | { readonly do: "lose-disk"; readonly pick: number; readonly isTotal?: boolean }
   /** The servers return with the disks of the last "copy-disks", or with those that the last "lose-disk" took. */
@@ -113,7 +117,7 @@ export type OperatorStep =
   /** Starts with the commands of the alarms, or with a command from the guide, and then runs what Relight prints. */
   | {
       readonly do: "recover";
-      readonly via: "alarms" | "undo" | "merge" | "cluster-apply";
+      readonly via: "alarms" | "undo" | "merge" | "partial-merge" | "cluster-apply";
       readonly hasDryRun?: boolean;
     }
   | { readonly do: "release" }

@@ -43,6 +43,8 @@ export class Installation {
   policy: Policy;
   /** Something has happened that may raise a critical alarm, and no green status has followed yet. */
   isDisturbed = false;
+  /** The site has been moved, after which the oracle no longer knows the repository's snapshots. */
+  isOver = false;
   /** By stream key, or "" for all streams. */
   readonly #circumstances = new Map<string, Set<string>>();
 

@@ -38,14 +38,20 @@ export async function recover(installation: Installation, { via, hasDryRun = fal
     await follow(installation, commands, hasDryRun);
     await installation.startApplication();
     await backUp(installation);
+    // The operator takes a part first, and comes back for the rest in a later step.
+    if (via === "partial-merge" || installation.isOver) return;
   }
   if (attempts.size === 0) return;
   for (const alarm of (await openAlarms(installation)).filter(({ id }) => attempts.has(id))) {
     const key = installation.keyOf(alarm.account, alarm.stream);
-    const missing = installation.ledgers.get(key ?? "")?.missing("lost") ?? [];
+    const ledger = installation.ledgers.get(key ?? "");
+    const missing = ledger?.missing("lost") ?? [];
+    installation.ignoredAlarms.add(alarm.id);
+    // An undo raises no limit by itself. The operator has to do that, or release the loss.
+    const isFull = (ledger?.view?.messageCount ?? 0) >= (ledger?.spec.maxMessages ?? Number.POSITIVE_INFINITY);
+    if (isFull && missing.length === 0) continue;
     const text = `after its commands, this alarm is open and ${listIds(missing)} messages are missing: ${alarm.text} => ${alarm.cure}`;
     installation.report([{ invariant: 3, code: missing.length > 0 ? "not-restored" : "alarm-stays", text }], key);
-    installation.ignoredAlarms.add(alarm.id);
   }
 }
 
@@ -57,6 +63,22 @@ async function guideCommands(installation: Installation, via: Of<"recover">["via
   );
   if (via === "alarms" || (!installation.isDisturbed && via !== "undo")) return [];
   if (via === "merge") return contexts.map((context) => ["restore", "latest", "--if-exists", "merge", ...context]);
+  if (via === "partial-merge") {
+    const damaged = [...installation.ledgers.values()].filter(
+      (ledger) => ledger.spec.kind === "limits" && ledger.missing("lost").length > 0,
+    );
+    return damaged.map(({ spec: { name, place } }) => [
+      "restore",
+      "latest",
+      name,
+      "--subject",
+      `${name}.even.>`,
+      "--if-exists",
+      "merge",
+      "--context",
+      relight.contextOf(place),
+    ]);
+  }
   if (via === "cluster-apply")
     return [["cluster", "apply", "--if-exists", "merge", "--system-context", relight.contextOf("system")]];
   type Listing = { readonly accidents: readonly { readonly account: string; readonly stream: string }[] };

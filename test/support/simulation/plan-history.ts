@@ -173,6 +173,7 @@ function planSteps(dice: Dice, setup: Setup, { isRoutine = false }: PlanOptions)
     "alarms",
     "undo",
     "merge",
+    ...(dice.chance(30) ? (["partial-merge"] as const) : []),
     ...(topology === "cluster" ? (["cluster-apply"] as const) : []),
   ] as const;
   const recover = (): Step => ({ do: "recover", via: dice.pick(ways), ...(dice.chance(30) && { hasDryRun: true }) });
@@ -202,6 +203,7 @@ function planSteps(dice: Dice, setup: Setup, { isRoutine = false }: PlanOptions)
     [2, maySkipDays, () => [{ do: "skip-days", days: dice.pick([1, 1, 3, 45]) }]],
     [1, streams.some(expiresQuickly), () => [{ do: "expire" }]],
     [2, true, () => [{ do: "list-subjects", stream: key(streams) }]],
+    [2, buckets.length > 0, () => [{ do: "tidy-bucket", stream: key(buckets) }]],
     [2, tenants.length > 0, () => [{ do: "tenant-leaves", stream: key(tenants) }]],
     [1, true, () => [start]],
   ];
@@ -217,6 +219,8 @@ function planSteps(dice: Dice, setup: Setup, { isRoutine = false }: PlanOptions)
     [2, true, () => accident({ do: "delete", stream: key(written) })],
     [2, limited.length > 0, () => accident({ do: "flood", stream: key(limited) })],
     [2, buckets.length > 0, () => [{ do: "overwrite-keys", stream: key(buckets) }]],
+    [2, buckets.length > 0, () => accident({ do: "delete-keys", stream: key(buckets) })],
+    [1, true, () => accident({ do: "lower-limit", stream: key(streams.filter(({ kind }) => kind === "limits")) })],
     [2, true, () => accident({ do: "lose-disk", pick: pick(), ...(dice.chance(40) && { isTotal: true }) })],
     [1, topology !== "cluster", () => accident({ do: "disk-returns" })],
     [

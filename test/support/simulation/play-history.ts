@@ -47,7 +47,7 @@ export async function playHistory(history: History, options: PlayOptions): Promi
       transcript.push(`${++playedSteps}. ${describeStep(step)}`);
       await playStep(installation, step);
       await afterStep(installation);
-      if (findFailure()) break;
+      if (findFailure() || installation.isOver) break;
     }
     if (findFailure())
       transcript.push(...(installation.parts.agent?.log.slice(-8) ?? []).map((line) => `agent: ${line}`));
@@ -84,6 +84,7 @@ function playStep(installation: Installation, step: Step): Promise<void> {
     case "publish":
     case "work":
     case "list-subjects":
+    case "tidy-bucket":
     case "tenant-leaves":
     case "start-application":
       return playApplicationStep(installation, step);

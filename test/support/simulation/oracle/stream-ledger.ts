@@ -125,7 +125,10 @@ export class StreamLedger {
     if (corrupt?.length)
       yield { invariant: 1, code: "wrong-content", text: `wrong content in ${listIds(corrupt.map(({ id }) => id))}` };
     if (expiresQuickly(spec)) return;
-    const removed = without(before, after);
+    // A bucket keeps one value of each key, so the return of a later value removes an earlier one.
+    const isSuperseded = (id: number): boolean =>
+      spec.kind === "kv" && after.some((later) => later > id && this.#subjects.get(later) === this.#subjects.get(id));
+    const removed = without(before, after).filter((id) => !isSuperseded(id));
     if (removed.length > 0 && !announcement?.removesMessages)
       yield { invariant: 1, code: "removed-messages", text: `live messages were removed: ${listIds(removed)}` };
     if (isCopy(spec)) return;

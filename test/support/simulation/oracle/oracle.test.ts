@@ -1,0 +1,99 @@
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import type { StreamSpec, StreamView } from "../history.ts";
+import { type Alarm, judgeAgreement, replayNotifications } from "./alarms.ts";
+import { RetentionModel } from "./retention-model.ts";
+import { type Announcement, StreamLedger } from "./stream-ledger.ts";
+
+const spec: StreamSpec = { place: "APP", name: "S", kind: "limits", consumers: [] };
+const merge: Announcement = { removesMessages: false, changesSettings: false, maxRepeats: new Map([["c1", 0]]) };
+
+function view(ids: readonly number[], backlog: readonly number[] = [], config = "{}"): StreamView {
+  const messages = ids.map((id) => ({ id, sequence: id, subject: "s", isCorrupt: false }));
+  const consumers = { c1: { config: "{}", backlog, inFlight: [] } };
+  return { created: "", config, lastSequence: 4, messageCount: ids.length, messages, consumers };
+}
+
+/** Messages 1 to 3 are backed up, and the worker has finished 1. A purge has left only the newer message 4. */
+function afterPurge(): StreamLedger {
+  const ledger = new StreamLedger(spec);
+  ledger.published(new Map([1, 2, 3, 4].map((id) => [id, "s"])));
+  ledger.acknowledged("c1", [1]);
+  ledger.observe(view([1, 2, 3], [2, 3]), false);
+  ledger.backedUp();
+  ledger.observe(view([4], [4]), true);
+  return ledger;
+}
+
+it("the oracle imports nothing but itself and the description of a history", () => {
+  const sources = readdirSync(import.meta.dirname).filter((name) => !name.endsWith(".test.ts"));
+  const text = [...sources, "../history.ts"]
+    .map((name) => readFileSync(join(import.meta.dirname, name), "utf8"))
+    .join("\n");
+  const imported = Array.from(text.matchAll(/from "(.*)"/g), ([, path]) => path);
+  assert.deepEqual([...new Set(imported)].sort(), ["../history.ts", "./stream-ledger.ts"]);
+});
+
+describe("the ledger of a stream", () => {
+  const cases: Record<string, readonly [StreamView | undefined, Announcement | undefined, readonly string[]]> = {
+    "a correct merge": [view([1, 2, 3, 4], [2, 3, 4]), { ...merge, returning: 3 }, []],
+    "a lost live message": [view([1, 2, 3], [2, 3]), merge, ["removed-messages"]],
+    "a deleted stream": [undefined, merge, ["removed-messages", "removed-stream"]],
+    "a change without a plan": [view([4], []), undefined, ["unplanned-change"]],
+    "a duplicate": [view([1, 2, 3, 4, 4], [2, 3, 4]), merge, ["stored-twice"]],
+    "other settings": [view([4], [4], '{"max_msgs":1}'), merge, ["changed-settings"]],
+    "a wrong count": [view([2, 3, 4], [2, 3, 4]), { ...merge, returning: 3 }, ["wrong-count"]],
+    "a skipped backlog": [view([1, 2, 3, 4], [4]), merge, ["skipped-messages"]],
+    "a repeat beyond the bound": [view([1, 2, 3, 4], [1, 2, 3, 4]), merge, ["too-many-repeats"]],
+  };
+  for (const [name, [result, announcement, codes]] of Object.entries(cases)) {
+    it(`judges ${name}`, () => {
+      const ledger = afterPurge();
+      const findings = [...ledger.observeCommand(result, announcement), ...ledger.judgeSkipped()];
+      assert.deepEqual(
+        findings.map(({ code }) => code),
+        codes,
+      );
+    });
+  }
+
+  it("misses the backed-up messages of an accident until they return", () => {
+    const ledger = afterPurge();
+    assert.deepEqual(ledger.missing("lost"), [1, 2, 3]);
+    ledger.observeCommand(view([2, 4], [2, 4]), merge);
+    assert.deepEqual(ledger.missing("lost"), [1, 3]);
+  });
+
+  it("misses what a limit removes only if a consumer had not received it", () => {
+    const ledger = new StreamLedger({ ...spec, maxMessages: 2 });
+    ledger.observe(view([1, 2], [2]), false);
+    ledger.backedUp();
+    ledger.observe(view([3, 4], [3, 4]), false);
+    assert.deepEqual([ledger.missing("lost"), ledger.missing("expired")], [[], [2]]);
+  });
+});
+
+it("retention counts only the runs that backed a stream up, and a longer policy brings nothing back", () => {
+  const model = new RetentionModel();
+  const ids = [1, 2, 3, 4].map((day) => `2027010${day}T120000.000Z-00000000`);
+  for (const [index, id] of ids.entries()) model.addRun(id, index < 3 ? ["APP/S"] : []);
+  for (const count of [2, 9])
+    model.mayHaveRun(["APP/S"], { global: { keep_last: count }, perStream: {} }, Date.parse("2027-01-05"));
+  assert.deepEqual(
+    ids.map((id) => model.isRequired("APP/S", id)),
+    [false, true, true, false],
+  );
+});
+
+it("an alarm must begin and end in turn, and be the same in every view", () => {
+  const alarm = { id: "a", severity: "critical" } as Alarm;
+  const codesOf = (...events: ("began" | "ended")[]): string[] =>
+    replayNotifications(events.map((event) => ({ [event]: [alarm] }))).findings.map(({ code }) => code);
+  assert.deepEqual(
+    [codesOf("began", "ended", "began"), codesOf("began", "began"), codesOf("ended")],
+    [[], ["began-twice"], ["ended-unopened"]],
+  );
+  assert.equal(judgeAgreement([alarm], { web: [alarm], webhook: [] }).length, 1);
+});
