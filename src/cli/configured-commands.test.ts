@@ -66,6 +66,23 @@ describe("commands with RELIGHT_CONFIG", () => {
     assert.deepEqual((await sessions.SHOP.api.streamNames()).toSorted(), ["ONLY_SHOP", "ORDERS", "TMP"]);
   });
 
+  it("restore an incident into its own account with the command that status prints", async () => {
+    await run("both.yaml", "relight backup");
+    for (const stream of ["ORDERS", "ONLY_SHOP"]) await sessions.SHOP.api.deleteStream(stream);
+    await purgeStream(sessions.APP.api.connection, "ORDERS");
+    const status = await run("both.yaml", "relight backup; relight status --json");
+    const [command = ""] = /relight restore latest --lost [^`]+/.exec(status.stdout) ?? [];
+
+    const withoutCredentials = await run("one.yaml", `${command} --json`, { SECRET: "secret" });
+    assert.match(withoutCredentials.stdout, /ACCOUNT_MISMATCH/);
+    const ofBoth = await run("both.yaml", "relight restore latest --lost --if-exists merge --yes");
+    assert.match(ofBoth.stderr, /Specify the account: 'APP\/\*' or 'SHOP\/\*'/);
+    const restored = await run("both.yaml", command);
+    assert.equal(restored.code, 0, restored.stderr);
+    assert.deepEqual([await count("APP"), await count("SHOP")], [0, 2]);
+    assert.deepEqual((await sessions.APP.api.streamNames()).toSorted(), ["ONLY_APP", "ORDERS", "TMP"]);
+  });
+
   it("give a cluster command the repository of setup's file, unless it goes to other servers", async () => {
     mkdirSync(join(home, "relight"), { recursive: true });
     const own = `context: ${join(home, "APP.json")}\nrepository: ${join(home, "backups")}\nidentity: ${join(home, "key.txt")}\n`;

@@ -27,18 +27,20 @@ export async function chooseAccount(command: Command, accounts: readonly Account
   const streams = streamArguments(command);
   const [only, second] = accounts;
   if (only && !second && !streams.some((name) => accountIn(name) !== undefined)) return only;
-  if (streams.length === 0) throw undecided("the configuration file lists several accounts", accounts);
+  const selectsLost = command.getOptionValue("lost") !== undefined;
+  if (streams.length === 0 && !selectsLost) throw undecided("the configuration file lists several accounts", accounts);
   if (!hasOption(command, "repository")) return await whoHas(command, accounts, streams[0] as string);
 
-  const [owner, ...others] = await ownersOf(command, streams);
+  const [owner, ...others] = await ownersOf(command, selectsLost ? await lostAmong(command, streams) : streams);
   if (others.length > 0) {
-    const names = [owner, ...others].map((one) => shellCommand`${`${one}/${streams[0]?.split("/").at(-1)}`}`);
+    const stream = streams[0]?.split("/").at(-1) ?? "*";
+    const names = [owner, ...others].map((one) => shellCommand`${`${one}/${stream}`}`);
     throw new RelightError(
       "USAGE",
       `matching streams exist in several accounts: ${nameList([owner as string, ...others])}`,
       {
         hint:
-          streams.length === 1
+          streams.length <= 1
             ? `Specify the account: ${names.join(" or ")}`
             : "Specify streams from one account at a time.",
       },
@@ -57,6 +59,13 @@ export async function chooseAccount(command: Command, accounts: readonly Account
       hint: `Specify the target connection with ${Flag.context}, or with ${Flag.server} and credentials.`,
     },
   );
+}
+
+/** The streams that `--lost` selects, as ACCOUNT/STREAM. Throws NO_STREAMS. */
+async function lostAmong(command: Command, streams: readonly string[]): Promise<readonly string[]> {
+  const { lostStreams } = await import("../../maintenance/overview/lost-streams.ts");
+  const repository = await openRepositoryFromFlags(command.optsWithGlobals());
+  return await lostStreams(repository, command.getOptionValue("lost"), streams);
 }
 
 /** The repository decides, because a stream that was deleted may still have a namesake in another account. */
