@@ -56,8 +56,11 @@ export function longestState(state: StreamState, consumers: number): Description
 /**
  * The consumers for the archive: their configurations, and their positions from before the first message was read.
  * Servers do not say which messages are unacknowledged. So if there are any, the consumer starts again at its
- * acknowledgement floor, as 2.15 does in clusters. A consumer with `last_per_subject` that has not started yet gets no
- * position.
+ * acknowledgement floor, as 2.15 does in clusters.
+ *
+ * A `last_per_subject` consumer gets its position even before its first delivery, because its policy would skip the
+ * backlog. As after a server restart, it forgets which superseded messages it was going to leave out. `num_pending` cannot
+ * show whether there were any: after a restart or an election, it counts one message per subject in either case.
  */
 export const capturedConsumers = (consumers: readonly ConsumerInfo[], lastSequence: number): Description[] =>
   archivedConsumers(consumers, lastSequence).map(({ name, config, state }) => describeConsumer(name, config, state));
@@ -68,7 +71,7 @@ export function archivedConsumers(consumers: readonly ReportedConsumer[], lastSe
     const state = consumerState(info, lastSequence);
     // The configuration of an ephemeral consumer may have no name.
     const config = { name: info.name, ...withoutServersMetadata(info.config) };
-    return { name: info.name, config, ...(state ? { state } : {}) };
+    return { name: info.name, config, state };
   });
 }
 
@@ -83,9 +86,7 @@ export function rolledBackNotes(consumers: readonly ConsumerInfo[]): string[] {
     );
 }
 
-function consumerState(info: ReportedConsumer, lastSequence: number): ConsumerState | undefined {
-  const begun = info.delivered.consumer_seq > 0;
-  if (!begun && info.config.deliver_policy === "last_per_subject") return undefined;
+function consumerState(info: ReportedConsumer, lastSequence: number): ConsumerState {
   const at = (pair: ConsumerInfo["delivered"]): ConsumerState["delivered"] => ({
     consumer: pair.consumer_seq,
     stream: Math.min(pair.stream_seq, lastSequence),

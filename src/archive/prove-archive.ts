@@ -6,6 +6,7 @@ import { type ArchivedConsumer, type ArchiveReport, refuseIncomplete } from "../
 import { problemsSinceStart, stateAtStart } from "../formats/archive/losses-at-start.ts";
 import { type ArchiveFacts, archiveFacts, consumerFacts } from "../formats/directory/archive-facts.ts";
 import type { Manifest } from "../formats/directory/manifest.ts";
+import { withAddedConsumers } from "../formats/edit/edit-consumers.ts";
 import { type KnownMessages, withLimits } from "../formats/edit/with-limits.ts";
 import { releaseRows } from "../formats/filestore/pending-columns.ts";
 import { Kernels } from "../formats/kernels/kernels.ts";
@@ -163,13 +164,19 @@ export function sameAsProven({ archive, manifest }: StoredStream, messages: numb
 /**
  * Up to 2.14 a snapshot has only the consumers whose files are on the stream's leader. It lacks consumers in memory,
  * and those with fewer replicas on other servers. The manifest has them, so restores and edits add them from there.
+ * It also has the position that captures of 1.3.0 left out for a `last_per_subject` consumer without a delivery.
  */
 
-/** The durable and the held consumers that only the manifest has. Pure. */
+/** The durable and the held consumers whose position only the manifest has. Pure. */
 export function unarchivedConsumers(manifest: Manifest | undefined): ArchivedConsumer[] {
   if (manifest === undefined) return [];
+  const withoutPosition = new Set(
+    manifest.content.consumers
+      .filter(({ state, config }) => !state && config.deliver_policy === "last_per_subject")
+      .map(({ name }) => name),
+  );
   const absent = manifest.consumers.filter(
-    ({ archived, config }) => archived === "absent" && isLongLivedConsumer(config),
+    ({ name, archived, config }) => (archived === "absent" || withoutPosition.has(name)) && isLongLivedConsumer(config),
   );
   return archivedConsumers(absent, manifest.content.streamLastSequence);
 }
@@ -177,7 +184,7 @@ export function unarchivedConsumers(manifest: Manifest | undefined): ArchivedCon
 /** The facts of the archive once those consumers are added. Pure. */
 export function withUnarchived(facts: ArchiveFacts, manifest: Manifest | undefined): ArchiveFacts {
   const added = unarchivedConsumers(manifest).map(consumerFacts);
-  return added.length === 0 ? facts : { ...facts, consumers: [...facts.consumers, ...added] };
+  return added.length === 0 ? facts : { ...facts, consumers: withAddedConsumers(facts.consumers, added) };
 }
 
 /** Facts about the messages from the files next to the archive. */

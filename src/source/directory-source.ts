@@ -16,6 +16,7 @@ import type { StoredStream } from "../archive/stored-stream.ts";
 import type { ArchivedConsumer, ArchiveReport } from "../formats/archive/archive-report.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { type ArchiveFacts, consumerFacts, factsOfState } from "../formats/directory/archive-facts.ts";
+import { withAddedConsumers } from "../formats/edit/edit-consumers.ts";
 import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import type { BackupDescription, BackupSource } from "./backup-source.ts";
 
@@ -66,8 +67,7 @@ export class DirectorySource implements BackupSource {
   async consumers(signal?: AbortSignal): Promise<readonly ArchivedConsumer[]> {
     const stored = await this.#open();
     const { consumers } = (await this.#scanIfV1(stored, signal)) ?? archiveHead(stored.archive, true);
-    const names = new Set(consumers.map(({ name }) => name));
-    return [...consumers, ...unarchivedConsumers(stored.manifest).filter(({ name }) => !names.has(name))];
+    return withAddedConsumers(consumers, unarchivedConsumers(stored.manifest));
   }
 
   async *read(take: (batch: EntryBatch) => void, options: ReadOptions): AsyncGenerator<void, StreamEnd> {

@@ -276,20 +276,6 @@ describe("the surroundings of an undo", () => {
     );
   });
 
-  it("the plan names a consumer that may start again by its policy", widens, async () => {
-    await purged(stage, "NEWEST");
-    await createConsumer(stage.nc, "NEWEST", {
-      durable_name: "work",
-      deliver_policy: "last_per_subject",
-      filter_subject: "NEWEST.>",
-    });
-    await stage.publish("NEWEST.new", "new", 2);
-    assert.match(
-      await stage.expect(0, "undo", "NEWEST", "--dry-run"),
-      /warning: consumer "work" \(no deliveries yet\)/,
-    );
-  });
-
   it("the plan of a purged stream of counters says that they have begun again", widens, async () => {
     await stage.create("SUMS", { allow_msg_counter: true });
     const add = (): Promise<unknown> => new RawBucket(stage.nc, "SUMS").publish("SUMS.a", "", { "Nats-Incr": "+1" });

@@ -30,7 +30,7 @@ export interface ArchiveEdit {
   /** Default true. */
   readonly consumers?: boolean | undefined;
   readonly leaveOutConsumers?: readonly { readonly name: string; readonly reason: string }[];
-  /** Consumers that the source lacks. They are edited like its own. */
+  /** Consumers that the source lacks, or has without a state. They are edited like its own. */
   readonly addConsumers?: readonly ArchivedConsumer[] | undefined;
   readonly changeConsumers?: readonly ConsumerChange[] | undefined;
 }

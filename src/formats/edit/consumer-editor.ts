@@ -7,6 +7,7 @@ import {
   positionedConsumer,
   renameConsumerFilters,
   renumberedStart,
+  withAddedConsumers,
   withStartPosition,
 } from "./edit-consumers.ts";
 
@@ -32,8 +33,7 @@ export class ConsumerEditor {
    * all positions unchanged.
    */
   result(archived: readonly ArchivedConsumer[], content: ConsumerEdit | undefined): EditedConsumers {
-    const names = new Set(archived.map(({ name }) => name));
-    const consumers = [...archived, ...(this.#edit.addConsumers ?? []).filter(({ name }) => !names.has(name))];
+    const consumers = withAddedConsumers(archived, this.#edit.addConsumers ?? []);
     if (this.#edit.consumers === false) {
       return {
         kept: [],

@@ -63,6 +63,19 @@ export function positionedConsumer(consumer: ArchivedConsumer): ArchivedConsumer
   return { ...consumer, state };
 }
 
+/** Appends the consumers that an archive lacks. One that it has without a state gets the added state. Pure. */
+export function withAddedConsumers<Consumer extends { readonly name: string; readonly state?: unknown }>(
+  archived: readonly Consumer[],
+  added: readonly Consumer[],
+): Consumer[] {
+  const consumers = new Map(archived.map((consumer) => [consumer.name, consumer]));
+  for (const consumer of added) {
+    const existing = consumers.get(consumer.name) ?? consumer;
+    consumers.set(consumer.name, { ...existing, state: existing.state ?? consumer.state });
+  }
+  return [...consumers.values()];
+}
+
 /**
  * A server takes a state of zeros for none, and then starts the consumer by its deliver policy. One delivery also tells
  * the restored consumer from one that a controller has created.

@@ -224,14 +224,6 @@ export function mergeWarnings({
       "counters that restarted after the data loss keep their new totals; add the previous totals manually",
     );
   }
-  const unbegun = live.consumers.filter(
-    (one) => !one.state && one.config.deliver_policy === "last_per_subject" && !isOrdered(one),
-  );
-  if (unbegun.length > 0) {
-    warnings.push(
-      `${formatConsumerNames(unbegun)} (no deliveries yet) may restart from the last message per subject and skip earlier messages`,
-    );
-  }
   if (versionRules(version).copiesByDurable) warnings.push(...foreignOriginWarnings(config));
   if (config.no_ack === true)
     warnings.push("the stream has no_ack set, so messages published while it is being rebuilt will be lost");

@@ -61,7 +61,10 @@ export async function confirmJumps(
 /** Pure. */
 export const skippedFault = (stream: string, { name, config, first, last, resumesAt }: ConsumerJump): Fault => ({
   text:
-    `consumer "${name}" lost its position and will resume at sequence ${resumesAt} instead of ${first}. ` +
+    `consumer "${name}" lost its position and will ` +
+    (resumesAt > first
+      ? `resume at sequence ${resumesAt} instead of ${first}. `
+      : "receive only the newest message of each subject. ") +
     `It skips messages between sequences ${first} and ${last}`,
   hint: recoverSkippedHint(stream, name, config, first),
 });

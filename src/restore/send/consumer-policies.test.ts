@@ -156,3 +156,52 @@ for (const { version, storage, consumers, route, replicas = 1, skips } of cases)
     }
   });
 }
+
+interface UnstartedCase {
+  readonly version: string;
+  readonly storage: "file" | "memory";
+  readonly replicas?: number;
+  readonly mem_storage?: boolean;
+}
+
+const unstartedCases = testedCases<UnstartedCase>(
+  [{ version: "2.12", storage: "memory" }],
+  { version: "2.10", storage: "memory" },
+  { version: "2.10", storage: "memory", replicas: 3 },
+  { version: "2.12", storage: "file", mem_storage: true },
+  { version: "2.12", storage: "file", mem_storage: true, replicas: 3 },
+  { version: "2.14", storage: "memory" },
+  { version: "2.14", storage: "file", replicas: 3 },
+  { version: "2.15", storage: "memory" },
+  { version: "2.15", storage: "file", mem_storage: true, replicas: 3 },
+);
+
+for (const { version, storage, replicas = 1, mem_storage = false } of unstartedCases) {
+  const kind = mem_storage ? "in-memory consumers" : "consumers";
+  it(`keeps the backlog of ${kind} without a delivery: ${storage} stream, R${replicas}, nats-server ${version}`, async () => {
+    await using story = replicas > 1 ? await StoryCluster.start(version) : await StoryServer.start(version);
+    const { session } = story;
+    const nc = session.api.connection;
+    const directory = join(story.directory, "backup");
+    const declare = async (): Promise<void> => {
+      for (const [durable_name, config] of Object.entries(startingAtEnd))
+        await createConsumer(nc, "S", { durable_name, mem_storage, ...config });
+    };
+    await createStream(nc, { name: "S", subjects: ["S.*"], storage }, { replicas });
+    await declare();
+    await publish(nc, 1, 17);
+    await eventually(async () => assert.equal((await consumerInfo(nc, "new")).num_pending, 17));
+    await backupStream(session, { stream: "S", directory, tool });
+    await session.api.deleteStream("S");
+
+    const sources = directorySources(await readBackup(directory));
+    const [result] = await restoreStreams(session, { sources, ifExists: "fail", tool });
+    assert.ok(result?.status === "restored", JSON.stringify(result));
+    await declare();
+    assert.equal(result.done.outcome.faults, undefined);
+    for (const name of Object.keys(startingAtEnd)) {
+      const expected = matching(name, sequences(1, 17));
+      assert.deepEqual(await work(nc, name, 3), expected.slice(0, 3), name);
+    }
+  });
+}

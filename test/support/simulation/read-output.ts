@@ -36,17 +36,25 @@ interface Streams {
 }
 
 /** By stream key: what a command has said that it would do. */
-export function announcementsOf({ args, lines }: Ran, streams: Streams): Map<string, Announcement> {
+export function announcementsOf({ args, code, lines }: Ran, streams: Streams): Map<string, Announcement> {
   // Its JSON has steps instead of such plans, so it gets the benefit of the doubt for all but removals.
   const unspecific: Announcement = { removesMessages: false, changesSettings: false, maxRepeats: new Map() };
   if (args[0] === "cluster") return new Map(streams.keys.map((key) => [key, unspecific]));
   const results = lines.flatMap((line) => [line, ...(Array.isArray(line.streams) ? line.streams : [])]);
-  const plans = results
-    .flatMap(({ plan }) => (plan ? [plan as Plan] : []))
-    .filter(({ action }) => action !== "skip" && action !== "refuse");
-  return new Map(
-    plans.map((plan) => [streams.keyOf(plan.target?.account, plan.stream) ?? "", announcementOf(plan, args)]),
-  );
+  const announcements = new Map<string, Announcement>();
+  for (const result of results) {
+    const plan = result.plan as Plan | undefined;
+    if (!plan || plan.action === "skip" || plan.action === "refuse") continue;
+    const announcement = { ...announcementOf(plan, args), ...(code === 3 && { reportedSkips: reportedSkips(result) }) };
+    announcements.set(streams.keyOf(plan.target?.account, plan.stream) ?? "", announcement);
+  }
+  return announcements;
+}
+
+function reportedSkips({ faults = [] }: { readonly faults?: readonly { readonly text: string }[] }) {
+  const pattern = /^consumer "(\w+)" lost its position.* between sequences (\d+) and (\d+)$/;
+  const matches = faults.map(({ text }) => pattern.exec(text)).filter((match) => match !== null);
+  return new Map(matches.map(([, name = "", first, last]) => [name, [Number(first), Number(last)] as const]));
 }
 
 function announcementOf(

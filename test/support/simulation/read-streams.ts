@@ -116,8 +116,10 @@ function consumerView(consumer: ConsumerInfo, messages: readonly MessageView[]):
   // A new `last_per_subject` consumer leaves out the older messages of each subject.
   const isLast = (message: MessageView): boolean =>
     ahead.findLast(({ subject }) => subject === message.subject) === message;
+  // A recount makes `num_pending` as low for one that leaves out nothing, but only a new one starts at a last message.
+  const isUndercounted = consumer.num_pending < ahead.length;
   const skipsOlder =
-    Reflect.get(config, "deliver_policy") === "last_per_subject" && consumer.num_pending < ahead.length;
+    Reflect.get(config, "deliver_policy") === "last_per_subject" && isUndercounted && ahead.slice(0, 1).every(isLast);
   const between = matching.filter(({ sequence }) => sequence > floor.stream_seq && sequence <= delivered.stream_seq);
   return {
     config: settingsText(config),

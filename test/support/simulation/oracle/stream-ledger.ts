@@ -16,6 +16,8 @@ export interface Announcement {
   readonly returning?: number | undefined;
   /** By consumer: how many messages it may receive again. */
   readonly maxRepeats: ReadonlyMap<string, number>;
+  /** By consumer: the first and last sequence that it skips, according to a command that exited with code 3. */
+  readonly reportedSkips?: ReadonlyMap<string, readonly [number, number]>;
 }
 
 export const idsOf = (view: StreamView | undefined): number[] => view?.messages.map(({ id }) => id) ?? [];
@@ -172,7 +174,8 @@ export class StreamLedger {
       };
   }
 
-  *#judgeConsumers(view: StreamView | undefined, { maxRepeats, removesMessages }: Announcement): Generator<Finding> {
+  *#judgeConsumers(view: StreamView | undefined, announcement: Announcement): Generator<Finding> {
+    const { maxRepeats, removesMessages, reportedSkips } = announcement;
     const returned = without(idsOf(view), idsOf(this.view));
     for (const [name, { backlog }] of Object.entries(view?.consumers ?? {})) {
       const earlierBacklog = this.view?.consumers[name]?.backlog ?? [];
@@ -180,6 +183,11 @@ export class StreamLedger {
       // A replacement returns to the backup's positions, so only what a backup saw waiting is owed then.
       const stillOwed = removesMessages ? earlierBacklog.filter((id) => awaited.has(id)) : earlierBacklog;
       for (const id of [...stillOwed, ...returned.filter((one) => awaited.has(one))]) setOf(this.#owed, name).add(id);
+      // Some servers cannot restore the position of an in-memory consumer.
+      const isInMemory = this.spec.consumers.some((consumer) => consumer.name === name && consumer.isInMemory);
+      const [first, last] = (isInMemory && reportedSkips?.get(name)) || [0, 0];
+      for (const { id, sequence } of view?.messages ?? [])
+        if (sequence >= first && sequence <= last) setOf(this.#owed, name).delete(id);
       const repeats = without(backlog, earlierBacklog).filter((id) => setOf(this.#acknowledged, name).has(id));
       const bound = maxRepeats.get(name) ?? Number.POSITIVE_INFINITY;
       if (repeats.length > bound)
