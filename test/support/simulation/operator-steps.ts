@@ -94,7 +94,7 @@ async function guideCommands(installation: Installation, via: Of<"recover">["via
 async function follow(installation: Installation, commands: readonly Command[], hasDryRun: boolean): Promise<void> {
   const queue = [...new Map(commands.map((command) => [command.join(" "), command])).values()];
   for (let index = 0; index < Math.min(queue.length, maxCommandsPerRound); index++) {
-    const ran = await change(installation, queue[index] as Command, { hasDryRun });
+    const ran = await changeUntilDone(installation, queue[index] as Command, hasDryRun);
     if (ran.code === 0) continue;
     // The way back to the state before a command, and a copy under another name, are offers and not advice.
     const advice = printedCommands(ran.summary).filter(
@@ -108,6 +108,20 @@ async function follow(installation: Installation, commands: readonly Command[], 
       if (!queue.some((known) => known.join(" ") === command.join(" "))) queue.push(command);
   }
   for (const [key, ledger] of installation.ledgers) installation.report(ledger.judgeSkipped(), key);
+}
+
+/** An undo takes back one loss, and tells the operator to run it again. Each run must leave fewer losses open. */
+async function changeUntilDone(installation: Installation, command: Command, hasDryRun: boolean): Promise<Ran> {
+  type Summary = {
+    readonly loss_report?: { readonly only_in_backup: readonly { open?: boolean; command?: string }[] };
+  };
+  for (let openBefore = Number.POSITIVE_INFINITY; ; ) {
+    const ran = await change(installation, command, { hasDryRun });
+    const remaining = (ran.summary as Summary).loss_report?.only_in_backup ?? [];
+    const openCount = remaining.filter(({ open, command }) => open && command?.startsWith("relight undo ")).length;
+    if (command[0] !== "undo" || ran.code !== 0 || openCount === 0 || openCount >= openBefore) return ran;
+    openBefore = openCount;
+  }
 }
 
 /** Runs a command that may change streams, and compares its effect with its plan. */

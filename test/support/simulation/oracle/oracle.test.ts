@@ -59,6 +59,19 @@ describe("the ledger of a stream", () => {
     });
   }
 
+  it("counts a repeat against one plan, until the consumer has received it", () => {
+    const ledger = afterPurge();
+    const rewound = view([1, 2, 3, 4], [1, 2, 3, 4]);
+    const purgeAndUndo = (): string[] => {
+      ledger.observe(view([]), true);
+      return ledger.observeCommand(rewound, merge).map(({ code }) => code);
+    };
+    assert.deepEqual(ledger.observeCommand(rewound, { ...merge, maxRepeats: new Map([["c1", 1]]) }), []);
+    assert.deepEqual(purgeAndUndo(), []);
+    ledger.acknowledged("c1", [1]);
+    assert.deepEqual(purgeAndUndo(), ["too-many-repeats"]);
+  });
+
   it("misses the backed-up messages of an accident until they return", () => {
     const ledger = afterPurge();
     assert.deepEqual(ledger.missing("lost"), [1, 2, 3]);

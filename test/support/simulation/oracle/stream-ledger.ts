@@ -43,6 +43,8 @@ export class StreamLedger {
   readonly #awaited = new Map<string, Set<number>>();
   /** By consumer: the messages that a recovery must leave within its reach. */
   readonly #owed = new Map<string, Set<number>>();
+  /** By consumer: the finished messages that a recovery has queued again, and that the consumer has not received since. */
+  readonly #queuedRepeats = new Map<string, Set<number>>();
   #declaredConfig: string | undefined;
 
   constructor(spec: StreamSpec) {
@@ -61,7 +63,10 @@ export class StreamLedger {
   }
 
   acknowledged(consumer: string, ids: readonly number[]): void {
-    for (const id of ids) setOf(this.#acknowledged, consumer).add(id);
+    for (const id of ids) {
+      setOf(this.#acknowledged, consumer).add(id);
+      setOf(this.#queuedRepeats, consumer).delete(id);
+    }
   }
 
   backedUp(): void {
@@ -188,7 +193,11 @@ export class StreamLedger {
       const [first, last] = (isInMemory && reportedSkips?.get(name)) || [0, 0];
       for (const { id, sequence } of view?.messages ?? [])
         if (sequence >= first && sequence <= last) setOf(this.#owed, name).delete(id);
-      const repeats = without(backlog, earlierBacklog).filter((id) => setOf(this.#acknowledged, name).has(id));
+      // A repeat counts against the plan that has caused it, also if an accident has interrupted it since.
+      const queued = setOf(this.#queuedRepeats, name);
+      const added = without(backlog, [...earlierBacklog, ...queued]);
+      const repeats = added.filter((id) => setOf(this.#acknowledged, name).has(id));
+      for (const id of repeats) queued.add(id);
       const bound = maxRepeats.get(name) ?? Number.POSITIVE_INFINITY;
       if (repeats.length > bound)
         yield {
