@@ -73,11 +73,18 @@ export async function extendByTwins(
 
 const timeOf = (text: string | undefined): bigint | undefined => parseRfc3339(text ?? "") ?? undefined;
 
-/** When `newer` began to give the sequences to other messages. Undefined: it has no message, and is not younger. */
+/**
+ * When `newer` began to give the sequences to other messages. Undefined: it has no message, and is not younger.
+ *
+ * A merged stream can have messages from before its creation. If a twin's copies of those extended the backup, `newer`
+ * would seem to continue it, and the backup's own messages would seem to be there already.
+ */
 async function partingTime(newer: History, fork: number, since: bigint): Promise<bigint | undefined> {
   const created = timeOf(newer.description.created);
   const isNewStream = created !== undefined && created > since && fork <= (newer.sequences.first || fork);
-  return isNewStream ? created : (await firstFrom(newer, fork))?.time;
+  const forkTime = (await firstFrom(newer, fork))?.time;
+  if (!isNewStream) return forkTime;
+  return forkTime !== undefined && since < forkTime && forkTime < created ? forkTime : created;
 }
 
 /** A stream that was set back goes on from the backup too, but with later messages than the twin has there. */

@@ -12,6 +12,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { BackupSource } from "../backup-source.ts";
 import { drain } from "../read-edited.ts";
 import { align } from "./align.ts";
+import { extendByTwins } from "./extend-by-twins.ts";
 import type { History } from "./history.ts";
 import { applyMerge, findMerge, mergeHistories } from "./merge-histories.ts";
 
@@ -98,6 +99,21 @@ const steps = fc.array(
 );
 
 describe("merged histories", () => {
+  it("MG-11: take no message from a mirror that belongs to a later stream, which an undo has restored", async () => {
+    const streamOf = (created: number, ids: readonly number[]): History =>
+      historyOf({ created, messages: ids.map((id, at) => ({ sequence: at + 1, id })), last: ids.length, floor: 0 });
+    const backup = streamOf(0, [1, 2]);
+    // The second stream had 11 to 15, and the live one is the third.
+    const live = streamOf(1, [11, 12, 13, 14, 15]);
+    const mirror = { stream: "M", lastSequence: 5, open: async () => streamOf(0, [1, 2, 3, 14, 15]) };
+    const { history } = await extendByTwins(backup, live, [mirror], { staysWithin: false });
+    const merged = await messagesIn(applyMerge(await findMerge(history, live), live));
+    assert.deepEqual(
+      merged.map(({ id }) => id),
+      [1, 2, 3, 11, 12, 13, 14, 15],
+    );
+  });
+
   it("MG-03, MG-04: have each message once and in its order, whatever happened between the backups", async () => {
     const property = fc.asyncProperty(steps, fc.boolean(), async (all, keepOrder) => {
       let now: Moment = { created: 1, messages: [], last: 0, floor: 0 };
