@@ -368,7 +368,7 @@ describe("the surroundings of an undo", () => {
     await purgeStream(stage.nc, "Q");
     const plan = await stage.expect(0, "undo", "Q", "--append", "--dry-run");
     assert.match(plan, /skipping 5 messages.*relight undo Q --at /s);
-    assert.doesNotMatch(plan, /Already restored by an earlier append/);
+    assert.doesNotMatch(plan, /from an earlier append/);
     await stage.expect(0, "undo", "Q", "--append", "--yes", "--to", moment);
     assert.deepEqual(await stage.texts("Q"), old);
   });

@@ -69,6 +69,25 @@ for (const version of testedVersions(["2.14"], "2.11")) {
       );
     });
 
+    it("MG-59: do not trust the creation time that a swap has given a recreated consumer", async () => {
+      const scene = await streamWithWorker("SWAPPED_TWICE");
+      await scene.publish(10);
+      const early = await backUp(scene.name);
+      const received = await scene.consume("worker", 10);
+      await purgeStream(scene.nc, scene.name);
+      await scene.session.api.request("CONSUMER.DELETE.SWAPPED_TWICE.worker");
+      await createConsumer(scene.nc, scene.name, { durable_name: "worker" });
+      const later = await scene.publish(2);
+      const late = await backUp(scene.name);
+      await purgeStream(scene.nc, scene.name);
+      const merge = { ifExists: "merge", repository: site.repository } as const;
+      await site.restored(scene.name, { ...merge, snapshot: late });
+
+      const result = await site.restored(scene.name, { ...merge, snapshot: early });
+      assert.deepEqual(await scene.consumeAll("worker", 12), [...received, ...later]);
+      assert.match(mergePlanText(result.plan, mergeOf(result)), /Up to 10 messages may be delivered twice/);
+    });
+
     it("MG-60: include an aggregate stream that the same run leaves as it is", async () => {
       const added = numbered("new", 5);
       await site.create("ORIGIN");

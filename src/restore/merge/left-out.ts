@@ -14,6 +14,7 @@ import { drain } from "../../source/read-edited.ts";
 import { type Context, currentDate } from "../../system/context.ts";
 import { fieldOf } from "../send/publish/acted-upon-headers.ts";
 import { findAppended, type KnownAppends } from "./append/earlier-appends.ts";
+import { findRedundantCopies } from "./append/redundant-copies.ts";
 import { nanosecondsOf } from "./keys/plan-keys.ts";
 import { serverNow } from "./keys/prepare-keys.ts";
 import type { LiveHistory } from "./live-history.ts";
@@ -25,6 +26,8 @@ export interface LackingMessages {
   readonly alignment: Alignment;
   readonly live: LiveHistory | undefined;
   readonly appends: KnownAppends | undefined;
+  /** The repository records an append to this stream, so its backups may contain copies. */
+  readonly mayHaveCopies: boolean;
   /** What earlier restores have brought back from these backups. */
   readonly parts: readonly RestoredPart[];
 }
@@ -41,9 +44,13 @@ export async function findOmittedMessages(
     live && known ? await findAppended(context, known, { ...search, live }) : new SequenceRanges();
   const appended = await find(appends && { ...appends, originals: [] });
   const gone = appends?.originals.length ? (await find(appends)).difference(appended) : new SequenceRanges();
+  const finished = gone.union((await findFinished(context, given)).difference(appended));
+  const lost = { source: older.source, sequences: lacking.difference(appended).difference(finished) };
+  // If the stream is missing, another of its backups may have the originals.
+  const redundant = given.mayHaveCopies ? await findRedundantCopies(context, lost, live ?? lost) : new SequenceRanges();
   return [
-    { why: "appended", sequences: appended },
-    { why: "gone", sequences: gone.union((await findFinished(context, given)).difference(appended)) },
+    { why: "appended", sequences: appended.union(redundant) },
+    { why: "gone", sequences: finished },
     { why: "fired", sequences: await findFired(context, session, given) },
   ];
 }

@@ -12,7 +12,7 @@ import type { ConsumerMoves } from "../../repository/restores/consumer-move.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { History } from "../../source/merge/history.ts";
 import { emptyMerge, type Merge } from "../../source/merge/merge-histories.ts";
-import { RepositorySource, repositoryStates } from "../../source/repository-source.ts";
+import { repositoryStates } from "../../source/repository-source.ts";
 import { clockOf } from "../../system/context.ts";
 import type { LastRestore } from "../journal/swap-journal.ts";
 import { raisedLimits } from "../plan/choices.ts";
@@ -29,6 +29,7 @@ import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
 import type { MergeFacts, MergeOrder, PlanMergeOptions } from "./merge-facts.ts";
 import { mayRerunJobs } from "./queue-merge.ts";
 import { type LiveSide, type OlderSide, readOlderSide } from "./read-older-side.ts";
+import { findRecreatedConsumers } from "./recreated-consumers.ts";
 
 /** The live stream and the older history, before they are compared. */
 interface MergeSides extends LiveSide, OlderSide, Pick<MergeFacts, "newer" | "currentConfig" | "config"> {
@@ -43,6 +44,7 @@ interface PastRestores {
   readonly isPartlyRestored: boolean;
   readonly appends: KnownAppends | undefined;
   readonly isAppendBegun: boolean;
+  readonly mayHaveCopies: boolean;
 }
 
 /**
@@ -170,6 +172,7 @@ async function readPastRestores(
     isPartlyRestored: repositoryStates(backups).some(({ restoredParts }) => restoredParts !== undefined),
     appends,
     isAppendBegun: appends?.receipts?.isUnfinished ?? false,
+    mayHaveCopies: await options.appends.isRecorded(stream),
   };
 }
 
@@ -177,7 +180,7 @@ async function readPastRestores(
 async function findLostContent(
   session: Session,
   { info, live, older, newer, backups, config, steps, hasSaved, isPublished }: MergeSides,
-  { appends, isRestored }: PastRestores,
+  { appends, mayHaveCopies, isRestored, lastRestore }: PastRestores,
   options: PlanMergeOptions,
 ): Promise<Merge> {
   // The undo of a consumer has the live stream on both sides.
@@ -191,27 +194,20 @@ async function findLostContent(
     // Filtering again would drop some of the latter.
     select: hasSaved ? undefined : options.cut?.select,
     leaveOut: (history, lacking, alignment) =>
-      findOmittedMessages(options, session, { older: history, lacking, alignment, live, appends, parts }),
+      findOmittedMessages(options, session, {
+        older: history,
+        lacking,
+        alignment,
+        live,
+        appends,
+        mayHaveCopies,
+        parts,
+      }),
     limits: { config, now: Date.parse(info?.ts ?? "") || clockOf(options).now() },
     isRestored,
     mayHaveNewTimes: isPublished,
   });
-  const createdAfter = {
-    firstBackup: consumersCreatedSince(backups[0], older, live),
-    lastBackup: consumersCreatedSince(backups.at(-1), older, live),
-  };
-  return { ...lostContent, createdAfter };
-}
-
-/** Only a repository records when a backup was taken. Elsewhere, the time of the last message is a lower bound. */
-function consumersCreatedSince(
-  backup: BackupSource | undefined,
-  older: History,
-  live: LiveHistory | undefined,
-): ReadonlySet<string> {
-  const takenAt = backup instanceof RepositorySource ? backup.state.entry.takenAt : older.description.facts.lastTime;
-  const newConsumers = live?.reported.filter(({ created }) => Date.parse(created) > Date.parse(takenAt ?? "")) ?? [];
-  return new Set(newConsumers.map(({ name }) => name));
+  return { ...lostContent, createdAfter: await findRecreatedConsumers({ backups, older, live }, lastRestore) };
 }
 
 async function planConsumerMoves(

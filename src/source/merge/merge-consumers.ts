@@ -28,7 +28,7 @@ export interface MergedConsumer extends ConsumerOrder {
   readonly liveRepeats?: number | undefined;
 }
 
-/** Live consumers that are younger than a merged backup. Their delivery counts omit those of an earlier namesake. */
+/** Live consumers that may be younger than a merged backup. Their delivery counts omit those of an earlier namesake. */
 export interface ConsumersCreatedAfter {
   readonly firstBackup: ReadonlySet<string>;
   readonly lastBackup: ReadonlySet<string>;

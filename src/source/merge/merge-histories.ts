@@ -43,7 +43,7 @@ export interface Merge {
 
 /** Messages that the newer history lacks, and has not lost. */
 export interface LeftOut {
-  /** `appended`: they are back already, at the end of the stream. `fired`: one-time schedules whose time has come. */
+  /** `appended`: the stream has their appended copies, or their originals. `fired`: one-time schedules that are due. */
   /** `gone`: they were appended to a queue, or restored into it, whose workers or a purge have removed them since. */
   readonly why: "appended" | "gone" | "fired";
   /** As the older history numbers them. */

@@ -174,6 +174,30 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       assert.deepEqual(await stage.texts("C"), old);
     });
 
+    for (const isDeleted of testedCases([false], true)) {
+      it(`MG-36: restores no appended copy beside its original${isDeleted ? " in a deleted stream" : ""}`, async () => {
+        const name = isDeleted ? "BACK_DELETED" : "BACK";
+        const directory = stage.path(name);
+        await stage.create(name, { duplicate_window });
+        const old = await stage.publish(`${name}.old`, "old", 5);
+        await stage.expect(0, "backup", name);
+        await stage.expect(0, "stream", "backup", name, directory);
+        await jsRequest(stage.nc, `STREAM.DELETE.${name}`);
+        await stage.create(name, { duplicate_window });
+        const fresh = await stage.publish(`${name}.new`, "new", 2);
+        await stage.expect(0, ...append(name));
+        await stage.run("backup", name);
+        // As if the old disk had returned.
+        await jsRequest(stage.nc, `STREAM.DELETE.${name}`);
+        await stage.expect(0, "stream", "restore", directory);
+        await stage.expect(16, "backup", name);
+        if (isDeleted) await jsRequest(stage.nc, `STREAM.DELETE.${name}`);
+
+        await stage.expect(0, "restore", "latest", name, "--if-exists", "merge", "--yes");
+        assert.deepEqual((await stage.texts(name)).sort(), [...fresh, ...old]);
+      });
+    }
+
     it("MG-36, MG-37: gives a worker each job of a queue once, although it has done some before the kill", async () => {
       const create = async (): Promise<void> => {
         await stage.create("Q", { retention: "workqueue", duplicate_window });

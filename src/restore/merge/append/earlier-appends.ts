@@ -78,6 +78,12 @@ export class EarlierAppends {
     return { spans: this.#repository || receipts || isQueue ? spans : undefined, originals, receipts };
   }
 
+  /** Whether the repository records an append to a stream, which may be missing now. Throws the repository's errors. */
+  async isRecorded(stream: string): Promise<boolean> {
+    this.#records ??= this.#read();
+    return ((await this.#records).get(stream) ?? []).some(({ appended = [] }) => appended.length > 0);
+  }
+
   async #read(): Promise<ReadonlyMap<string, readonly RestoreRecord[]>> {
     return Map.groupBy(this.#repository ? await readRestores(this.#repository) : [], ({ stream }) => stream);
   }

@@ -213,7 +213,7 @@ function stayingLines(
 
 const leftOutTexts: Readonly<Record<MergePlan["leftOut"][number]["why"], (span: MessageSpan) => string>> = {
   appended: (span) =>
-    `Already restored by an earlier append: ${countText(span.messages, "message")} (original ${sequencesText(span)}).`,
+    `Skipping duplicates from an earlier append: ${countText(span.messages, "message")} (original ${sequencesText(span)}).`,
   gone: (span) =>
     `skipping ${countText(span.messages, "message")} (original ${sequencesText(span)}) that an earlier restore added and that the stream no longer contains. If they were not processed, restore them again by running the undo command with ${Flag.at}`,
   fired: (span) =>
