@@ -68,6 +68,8 @@ export interface VersionRules {
   readonly repeatsSourceRequests: boolean;
   /** A mirror tests the `Nats-Expected-*` headers of what it copies, and stops for good at one that fails (before 2.11.5). */
   readonly mirrorTestsExpectations: boolean;
+  /** After a restart, an update and another restart, a standalone server reports a new creation time (before 2.14). */
+  readonly resetsCreationTime: boolean;
   /** A request can set a consumer to a sequence (2.14). */
   readonly resetsConsumers: boolean;
   /** An update can change a consumer's `mem_storage`, and keeps its position (up to 2.14.3). */
@@ -167,6 +169,7 @@ function rulesOfRelease(version: ServerVersion): VersionRules {
     stagesArchive: !isAtLeast(version, 2, 12, 6),
     copiesByDurable: isAtLeast(version, 2, 14),
     repeatsSourceRequests: !isAtLeast(version, 2, 11, 11),
+    resetsCreationTime: !isAtLeast(version, 2, 14),
     resetsConsumers: isAtLeast(version, 2, 14),
     updatesConsumerStorage: !isAtLeast(version, 2, 14, 4),
     replicasSkipSuperseded: !isAtLeast(version, 2, 12, 8),

@@ -37,5 +37,5 @@ export function lacksMessages(known: StreamRecord, { stream, times, evenSmall }:
 const isQueue = ({ retention = "limits" }: StreamConfig): boolean => retention !== "limits";
 
 /** Acknowledgements and lifetimes of single messages leave no trace among the messages. */
-const leavesNoTrace = (config: StreamConfig): boolean =>
+export const leavesNoTrace = (config: StreamConfig): boolean =>
   isQueue(config) || Boolean(config.allow_msg_ttl || config.allow_msg_schedules);

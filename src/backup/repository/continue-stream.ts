@@ -6,9 +6,12 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
 import { marked as endMarkCount, hashMessage, type KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
+import { hasResetCreation, hasSameCreation, mayHaveResetCreation } from "../loss/creation-time.ts";
+import { readCreationEvidence } from "./read-creation-evidence.ts";
 import { endingAt, readFromSequence } from "./read-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 
@@ -111,8 +114,8 @@ export class ContinuityCheck {
     }
   }
 
-  /** After the reading: why the stream is not the stored one; undefined if it can be. */
-  verdict(info: StreamInfo): string | undefined {
+  /** After the reading: why the stream is not the stored one; undefined if it can be. Throws if a request fails. */
+  async verdict(session: Session, info: StreamInfo): Promise<string | undefined> {
     const { stream, takenAt } = this.#backup;
     // A timestamp is weaker evidence than a mark, so it counts only after the last confirmed one.
     if (this.#lastReplacedSequence > this.confirmedSequence)
@@ -120,17 +123,14 @@ export class ContinuityCheck {
     // An empty stream has no messages to recognise it by, and nothing to lose.
     if (hasSameCreation(this.#backup, info) || this.confirmedSequence > 0 || this.#backup.live.count === 0)
       return undefined;
-    return `the stream was recreated at ${timeText(info.created)}. It has none of the newest messages from the backup of ${timeText(takenAt)}`;
+    const evidence = await readCreationEvidence(session, this.#backup, info);
+    if (hasResetCreation(this.#backup, evidence)) return undefined;
+    const caveat = mayHaveResetCreation(this.#backup, info, evidence.server) ? `. ${restartCaveat}` : "";
+    return `the stream was recreated at ${timeText(info.created)}. It has none of the newest messages from the backup of ${timeText(takenAt)}${caveat}`;
   }
 }
 
-/** Whether the stream's creation time fits the record. Pure. */
-export function hasSameCreation({ created, serverTime, state }: StreamRecord, info: StreamInfo): boolean {
-  if (info.created === created) return true;
-  // After a restart, servers before 2.14 report the time of the last update. One from before the backup is harmless.
-  const reportedMs = Date.parse(info.created);
-  return Date.parse(created) < reportedMs && reportedMs < Date.parse(serverTime ?? state.last_ts);
-}
+const restartCaveat = "Before nats-server 2.14, two server restarts can also change the creation time";
 
 const changedMessageText = (stream: string, sequence: number): string =>
   `the message at sequence ${sequence} of "${stream}" has changed since the last backup`;
@@ -183,5 +183,5 @@ export async function compareEnd(
     live = record.live.upTo(from - 1).union(arrived);
     if (check.confirmedSequence > 0) break;
   }
-  return { other: check.verdict(info), live };
+  return { other: await check.verdict(session, info), live };
 }

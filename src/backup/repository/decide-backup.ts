@@ -43,7 +43,10 @@ export interface Reading {
 }
 
 type RunFacts = Pick<StoreContext, "account" | "started" | "isSafety"> &
-  Pick<StreamRecord, "stream" | "serverVersion" | "serverId">;
+  Pick<StreamRecord, "stream" | "serverVersion" | "serverId"> & {
+    /** The process that has the stream, if the backup is connected to it and it is in no cluster. */
+    readonly standaloneServerId?: string | undefined;
+  };
 
 export interface NewBackup {
   readonly record: StreamRecord;
@@ -95,7 +98,7 @@ export function decideBackup(run: RunFacts, inspection: StreamInspection, readin
     keyLevel: keys.level,
     lowered: continued && limitsLowered(continued, info.config, takenAt),
     former: former.length > 0 ? former : undefined,
-    serverId: info.config.storage === "memory" ? run.serverId : undefined,
+    serverId: info.config.storage === "memory" ? run.serverId : run.standaloneServerId,
   };
 
   // A backup that had to read past its planned end holds several values of some keys, which must not be counted.

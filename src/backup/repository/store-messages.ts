@@ -52,7 +52,7 @@ export async function storeNewMessages(
       openSink,
     });
 
-    const lateDivergence = otherStream(lastBackup, result.info) ?? check.verdict(result.info);
+    const lateDivergence = otherStream(lastBackup, result.info) ?? (await check.verdict(context.session, result.info));
     if (lateDivergence !== undefined) return { kind: "diverged", reason: lateDivergence };
     const keptSequences = result.live.upTo(plan.lastKeptSequence);
     const keepsUnverifiedMessages = keptSequences.last > check.confirmedSequence;

@@ -3,6 +3,7 @@
 // describes the stream, and the snapshot entry that points to it.
 
 import { isHeld as isHeldConsumer } from "../../jetstream/held-consumer.ts";
+import { findStreamServer } from "../../jetstream/stream-server.ts";
 import { markDifference } from "../../repository/reports/differences.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -79,7 +80,12 @@ export async function storeStream(
 
   const reading = await readChanges(context, inspection);
   if (!reading) return undefined;
-  const server = { serverVersion: session.api.hostVersion.text, serverId: session.api.connection.info?.server_id };
+  const host = findStreamServer(session.api);
+  const server = {
+    serverVersion: session.api.hostVersion.text,
+    serverId: session.api.connection.info?.server_id,
+    standaloneServerId: host?.isClustered ? undefined : host?.id,
+  };
   const backup = decideBackup({ ...context, stream, ...server }, inspection, reading);
   const isFromThisRun = ({ pack }: { readonly pack: string }): boolean => !context.run.isUsable(pack);
   const addedBytes = storedBytesOf(reading.stored.segments.filter(isFromThisRun));

@@ -144,7 +144,7 @@ async function compareBySnapshot(context: Comparing, info: StreamInfo): Promise<
   try {
     const { sink, live } = await readBySnapshot(session, info, { openSink, signal, scratch: tmpdir() });
     await sink.comparer.finish();
-    const reason = check.verdict(info);
+    const reason = await check.verdict(session, info);
     if (reason !== undefined) return { kind: "diverged", reason };
     return { kind: "compared", info, live, problems: sequenceDifference(sink.comparer.changed, "changed") };
   } catch (error) {

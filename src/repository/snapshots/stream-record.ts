@@ -82,7 +82,10 @@ export interface StreamRecord {
   readonly lowered?: LoweredLimits | undefined;
   /** The positions that consumers have lost lately, oldest first. An undo goes back to them. */
   readonly former?: readonly FormerConsumer[] | undefined;
-  /** Of a stream in memory: the server process that the backup was connected to. */
+  /**
+   * The server process that the backup was connected to. A file stream has it only if that is the stream's standalone
+   * server, and not in records of earlier releases.
+   */
   readonly serverId?: string | undefined;
   /** The last records before each loss or restore, newest first. They are kept until a person releases them. */
   readonly before: readonly EarlierStream[];

@@ -1,6 +1,7 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { LossKind } from "../../backup/loss/compare-states.ts";
 import { exactState } from "../../backup/repository/live-messages.ts";
+import { readCreationEvidence } from "../../backup/repository/read-creation-evidence.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { isMadeBy, isSuperseded, isUndone, type RestoreRecord } from "../../repository/restores/restore-records.ts";
@@ -69,7 +70,8 @@ export async function lookAtLive(
   const exact = await exactState(search.session, { info, takenAt: now() }, { known, now });
   const restored = search.restores.findLast((one) => keyOf(one) === keyOf(last));
   const isRestored = restored !== undefined && isMadeBy(restored, info.created, known.created);
-  return { info: exact?.info ?? info, live: exact?.live, at: now(), isRestored };
+  const { server, consumers } = await readCreationEvidence(search.session, known, info);
+  return { info: exact?.info ?? info, live: exact?.live, server, consumers, at: now(), isRestored };
 }
 
 /** The loss in a span, with the followed states just before it. `isLast`: its log is searched at any age. */

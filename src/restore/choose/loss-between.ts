@@ -1,16 +1,10 @@
 import { compareStates, type LossKind } from "../../backup/loss/compare-states.ts";
+import { hasResetCreation, hasSameCreation, type StreamEvidence } from "../../backup/loss/creation-time.ts";
 import { deletionsAfter, type Markers, markersOf } from "../../backup/loss/stream-change.ts";
-import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 
 /** A stream at a later moment: live, or in a later backup. */
-export interface LaterStream {
-  readonly info: StreamInfo;
-  /** Undefined if the server does not list them. */
-  readonly live: SequenceRanges | undefined;
-  /** RFC 3339. */
-  readonly at: string;
+export interface LaterStream extends StreamEvidence {
   /** A restore has made it, which can give it a new creation time. */
   readonly isRestored: boolean;
   /** Of a key-value bucket. `since`: the last sequence of the backup that it is compared with. */
@@ -19,10 +13,18 @@ export interface LaterStream {
 
 /** A stream as a backup has it. Pure. */
 export function laterIn(record: StreamRecord): LaterStream {
-  const { stream, config, created, state, live, segments, takenAt } = record;
+  const { stream, config, created, state, live, segments, takenAt, consumers, serverId } = record;
   const markers = (since: number): Markers | undefined =>
     stream.startsWith("KV_") ? { all: markersOf(record), fresh: deletionsAfter(segments, live, since) } : undefined;
-  return { info: { config, created, state }, live, at: takenAt, isRestored: false, markers };
+  return {
+    info: { config, created, state },
+    live,
+    consumers,
+    server: { id: serverId },
+    at: takenAt,
+    isRestored: false,
+    markers,
+  };
 }
 
 /**
@@ -31,7 +33,7 @@ export function laterIn(record: StreamRecord): LaterStream {
  */
 export function lossBetween(known: StreamRecord, later: LaterStream, evenSmall = false): LossKind | undefined {
   const { info, live, at, isRestored } = later;
-  const { state, created } = info;
+  const { state } = info;
   const hasOldMessages = state.messages > 0 && Date.parse(state.first_ts) <= Date.parse(known.state.last_ts);
   if (known.live.count === 0 && known.consumers.length === 0) return undefined;
   const messages = live && {
@@ -39,7 +41,7 @@ export function lossBetween(known: StreamRecord, later: LaterStream, evenSmall =
     times: { now: () => at },
     evenSmall,
   };
-  const isOther = created !== known.created && !isRestored && !hasOldMessages;
+  const isOther = !hasSameCreation(known, info) && !isRestored && !hasOldMessages && !hasResetCreation(known, later);
   return compareStates(
     { lastSeq: known.state.last_seq, record: known },
     { isOther, lastSeq: state.last_seq, messages },

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { expiresQuickly, isCopy } from "./history.ts";
+import { expiresQuickly, isCopy, isQueue } from "./history.ts";
 import type { Installation } from "./installation.ts";
 import { type Alarm, isAboutLateBackups, isCritical, judgeAgreement, replayNotifications } from "./oracle/alarms.ts";
 import { type Finding, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
@@ -133,11 +133,12 @@ async function judgeAlarms(installation: Installation, status: Status): Promise<
   const sent = agent?.notifications.flatMap(({ began = [] }) => began).filter(isCritical) ?? [];
   for (const alarm of [...critical, ...sent]) {
     const isExplained = installation.isDisturbed || (isAboutLateBackups(alarm) && installation.has("pause"));
+    const key = installation.keyOf(alarm.account, alarm.stream);
+    const spec = installation.ledgers.get(key ?? "")?.spec;
+    const isAmbiguous = spec && isQueue(spec) && alarm.text.includes("two server restarts");
+    const code = isAmbiguous ? "false-queue-recreation" : "false-alarm";
     if (!isExplained && !installation.explainedAlarms.has(alarm.id))
-      installation.report(
-        [{ invariant: 7, code: "false-alarm", text: `${alarm.kind}: ${alarm.text}` }],
-        installation.keyOf(alarm.account, alarm.stream),
-      );
+      installation.report([{ invariant: 7, code, text: `${alarm.kind}: ${alarm.text}` }], key);
     installation.explainedAlarms.add(alarm.id);
   }
   if (agent) installation.report(await compareViews(installation, status));

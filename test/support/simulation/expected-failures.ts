@@ -27,6 +27,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     codes: ["not-restored", "alarm-stays", "missing-silently", "copy-failed", "forget-failed"],
     after: ["lost-packs"],
   },
+  {
+    cause: "before 2.14, a queue that turns over across two restarts looks like a recreated one",
+    codes: ["false-queue-recreation"],
+    after: [],
+  },
   { cause: "a limit removes an unprocessed backlog without a warning", codes: ["expired-silently"], after: [] },
   {
     cause: "a renamed account leaves the status, and no printed command restores into it",
