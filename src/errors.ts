@@ -153,6 +153,11 @@ const entries = {
       "The server failed to load the stream at startup. Its files are still on disk, and a restore would overwrite them.",
     hint: loadFailureHint([]),
   },
+  MIRROR_CORRUPT: {
+    exit: ExitCode.failed,
+    meaning: "The server corrupted a mirror that was ahead of its origin stream. Its messages cannot be read.",
+    hint: "Restore the origin stream first. Then delete the mirror, and restore it with relight undo.",
+  },
   STREAM_OFFLINE: {
     exit: ExitCode.unreachable,
     meaning: "The stream has no leader because too few replicas are online.",

@@ -70,6 +70,11 @@ export interface VersionRules {
   readonly mirrorTestsExpectations: boolean;
   /** After a restart, an update and another restart, a standalone server reports a new creation time (before 2.14). */
   readonly resetsCreationTime: boolean;
+  /**
+   * A mirror that connects while it is ahead of its origin sets its last sequence back, and hides its later messages
+   * (before 2.12.9). Source: nats-server server/stream.go (`setupMirrorConsumer`).
+   */
+  readonly corruptsMirrorAhead: boolean;
   /** A request can set a consumer to a sequence (2.14). */
   readonly resetsConsumers: boolean;
   /** An update can change a consumer's `mem_storage`, and keeps its position (up to 2.14.3). */
@@ -166,6 +171,7 @@ function rulesOfRelease(version: ServerVersion): VersionRules {
     limitsWaitForSnapshot: !isAtLeast(version, 2, 10),
     reservesArchive: isAtLeast(version, 2, 11, 1) || (is210 && version.patch >= 27),
     mirrorTestsExpectations: !isAtLeast(version, 2, 11, 5),
+    corruptsMirrorAhead: !isAtLeast(version, 2, 12, 9),
     stagesArchive: !isAtLeast(version, 2, 12, 6),
     copiesByDurable: isAtLeast(version, 2, 14),
     repeatsSourceRequests: !isAtLeast(version, 2, 11, 11),

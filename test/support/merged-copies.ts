@@ -152,6 +152,48 @@ export const mergedCopies = {
     assert.deepEqual(new Set([...again.values()].map(({ status }) => status)), new Set(["skipped"]));
   },
 
+  "renumbers a mirror whose origin was merged without it, before and after it has copied again": async (site) => {
+    const { api } = site.session;
+    const mirrors = ["L_AT_ONCE", "L_LATER"];
+    const fill = async (payloads: readonly string[]): Promise<void> => {
+      await site.create("L");
+      for (const name of mirrors) await site.create(name, { mirror: { name: "L" } });
+      await site.publish("L.a", payloads);
+      for (const name of mirrors) await site.holds(name, payloads);
+    };
+    await fill(old);
+    await site.backUp();
+    for (const name of [...mirrors, "L"]) await api.deleteStream(name);
+    await fill(fresh);
+    await merge(site, ["L"]);
+    await merge(site, ["L_AT_ONCE"]);
+    await site.publish("L.a", later);
+    await site.holds("L_LATER", [...fresh, ...old.slice(fresh.length), ...fresh, ...later]);
+    await merge(site, ["L_LATER"]);
+    for (const name of mirrors) {
+      await site.holds(name, [...old, ...fresh, ...later]);
+      await assertAgrees(site, name, "L");
+      assert.equal((await merge(site, [name])).get(name)?.status, "skipped");
+    }
+  },
+
+  "restores a mirror that was rolled back with its origin and has copied nothing since": async (site) => {
+    await site.create("W");
+    await site.create("W_MIRROR", { mirror: { name: "W" } });
+    await site.publish("W.a", old);
+    await site.holds("W_MIRROR", old);
+    await site.backUp();
+    const earlier = new Date().toISOString();
+    await site.publish("W.a", lost);
+    await site.holds("W_MIRROR", [...old, ...lost]);
+    await site.backUp();
+    for (const name of ["W_MIRROR", "W"]) await site.session.api.deleteStream(name);
+    await site.restore(["W", "W_MIRROR"], { snapshot: earlier });
+    await site.holds("W_MIRROR", old);
+    await merge(site, ["W", "W_MIRROR"]);
+    for (const name of ["W", "W_MIRROR"]) await site.holds(name, [...old, ...lost]);
+  },
+
   "goes on after a run that stopped between an origin and its copies": async (site) => {
     const streams = await loseEverything(site, "K");
     const results = await site.restore(streams, {

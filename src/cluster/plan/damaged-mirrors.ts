@@ -6,7 +6,7 @@ import type { Blocker } from "./cluster-plan.ts";
 /**
  * The number of messages that a mirror counts beyond its range of sequences. Pure.
  *
- * On 2.10, a mirror that reconnects to a re-created origin resets its last sequence to the origin's. A mirror of 25
+ * Before 2.12.9, a mirror that reconnects to a re-created origin resets its last sequence to the origin's. A mirror of 25
  * messages may then report 27 messages in sequences 1 to 3. The server still stores the older messages but does not
  * serve them, so every backup of that mirror fails.
  */

@@ -10,6 +10,7 @@ import type { StreamJournal } from "../journal/stream-journal.ts";
 import { withStreamUsage } from "../plan/account-limits.ts";
 import { type Elsewhere, withCopiesElsewhere } from "../plan/external-copies.ts";
 import { liveCopies } from "../plan/live-copies.ts";
+import { localOriginOf, withMirrorAheadCheck } from "../plan/mirror-ahead.ts";
 import { withLiveContent } from "../plan/observe-live.ts";
 import { restoreName } from "../plan/plan-config.ts";
 import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
@@ -80,6 +81,11 @@ export async function planJob(
         prepared = await withLiveContent(api, prepared, existing, options.signal);
       }
       if (needsEarlyVerification(prepared, options)) prepared = await verifyRestore(prepared, options);
+      const origin = localOriginOf(prepared.plan.config);
+      const liveOrigin = origin === undefined || target.coming?.has(origin) ? undefined : existingStreams.get(origin);
+      const isRenamed = name !== backup.config.name;
+      const plan = withMirrorAheadCheck(prepared.plan, liveOrigin?.state.last_seq, target.version, { isRenamed });
+      prepared = { ...prepared, plan };
       planned.push(prepared);
       limitHeap();
       target = withPlannedUsage(target, prepared, existingStreams.get(prepared.plan.stream));

@@ -1,3 +1,4 @@
+import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -138,7 +139,8 @@ export class RepositoryJournal implements SwapJournal {
     this.#reports.push(...reports);
     for (const restore of restores.filter(({ account }) => account === this.#account)) {
       this.#restores.set(restore.stream, restore);
-      if (restore.action !== "append") this.#lastRestores.set(restore.stream, { ...restore.after, at: restore.at });
+      if (restore.action === "append") continue;
+      this.#lastRestores.set(restore.stream, toLastRestore(restore, this.#lastRestores.get(restore.stream)));
     }
     return { reports, restores };
   }
@@ -198,6 +200,24 @@ export class RepositoryJournal implements SwapJournal {
     this.#writing.add(writing);
     await writing.finally(() => this.#writing.delete(writing));
   }
+}
+
+function toLastRestore(
+  { action, after, at, renumbered }: RestoreRecord,
+  previous: LastRestore | undefined,
+): LastRestore {
+  const startsOver = action === "create" || action === "replace";
+  const renumberings = startsOver ? [] : [...(previous?.renumberings ?? [])];
+  if (renumbered) {
+    const until = parseRfc3339(after.lastTime) ?? 0n;
+    renumberings.push({
+      ...renumbered,
+      since: BigInt(renumbered.since),
+      until,
+      streamLastSequence: after.lastSequence,
+    });
+  }
+  return { ...after, at, renumberings };
 }
 
 /** Each safety backup once, oldest first. */

@@ -2,6 +2,7 @@ import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { ConsumerMoves } from "../../repository/restores/consumer-move.ts";
 import type { RestoredState } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
+import type { EarlierRenumbering } from "../../source/merge/renumbering.ts";
 import type { RestoredInstead } from "./pending/pending-restore.ts";
 import type { SavedStream } from "./safety/saved-stream.ts";
 
@@ -59,5 +60,9 @@ export interface SwapJournal {
   close(): Promise<void>;
 }
 
-/** `at`: when the restore was recorded; RFC 3339. */
-export type LastRestore = RestoredState & { readonly at?: string | undefined };
+export interface LastRestore extends RestoredState {
+  /** When the restore was recorded; RFC 3339. */
+  readonly at?: string | undefined;
+  /** How merges have renumbered the stream since a restore last created or replaced it, oldest first. */
+  readonly renumberings?: readonly EarlierRenumbering[] | undefined;
+}

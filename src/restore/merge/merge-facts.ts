@@ -64,6 +64,8 @@ export interface MergeFacts {
   readonly hasReceipts: boolean;
   /** That append was interrupted. */
   readonly isAppendBegun: boolean;
+  /** For a mirror. It is read after the mirror, so one that only keeps up is never ahead of it. */
+  readonly originLastSequence?: number | undefined;
   /** The merge that an earlier run left unfinished. Undefined if this run has deleted the stream itself. */
   readonly interrupted: UnfinishedMerge | undefined;
   /** How a swap would affect workers and controllers. */

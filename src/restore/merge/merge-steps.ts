@@ -8,21 +8,24 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import { align } from "../../source/merge/align.ts";
 import { copiedAgain } from "../../source/merge/copied-again.ts";
 import { type Extended, extendByTwins } from "../../source/merge/extend-by-twins.ts";
+import { followEarlierMerges } from "../../source/merge/follow-earlier-merges.ts";
 import { renumberedMirror, renumberedSources } from "../../source/merge/follow-renumbering.ts";
 import { firstFrom, type History, openHistory } from "../../source/merge/history.ts";
 import { applyMerge, findMerge, type Merge, type MergeOptions } from "../../source/merge/merge-histories.ts";
-import type { Renumbering } from "../../source/merge/renumbering.ts";
+import type { EarlierRenumbering, Renumbering } from "../../source/merge/renumbering.ts";
 import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";
 import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
 import { highestSeen } from "../plan/plan-copies.ts";
 import type { LiveHistory } from "./live-history.ts";
-import { highestBackedUp, openOrigin, type Relatives, twinsOf } from "./relatives.ts";
+import { highestBackedUp, openLive, openOrigin, type Relatives, twinsOf } from "./relatives.ts";
 
 export interface MergeStepsOptions {
   readonly config: StreamConfig;
   readonly live: LiveHistory | undefined;
   readonly relatives: Relatives;
+  /** How earlier runs have renumbered the origin of a mirror, oldest first. */
+  readonly earlierRenumberings: readonly EarlierRenumbering[];
   /** The moment that is restored; nanoseconds since 1970. Undefined: all that was lost comes back. */
   readonly until: bigint | undefined;
   /** The consumers that an unfinished merge has planned. */
@@ -74,8 +77,10 @@ export class MergeSteps {
   }
 
   /** Applies the renumbering of the origins to a history of their copy. Returns the same object if there is none. */
-  async following(history: History): Promise<History> {
-    const { config, relatives } = this.#options;
+  async following(copy: History): Promise<History> {
+    const { config, relatives, earlierRenumberings, signal } = this.#options;
+    const openLiveOrigin = () => openLive(this.#session, config.mirror?.name ?? "", signal);
+    const history = await followEarlierMerges(copy, earlierRenumberings, openLiveOrigin);
     const moved = new Map(
       [...relatives.origins].flatMap(([name, { renumbering }]) => (renumbering ? [[name, renumbering]] : [])),
     );
@@ -113,8 +118,10 @@ export class MergeSteps {
     const merge = await this.#withoutDuplicates(await findMerge(older, newer, merging), newer, merging);
     const olderShift = merge.alignment.older.last;
     const newerShift = merge.alignment.newer.last;
-    const renumbersNewer = newer.sequences.count > 0 && newerShift > 0;
-    if (config.mirror && this.#renumbersResult(step, renumbersNewer)) throw mirrorRenumberingError(config, merge);
+    const renumbersNewer = renumbersMessages(merge, newer);
+    if (config.mirror && this.#renumbersResult(step, renumbersNewer)) throw mirrorRenumberingError(config, relatives);
+    // A mirror that is behind its backup can catch up at any time, and what it copies must not be renumbered.
+    if (config.mirror && step === "last" && newerShift > 0) this.isSettled = false;
 
     this.#hasRenumberedBackup = step === "backup" && (this.#hasRenumberedBackup || renumbersNewer);
     this.#hasRenumbered ||= newerShift + olderShift > 0;
@@ -198,6 +205,10 @@ export class MergeSteps {
   }
 }
 
+/** A stream that is only behind its backup has a shift too, but no message that the shift applies to. Pure. */
+export const renumbersMessages = ({ alignment }: Merge, newer: History): boolean =>
+  newer.sequences.count > 0 && newer.sequences.last >= alignment.newer.firstMoved;
+
 async function isContinuedBy(older: History, live: History, options: MergeOptions = {}): Promise<boolean> {
   const alignment = await align(older, live, options).catch(ignoreUnlessCancelled);
   return alignment?.relation === "continued";
@@ -214,24 +225,15 @@ async function renumberingOf({ alignment }: Merge, newer: History): Promise<Renu
 }
 
 /** A mirror must have the sequences of its origin. */
-function mirrorRenumberingError({ name, mirror }: StreamConfig, { alignment }: Merge): RelightError {
-  const context = { stream: name };
-  if (alignment.relation === "went-back") {
-    return new RelightError(
-      "RESTORE_REFUSED",
-      `mirror "${name}" is still replicating messages that are also in its backup`,
-      {
-        context,
-        hint: "Retry after the mirror has caught up with its origin stream.",
-      },
-    );
-  }
+function mirrorRenumberingError({ name, mirror }: StreamConfig, { origins }: Relatives): RelightError {
   const origin = mirror?.name ?? "";
   const both = shellCommand`relight restore latest ${origin} ${name} --if-exists merge`;
-  const beside = `Restore the backup under a different name: ${Flag.ifExists} side-by-side`;
-  const text = `mirror "${name}" and its backup have different messages at the same sequence numbers because "${origin}" was recreated`;
+  const beside = `Restore the backup under a different name with ${Flag.ifExists} side-by-side, then accept the loss: ${shellCommand`relight release ${name}`}`;
+  // If the origin is in this run already, the command for both would fail in the same way.
+  const canMergeTogether = !mirror?.external && !origins.has(origin);
+  const text = `mirror "${name}" and its backup have different messages at the same sequence numbers because "${origin}" was recreated or rolled back`;
   return new RelightError("RESTORE_REFUSED", `${text}; a mirror cannot be renumbered on its own`, {
-    context,
-    hint: mirror?.external ? beside : `Merge the mirror and its origin stream together: ${both}`,
+    context: { stream: name },
+    hint: canMergeTogether ? `Merge the mirror and its origin stream together: ${both}` : beside,
   });
 }

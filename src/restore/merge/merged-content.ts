@@ -16,6 +16,7 @@ import type { Sending, SwapContent, TakenStream } from "../swap/swap-order.ts";
 import { withLatecomers } from "./latecomers.ts";
 import { noHistory } from "./live-history.ts";
 import { checkLostPositions } from "./lost-positions.ts";
+import { renumbersMessages } from "./merge-steps.ts";
 import { MergedCopies } from "./merged-copies.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 
@@ -109,8 +110,8 @@ export class MergedContent implements SwapContent {
     const savedHistory = await saved.history();
     const history = withConsumers(savedHistory, await withStartFloors(consumers, searchedStream(savedHistory)));
     if (!before) {
-      // A mirror that was empty has begun to copy what its backup has.
-      const hasBegun = info.config.mirror && merge.alignment.newer.last > 0 && history.sequences.count > 0;
+      // A mirror that was behind has begun to copy what its backup has.
+      const hasBegun = info.config.mirror && renumbersMessages(merge, history);
       if (hasBegun) throw outdatedSwapError(info.config.name);
       return { history, merged: applyMerge(merge, history) };
     }

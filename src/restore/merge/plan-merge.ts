@@ -7,6 +7,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { applyMerge, followsLiveMessages, type Merge, type Merged } from "../../source/merge/merge-histories.ts";
 import { retry } from "../../system/until.ts";
 import { fullWarnings } from "../plan/full-stream.ts";
+import { withMirrorAheadCheck } from "../plan/mirror-ahead.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import { keptForCopiesWarnings, queueOriginWarnings, republishedWarnings } from "../plan/receiving-streams.ts";
@@ -74,7 +75,10 @@ function buildDefaultPlan(
   const resultingStream = applyMerge(additions, facts.newer);
   const draft = { facts, order, target, outcome, work, additions, resultingStream };
   const prepared = prepareResultingStream(draft, options);
-  const plan = work === "swap" ? planWithSwap(draft, prepared) : planWithoutSwap(draft, prepared);
+  const plan =
+    work === "swap"
+      ? withMirrorAheadCheck(planWithSwap(draft, prepared), facts.originLastSequence, target.version)
+      : planWithoutSwap(draft, prepared);
   return toPlannedMerge(draft, { ...prepared, plan });
 }
 
@@ -121,6 +125,7 @@ function toPlannedMerge(draft: Draft, prepared: PreparedRestore): PlannedMerge {
     copies: order.relatives.copies,
     copiesInRun: order.relatives.backedUp.map(({ config }) => config.name),
     renumbering: facts.steps.renumbering,
+    followsOrigin: facts.situation.followsOrigin,
     isSettled: facts.steps.isSettled,
     backupCreated: facts.steps.firstCreated,
   };
@@ -230,7 +235,7 @@ function countFromCopies(taken: MergeSteps["taken"], returning: SequenceRanges):
 }
 
 const followsOriginText = ({ mirror }: StreamConfig): string =>
-  `${mirror ? "newer messages are renumbered" : "source sequence numbers are updated"} to match the origin stream. This stream is unavailable while the origin is rebuilt`;
+  `${mirror ? "newer messages are renumbered" : "source sequence numbers are updated"} to match the origin stream. This stream is unavailable until it is rebuilt`;
 
 /**
  * Makes a restored bucket skip some sequences. A running watcher resumes after the last revision that it saw, so it

@@ -32,6 +32,8 @@ export interface PlannedMerge extends BegunSwap {
   /** The names of the copies in its account that the same run merges. */
   readonly copiesInRun: readonly string[];
   readonly renumbering: Renumbering | undefined;
+  /** Its live messages have to follow the new sequences of an origin. */
+  readonly followsOrigin: boolean;
   /** False: the stream is still copying what its backup has, so the plan is outdated once it has copied more. */
   readonly isSettled: boolean;
   /** The creation time in its first backup. */

@@ -30,6 +30,7 @@ import type { MergeFacts, MergeOrder, PlanMergeOptions } from "./merge-facts.ts"
 import { mayRerunJobs } from "./queue-merge.ts";
 import { type LiveSide, type OlderSide, readOlderSide } from "./read-older-side.ts";
 import { findRecreatedConsumers } from "./recreated-consumers.ts";
+import { originLastSequence } from "./relatives.ts";
 
 /** The live stream and the older history, before they are compared. */
 interface MergeSides extends LiveSide, OlderSide, Pick<MergeFacts, "newer" | "currentConfig" | "config"> {
@@ -86,6 +87,7 @@ export async function readMerge(
     isPartlyRestored,
     hasReceipts: appends?.receipts !== undefined,
     isAppendBegun,
+    originLastSequence: await originLastSequence(session, config, order.relatives),
     warnings: await readSwapWarnings(session, live, situation),
     // A stream that this run has deleted ahead of its origin has a journal entry too, but was not interrupted.
     interrupted: options.elsewhere?.wasTakenAway(stream) ? undefined : order.unfinished,

@@ -6,6 +6,7 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import { type History, openHistory } from "../../source/merge/history.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import type { UnfinishedMerge } from "../journal/swap-journal.ts";
+import { localOriginOf } from "../plan/mirror-ahead.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { LiveHistory } from "./live-history.ts";
@@ -46,10 +47,21 @@ export async function readOlderSide(
   const consumers = new Set([...(unfinished?.consumers ?? []), ...saved.flatMap(consumerNames)]);
   const keepOrder = options.keepOrder || unfinished?.keepOrder;
   const until = pointInTimeNs(backups.at(-1));
-  const steps = new MergeSteps(session, { config, live, relatives, until, consumers, keepOrder, signal });
-
-  // The undo of a consumer takes no message from a backup.
+  // The undo of a consumer takes no message from a backup, and renumbers none.
   const isConsumerUndo = begunMoves?.isAlone ?? options.consumer !== undefined;
+  const origin = isConsumerUndo ? undefined : localOriginOf(config);
+  const earlierRenumberings = (origin && options.journal.lastRestore(origin)?.renumberings) || [];
+  const steps = new MergeSteps(session, {
+    config,
+    live,
+    relatives,
+    earlierRenumberings,
+    until,
+    consumers,
+    keepOrder,
+    signal,
+  });
+
   const base = isConsumerUndo ? (saved[0] ?? live) : await steps.mergeAll(backups);
   if (!base) throw outdatedSwapError(config.name);
   const { storage } = (live ?? saved.at(-1) ?? base).description.config;

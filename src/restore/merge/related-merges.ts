@@ -223,14 +223,17 @@ export class RelatedMerges {
     });
   }
 
-  /** A mirror goes on by itself where its origin keeps its sequences. */
+  /**
+   * Whether a copy is saved and deleted first, and then planned again. It cannot be blocked, so only its saved state can be
+   * renumbered safely. A mirror goes on by itself where its origin keeps its sequences.
+   */
   #goesFirst({ config, planned, origins }: Member): boolean {
     const isSwapped = (one: PlannedMerge | undefined): boolean =>
       one?.work === "swap" && one.prepared.plan.action !== "refuse";
     const matters = ({ planned }: Member): boolean =>
       planned?.prepared.plan.action !== "refuse" &&
       (planned?.renumbering !== undefined || (!config.mirror && isSwapped(planned)));
-    return isSwapped(planned) && planned?.live !== undefined && origins.some(matters);
+    return isSwapped(planned) && planned?.live !== undefined && (planned.followsOrigin || origins.some(matters));
   }
 
   /** The plan that people see names the copies that live on. */

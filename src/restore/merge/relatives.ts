@@ -8,6 +8,7 @@ import { firstFrom, type History, openHistory } from "../../source/merge/history
 import { selected } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { ignoreUnlessCancelled, type LiveCopy } from "../plan/live-copies.ts";
+import { localOriginOf } from "../plan/mirror-ahead.ts";
 import { fetchLeaderInfo } from "../swap/leader-info.ts";
 import { liveHistory } from "./live-history.ts";
 
@@ -36,9 +37,28 @@ export async function openOrigin(
   return origins.get(name)?.merged ?? (await openLive(session, name, signal));
 }
 
-async function openLive(session: Session, name: string, signal: AbortSignal | undefined): Promise<History | undefined> {
+/** Undefined if the stream does not exist or cannot be read. Throws CANCELLED. */
+export async function openLive(
+  session: Session,
+  name: string,
+  signal: AbortSignal | undefined,
+): Promise<History | undefined> {
   const info = await fetchLeaderInfo(session, name).catch(ignoreUnlessCancelled);
   return info && (await liveHistory(session, info, signal).catch(ignoreUnlessCancelled));
+}
+
+/** Where the origin of a mirror ends after the run. Undefined if that is unknown. Throws CANCELLED. */
+export async function originLastSequence(
+  session: Session,
+  config: StreamConfig,
+  { origins }: Relatives,
+): Promise<number | undefined> {
+  const name = localOriginOf(config);
+  if (name === undefined) return undefined;
+  // A busy origin and its mirror may both have passed the end of the origin's plan.
+  const info = await fetchLeaderInfo(session, name).catch(ignoreUnlessCancelled);
+  const ends = [info?.state.last_seq, origins.get(name)?.merged?.lastSequence].filter((end) => end !== undefined);
+  return ends.length > 0 ? Math.max(...ends) : undefined;
 }
 
 /** The streams that may have what a backup lacks: the stream's mirrors, and the origin of a mirror. Pure. */

@@ -13,10 +13,13 @@ import { Shifts } from "./shifts.ts";
 /** A mirror's history with the sequences that its origin's messages get. Throws what the source throws. */
 export async function renumberedMirror(history: History, renumbering: Renumbering): Promise<History> {
   const first = history.sequences.last <= renumbering.last ? await firstSince(history, renumbering.since) : undefined;
-  if (!first) return history;
-  const fork = first.sequence;
+  return first ? movedFrom(history, first.sequence, renumbering.by) : history;
+}
+
+/** A history whose messages and consumer positions from `fork` on are raised by `by`. Pure. */
+export function movedFrom(history: History, fork: number, by: number): History {
   const older = new Shifts();
-  const newer = older.with(fork, renumbering.by);
+  const newer = older.with(fork, by);
   const alignment = { relation: "went-back", fork, older, newer, overlapsInTime: false } as const;
   const nothing = { returning: new SequenceRanges(), removed: [], leftOut: [], comingBack: new Set<string>() };
   const unacknowledged = new Map(history.consumers.map(({ name }) => [name, new SequenceRanges()]));
