@@ -48,7 +48,9 @@ const upTo = (last: number): Shared => ({ last, older: new Shifts(), newer: new 
  */
 export async function align(older: History, newer: History, options: AlignOptions = {}): Promise<Alignment> {
   const shared =
-    (options.mayHaveNewTimes && (await sharedByContent(older, newer))) || (await sharedByTime(older, newer));
+    (options.mayHaveNewTimes && (await sharedByContent(older, newer))) ||
+    (await sharedWithLastRun(older, newer)) ||
+    (await sharedByTime(older, newer));
   if (shared.last > 0 && !options.mayHaveNewTimes) await requireOwnSequences(older, newer, shared);
   const isSameStream = shared.last > 0 || options.isRestored || isSameTime(older, newer);
   const listed = newer.sequences.above(shared.last).first || newer.lastSequence + 1;
@@ -94,14 +96,26 @@ async function requireOwnSequences(older: History, newer: History, shared: Share
 const isSameTime = ({ description: one }: History, { description: other }: History): boolean =>
   Date.parse(one.created ?? "") === Date.parse(other.created ?? "");
 
+/**
+ * A search by time misses messages where times step back. After an old disk has returned, the merged backups have the
+ * replacement stream first, and then the disk's older messages. The live stream continues those, so they are searched alone.
+ */
+async function sharedWithLastRun(older: History, newer: History): Promise<Shared | undefined> {
+  if (older.ascendsFrom === undefined) return undefined;
+  const shared = await sharedByTime({ ...older, sequences: older.sequences.above(older.ascendsFrom - 1) }, newer);
+  return shared.last > 0 ? shared : undefined;
+}
+
 async function sharedByTime(older: History, newer: History): Promise<Shared> {
   const first = await firstFrom(newer, 1);
   const end = first && (await firstFrom(older, older.sequences.last));
-  if (!first || !end || first.time > end.time)
-    return { ...upTo(0), younger: first?.sequence ?? newer.lastSequence + 1 };
-  // The usual case: the last message of the backup is still there, and vouches for all before it.
-  const same = await firstFrom(newer, end.sequence);
+  const nothingShared = { ...upTo(0), younger: first?.sequence ?? newer.lastSequence + 1 };
+  if (!first || !end) return nothingShared;
+  // The usual case: the last message of the backup is still there, and vouches for all before it. This comes first,
+  // because it also holds where times do not ascend.
+  const same = first.sequence < end.sequence ? await firstFrom(newer, end.sequence) : first;
   if (same?.sequence === end.sequence && same.time === end.time) return upTo(end.sequence);
+  if (first.time > end.time) return nothingShared;
   const { before: last = first, since: younger } = await around(newer, end.time + 1n);
   const since = await firstSince(newer, (await firstFrom(older, 1))?.time ?? 0n);
   let next: Stamp | undefined = since && since.sequence <= last.sequence ? since : last;

@@ -22,6 +22,8 @@ export interface History {
   readonly consumers: readonly ArchivedConsumer[];
   /** A merged history: its consumers that were lost with an earlier stream. */
   readonly comingBack?: ReadonlySet<string>;
+  /** A merged history whose times step back: they ascend again from this sequence. */
+  readonly ascendsFrom?: number | undefined;
   /** A merged history: what the positions of its consumers no longer show. */
   readonly past?: ReadonlyMap<string, ConsumerPast>;
 }

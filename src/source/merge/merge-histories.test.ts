@@ -133,10 +133,28 @@ const steps = fc.array(
   { minLength: 2, maxLength: 4 },
 );
 
+const streamOf = (created: number, ids: readonly number[]): History =>
+  historyOf({ created, messages: ids.map((id, at) => ({ sequence: at + 1, id })), last: ids.length, floor: 0 });
+
 describe("merged histories", () => {
+  for (const added of [[], [21], [21, 22, 23, 24, 25, 26]]) {
+    it(`MG-01, MG-03: have each message once after an old disk has returned and got ${added.length} more`, async () => {
+      const replacement = [11, 12, 13, 14, 15];
+      for (const backedUp of [[], added.slice(0, 1), added]) {
+        const backups = await mergeHistories([streamOf(1, replacement), streamOf(0, [1, 2, 3, ...backedUp])]);
+        const live = streamOf(0, [1, 2, 3, ...added]);
+        const expected = [...replacement, 1, 2, 3, ...added];
+        const merged = await messagesIn(applyMerge(await findMerge(backups, live), live));
+        assert.deepEqual(
+          merged.map(({ id }) => id),
+          expected,
+        );
+        assert.equal((await findMerge(backups, streamOf(0, expected))).returning.count, 0);
+      }
+    });
+  }
+
   it("MG-11: take no message from a mirror that belongs to a later stream, which an undo has restored", async () => {
-    const streamOf = (created: number, ids: readonly number[]): History =>
-      historyOf({ created, messages: ids.map((id, at) => ({ sequence: at + 1, id })), last: ids.length, floor: 0 });
     const backup = streamOf(0, [1, 2]);
     // The second stream had 11 to 15, and the live one is the third.
     const live = streamOf(1, [11, 12, 13, 14, 15]);

@@ -174,7 +174,11 @@ export function applyMerge(merge: Merge, newer: History): Merged {
     },
     close: async () => void (await Promise.all([older.source.close(), newer.source.close()])),
   };
-  return { source, description, sequences, lastSequence, consumers, outcomes, past, comingBack: merge.comingBack };
+  const ascendsFrom = alignment.overlapsInTime
+    ? alignment.newer.place(alignment.fork)
+    : older.ascendsFrom && alignment.older.place(older.ascendsFrom);
+  const { comingBack } = merge;
+  return { source, description, sequences, lastSequence, consumers, outcomes, past, comingBack, ascendsFrom };
 }
 
 /** Whether a message comes back behind one that stays, as after the purge of a subject. Limits remove that one first. Pure. */

@@ -194,7 +194,8 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
         if (isDeleted) await jsRequest(stage.nc, `STREAM.DELETE.${name}`);
 
         await stage.expect(0, "restore", "latest", name, "--if-exists", "merge", "--yes");
-        assert.deepEqual((await stage.texts(name)).sort(), [...fresh, ...old]);
+        assert.deepEqual(await stage.texts(name), [...fresh, ...old]);
+        assert.match(await stage.expect(0, "undo", name, "--yes"), /no messages to restore/);
       });
     }
 
