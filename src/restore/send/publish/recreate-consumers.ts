@@ -206,6 +206,7 @@ export class ConsumerRecreation {
 
 /** A controller may win the race again after each deletion. */
 const maxAttempts = 5;
+const resetTimeoutMs = 2_000;
 const readerIdleNs = 30_000_000_000;
 /** A closed consumer is idle, and must outlive the restore. */
 const closedIdleNs = 3_600_000_000_000;
@@ -240,9 +241,13 @@ export async function resetConsumerTo(
   consumer: ConsumerFacts,
 ): Promise<void> {
   const reset = (): Promise<unknown> =>
-    api.request(`CONSUMER.RESET.${stream}.${consumer.name}`, { seq: floorOf(consumer) + 1 });
-  // In a cluster, nobody listens until the consumer has a leader.
-  await retry(context, timings.assignment, reset, gotNoAnswer);
+    api.request(
+      `CONSUMER.RESET.${stream}.${consumer.name}`,
+      { seq: floorOf(consumer) + 1 },
+      { timeoutMs: resetTimeoutMs },
+    );
+  // In a cluster, a request before or during the consumer's election gets no response. Repeating a reset is harmless.
+  await retry(context, timings.twoElections, reset, gotNoAnswer);
 }
 
 export function overtakenNotes(names: readonly string[]): string[] {
