@@ -356,17 +356,17 @@ describe("the plain form of an archive", () => {
     }
   });
 
-  const forms = (before: readonly SwapFact[], isInMemory: boolean): boolean[] =>
+  const forms = (before: readonly SwapFact[], isLossy: boolean): boolean[] =>
     [[], ["contested"], ["failure"], ["failure", "format"]].map((causes) => {
       const failures = (causes as SetbackCause[]).flatMap((cause) => setbacks(cause));
-      return sendsPlainForm([...untilDeleted, ...before, gaveUp, ...failures], isInMemory);
+      return sendsPlainForm([...untilDeleted, ...before, gaveUp, ...failures], isLossy);
     });
 
   it("starts a rollback, and alternates with the optimised form after failures", () => {
     assert.deepEqual(forms([], false), [true, true, false, true]);
   });
 
-  it("starts the rollback of a memory stream only if the server has rejected the optimised form", () => {
+  it("starts a rollback in which it loses something only if the server has rejected the optimised form", () => {
     assert.deepEqual(forms([], true), [false, false, true, false]);
     assert.deepEqual(forms(setbacks("format"), true), [true, true, false, true]);
   });

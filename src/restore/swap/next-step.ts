@@ -249,14 +249,14 @@ function countFailures(facts: Facts): number {
  * Whether the next attempt uses the plain form, which every server accepts. A restore falls back to it once a server has
  * failed on an optimised archive.
  *
- * A rollback starts with it, except for a memory stream, whose plain form is republishing and loses more. After a
+ * A rollback starts with it, unless that `isLossy`, for example because it loses a consumer's position. After a
  * failure it alternates, because only the optimised form may fit into the quota or onto the disk.
  */
-export function sendsPlainForm(facts: Facts, isInMemory: boolean): boolean {
+export function sendsPlainForm(facts: Facts, isLossy: boolean): boolean {
   const rollbackAt = facts.findIndex(({ kind }) => kind === "gave-up");
   const causesIn = (part: Facts): SetbackCause[] => allOf(part, "setback").map(({ cause }) => cause);
   if (rollbackAt < 0) return causesIn(facts).includes("format");
-  const startsPlain = !isInMemory || causesIn(facts.slice(0, rollbackAt)).includes("format");
+  const startsPlain = !isLossy || causesIn(facts.slice(0, rollbackAt)).includes("format");
   const failures = causesIn(facts.slice(rollbackAt)).filter((cause) => cause === "failure" || cause === "format");
   return failures.length % 2 === 0 ? startsPlain : !startsPlain;
 }

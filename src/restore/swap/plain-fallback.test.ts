@@ -1,9 +1,11 @@
 /** A wrong guess about a server's version may cost a second transfer, but never a stream. */
+
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { compareStreams } from "../../../test/support/compare-streams.ts";
 import { describeDifferences } from "../../../test/support/difference.ts";
 import { publishAll } from "../../../test/support/publish.ts";
+import { answer, fetchMessages } from "../../../test/support/pull.ts";
 import { readStream } from "../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, createStream, deleteMessage, purgeStream } from "../../../test/support/stream-setup.ts";
@@ -53,6 +55,38 @@ for (const { actual, claimed, encryptionKey, storage, cause } of cases) {
       assert.equal(notices.length, 1, notices.join());
       assert.match(notices.join(), cause);
     }
+  });
+}
+
+for (const { actual, isInMemory, what } of [
+  { actual: "2.12", isInMemory: false, what: "starts with the plain form" },
+  { actual: "2.15", isInMemory: true, what: "keeps the position of an in-memory consumer, which the plain form loses" },
+]) {
+  it(`SW-06: the rollback of a cancelled replacement on ${actual} ${what}`, async (test) => {
+    await using story = await RepositoryStory.start(actual, { encrypted: false });
+    const { nc, session } = story.server;
+    await createStream(nc, { name: "S", subjects: ["S.>"], compression: "s2" });
+    await createConsumer(nc, "S", { durable_name: "worker", deliver_policy: "new", mem_storage: isInMemory });
+    await publishAll(
+      nc,
+      Array.from({ length: 200 }, () => ({ subject: "S.a", payload: "".padEnd(20_000) })),
+    );
+    await story.backUp();
+    await story.publish("S", 5);
+    await answer(nc, await fetchMessages(nc, "S", "worker", 10));
+    claimVersion(test, "2.15.1");
+
+    const cancellation = new AbortController();
+    const events: string[] = [];
+    const onEvent = ({ kind }: StreamRestoreEvent): void => {
+      if (events.push(kind) && kind === "sending") cancellation.abort();
+    };
+    const options = { ifExists: "replace", safetySnapshot: true, repository: story.repository, onEvent } as const;
+    await assert.rejects(story.restore({}, { ...options, signal: cancellation.signal }), /rolled back/);
+
+    assert.equal((await session.api.streamInfo("S")).state.messages, 205);
+    assert.equal((await fetchMessages(nc, "S", "worker", 1))[0]?.sequence, 11);
+    assert.ok(!events.includes("notice"), "the rollback needed a second transfer");
   });
 }
 

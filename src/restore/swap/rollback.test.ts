@@ -30,7 +30,11 @@ it("a rollback restores the messages of every deleted stream, with the configura
     for (const mayClose of [false, true]) {
       server.streams.clear();
       const sending = { taken, mayClose, findLatecomer: async () => undefined };
-      await executeRestore(server.session, await prepareRollback(sending, targetOf(new FakeServer()), true), {});
+      await executeRestore(
+        server.session,
+        await prepareRollback(sending, targetOf(new FakeServer()), { keepOrder: true }),
+        {},
+      );
       const { texts, config } = scene.stream;
       const subject = mayClose ? "_RELIGHT.RESTORED.orders.>" : "orders.>";
       assert.deepEqual([texts, config.description, config.subjects], [published, "original", [subject]]);

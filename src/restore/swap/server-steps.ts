@@ -7,7 +7,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { clockOf, type EventContext, throwIfCancelled, uncancelled } from "../../system/context.ts";
 import type { Patience } from "../../system/until.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
-import { inPlainForm, isOptimised, type PreparedRestore, refusal, withPlainTarget } from "../plan/prepare-restore.ts";
+import { inPlainForm, isOptimised, type PreparedRestore, refusal } from "../plan/prepare-restore.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
 import { type ExecutedRestore, executeRestore } from "../send/execute-restore.ts";
@@ -284,9 +284,10 @@ export class ServerSteps implements SwapSteps {
     const isFirstAttempt = since(this.facts, "gave-up").length === 0;
     if (isFirstAttempt) this.#context.onEvent?.(rollbackEvent(this.facts, this.#stream));
     const { keepOrder } = this.order.entry;
-    const isPlain = sendsPlainForm(this.facts, request.taken[0]?.info.config.storage === "memory");
-    const target = isPlain ? withPlainTarget(this.#content.target) : this.#content.target;
-    return this.#accept(await this.#archives.prepareRollback(request, target, keepOrder));
+    const choosesPlainForm = (isLossy: boolean): boolean => sendsPlainForm(this.facts, isLossy);
+    return this.#accept(
+      await this.#archives.prepareRollback(request, this.#content.target, { keepOrder, choosesPlainForm }),
+    );
   }
 
   /** Throws if the plan is refused. Consumers that were backed up during a hold will have to be released. */

@@ -113,9 +113,10 @@ export class Swap {
     await this.#journal.withdraw(order.entry.config.name);
     const settling = { signal: this.#context.signal, clock: this.#context.clock, wait: replicaWait() };
     const replicas = this.putBack && info ? await settleReplicas(this.#session, info, settling) : {};
-    const notes = notesWithFaults(joinFindings([findings, replicas]));
+    const { notes, faults } = joinFindings([findings, replicas]);
     const outcome = this.putBack ? "the stream was rolled back to its original state" : "nothing was changed";
-    return withOutcome(error, [outcome, ...notes].join("; "), { context });
+    // A fault's hint ends with a command, so those go last, where they can be pasted.
+    return withOutcome(error, [outcome, ...notes, ...notesWithFaults({ faults })].join("; "), { context });
   }
 
   #stopError(): unknown {
