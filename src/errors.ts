@@ -189,7 +189,7 @@ const entries = {
   SNAPSHOT_UNSUPPORTED: {
     exit: ExitCode.failed,
     meaning: "The server cannot snapshot this stream, or its messages may be too large for a leaf node connection.",
-    hint: "Upgrade to nats-server 2.15 or newer, which can back up memory streams.",
+    hint: "Upgrade to nats-server 2.15 or newer, or connect directly to the cluster that hosts the stream.",
   },
   SOURCE_CHANGED: {
     exit: ExitCode.failed,

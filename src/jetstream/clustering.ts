@@ -65,7 +65,8 @@ export async function learnClustering(api: Api<NatsConnection> & { readonly time
     for (const { subject, body, standaloneCode } of probes) {
       if (!isAllowed(`${prefix}.${subject}`, permissions)) continue;
       const reply = await connection.request(`${prefix}.${subject}`, body, { timeout: timeoutMs }).catch(() => {});
-      const code = reply && jsonIn<{ error?: ApiErrorBody } | null>(reply.string())?.error?.err_code;
+      const code =
+        reply && jsonIn<{ error?: ApiErrorBody } | null>(Buffer.from(reply.data).toString())?.error?.err_code;
       if (connection.info?.server_id !== info.server_id) return;
       if (code !== standaloneCode && code !== ApiErrorCode.streamNotFound) continue;
       verdicts.set(connection, { serverId: info.server_id, isClustered: code !== standaloneCode });

@@ -49,8 +49,11 @@ const maxKept = 10;
 
 export const backupRenderer: Renderer<ShownBackup, NamedResult> = {
   eventText: ({ result, name }) => {
-    if (result.status === "failed") printText(`FAILED  ${name}: ${result.error.message}\n`);
-    else if (result.how !== "unchanged") {
+    if (result.status === "failed") {
+      printText(`FAILED  ${name}: ${result.error.message}\n`);
+      // No retry helps here, so the operator needs the remedy.
+      if (result.error.code === "SNAPSHOT_UNSUPPORTED") printText(`          hint: ${result.error.hint}\n`);
+    } else if (result.how !== "unchanged") {
       const word = result.unexpected.some(({ code }) => code === "incomplete") ? "PARTIAL" : "ok     ";
       printText(`${word} ${name}: ${countText(result.entry.messages, "message")}\n`);
     }
