@@ -157,7 +157,7 @@ function estimateRestoredSequences(
 }
 
 /** Approximates a backup from right after the restore, so that the ordinary loss detection can compare with it. */
-function estimateRestoredRecord(
+export function estimateRestoredRecord(
   restored: RestoredState,
   backupRecord: StreamRecord,
   { info, live }: CurrentStream,

@@ -1,10 +1,18 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { LossKind } from "../../backup/loss/compare-states.ts";
+import { estimateRestoredRecord } from "../../backup/repository/check-restores.ts";
 import { exactState } from "../../backup/repository/live-messages.ts";
 import { readCreationEvidence } from "../../backup/repository/read-creation-evidence.ts";
+import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
-import { isMadeBy, isSuperseded, isUndone, type RestoreRecord } from "../../repository/restores/restore-records.ts";
+import {
+  inEffect,
+  isMadeBy,
+  isSuperseded,
+  isUndone,
+  type RestoreRecord,
+} from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -46,8 +54,9 @@ export async function accidentSinceBackup(
   // A restore of an earlier state is no accident. An undo that names the stream takes it back, if that can be merged.
   const mayTakeBack = evenSmall && !isMqttStream(last.stream);
   const isSetBack = isSame && !mayTakeBack && isSuperseded(search.since(last), known.takenAt);
+  const baseline = chooseBaseline(known, search.since(last), later);
   const kind =
-    (isAppended || isSetBack ? undefined : lossBetween(known, later, evenSmall)) ??
+    (isAppended || isSetBack ? undefined : lossBetween(baseline, later, evenSmall)) ??
     (restored && lossSince(restored, last, later.info, isSame));
   const isSettled = isSetBack || isUndone(search.since(last), last);
   const mayHaveDeletions = base && count && (!kind || kind === "messages-lost") && !isSettled;
@@ -57,6 +66,27 @@ export async function accidentSinceBackup(
   if (!last.record.followed || !evenSmall || (restored?.at ?? "") > last.record.followed.since) return undefined;
   // The follower has gone on after such a loss, so its last state does not show it.
   return await accidentWithin(search, { ...(await snapshotOf(search, last)), later }, true);
+}
+
+/**
+ * The state to compare the live stream with: its last backup, unless a merge has renumbered that backup's messages. Pure.
+ *
+ * For example, the backup has 1 to 14. A merge restores 25 to 77, and moves those 14 messages to 78 to 91. Compared with
+ * the backup, the stream would look purged, so it is compared with what the last restore left.
+ */
+function chooseBaseline(
+  backup: StreamRecord,
+  restoresSinceBackup: readonly RestoreRecord[],
+  { info, live }: LaterStream,
+): StreamRecord {
+  const restores = inEffect(restoresSinceBackup);
+  const lastMessageNs = parseRfc3339(backup.state.last_ts) ?? 0n;
+  const isRenumbered = restores.some(
+    ({ at, renumbered }) => renumbered && at > backup.takenAt && BigInt(renumbered.since) <= lastMessageNs,
+  );
+  const lastRestore = restores.at(-1);
+  if (!isRenumbered || !lastRestore || !live) return backup;
+  return estimateRestoredRecord(lastRestore.after, backup, { info, live });
 }
 
 /** The live stream. `known`: the record of its last backup. */

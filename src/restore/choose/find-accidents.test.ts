@@ -5,6 +5,8 @@ import { stateOf } from "../../../test/support/following.ts";
 import { fetchMessages } from "../../../test/support/pull.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, createStream, purgeStream } from "../../../test/support/stream-setup.ts";
+import { restoreStreams } from "../restore-streams.ts";
+import { chooseBackups, optionsToRestore } from "./choose-backups.ts";
 import { Accidents } from "./find-accidents.ts";
 
 describe("a queue that empties after a backup has read its consumers", { concurrency: true }, () => {
@@ -45,4 +47,38 @@ describe("a queue that empties after a backup has read its consumers", { concurr
       }
     });
   }
+});
+
+it("takes messages that an undo has renumbered for present, until they are purged", async () => {
+  await using story = await RepositoryStory.start("2.15", { encrypted: false });
+  const { repository } = story;
+  const { nc, session } = story.server;
+  const listLosses = async (): Promise<readonly string[]> => {
+    const { streams } = await (await Accidents.open(repository, session)).all();
+    return streams.map(({ kind, messages }) => `${kind} ${messages}`);
+  };
+  const publishAndBackUp = async (count: number): Promise<void> => {
+    await story.publish("S", count);
+    await story.backUp();
+  };
+  await createStream(nc, { name: "S", subjects: ["S.>"] });
+  await publishAndBackUp(24);
+  await purgeStream(nc, "S");
+  await publishAndBackUp(50);
+  await session.api.deleteStream("S");
+  await createStream(nc, { name: "S", subjects: ["S.>"] });
+  await publishAndBackUp(14);
+
+  const chosen = await chooseBackups(repository, session, { purpose: "undo", snapshot: "latest", streams: ["S"] });
+  await restoreStreams(session, {
+    ...(await optionsToRestore(repository, chosen)),
+    choices: { ...chosen.choices, ifExists: "merge" },
+    tool: "test",
+  });
+  const { state } = await session.api.streamInfo("S");
+  assert.deepEqual([state.first_seq, state.last_seq], [25, 88]);
+  assert.deepEqual(await listLosses(), ["purged 24"]);
+
+  await purgeStream(nc, "S", { keep: 5 });
+  assert.deepEqual(await listLosses(), ["purged 14", "purged 24"]);
 });
