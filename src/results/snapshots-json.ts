@@ -8,6 +8,7 @@ export interface ListedSnapshotJson extends Pick<ListedSnapshot, "id" | "finishe
   readonly set_aside?: boolean | undefined;
   /** Such as "2/4", if it has only the streams of that shard. */
   readonly shard?: string | undefined;
+  /** If streams were named, how many of them it has a backup of. With 0, it is listed only for `unexpected`. */
   readonly streams: number;
   /** How many more streams it had, whose backups have expired. */
   readonly expired_streams?: number;

@@ -26,3 +26,9 @@ for (const [name, snapshot] of Object.entries({ plain, annotated, sharded })) {
     );
   });
 }
+
+it("tells a named stream without a backup from an empty one", () => {
+  const render = (streams: number): string => renderSnapshots([{ ...plain, streams, messages: 0 }], 0, 80);
+  assert.match(render(0), / no backup\b/);
+  assert.doesNotMatch(render(1), /no backup/);
+});

@@ -82,12 +82,14 @@ export function renderSnapshots(snapshots: readonly ListedSnapshot[], now: numbe
   const hasShards = snapshots.some(({ shard }) => shard);
   const rows = snapshots.map((snapshot) => {
     const { id, shard, finished, streams, messages, addedBytes } = snapshot;
+    // A snapshot is also listed for a note about a named stream. "0" would pass for the backup of an empty stream.
+    const lacksNamedStreams = messages !== undefined && streams === 0;
     return [
       id,
       ...(hasShards ? [shard ? shardText(shard) : ""] : []),
       finished.slice(0, 19).replace("T", " "),
       `${spanText(now - Date.parse(finished))} ago`,
-      groupDigits(messages ?? streams),
+      lacksNamedStreams ? "no backup" : groupDigits(messages ?? streams),
       formatBytes(addedBytes),
       renderNotes(snapshot),
     ];

@@ -9,15 +9,15 @@ import { readStreamView, streamNames } from "./read-streams.ts";
 
 type Of<Action> = Extract<RelightStep, { readonly do: Action }>;
 
-/** The snapshots that have a backup of a stream. */
+/** The snapshots that have a backup of a stream. The listing also has those that only recorded its loss. */
 export async function listBackups(
   { parts: { relight } }: Installation,
   address: string,
   repository = relight.repository,
 ): Promise<string[]> {
-  type Listing = { readonly snapshots: readonly { readonly id: string }[] };
+  type Listing = { readonly snapshots: readonly { readonly id: string; readonly streams: number }[] };
   const { summary } = await relight.run<Listing>(["snapshots", address, "--repository", repository], { isQuiet: true });
-  return summary.snapshots?.map(({ id }) => id) ?? [];
+  return summary.snapshots?.filter(({ streams }) => streams > 0).map(({ id }) => id) ?? [];
 }
 
 export async function forget(installation: Installation, { using }: Of<"forget">): Promise<void> {
