@@ -41,6 +41,22 @@ describe("evidence of a deletion", () => {
     assert.ok(!hasDeletionEvent({ ...last, restores: [{ at: hour(10) }, { at: hour(11) }] }, [event]));
   });
 
+  it("does not take an event from a leaf link for evidence if a restore may have sent the request", () => {
+    const last = { entry: sketchEntry(), record: { created: hour(1) }, restores: [] };
+    const viaLeaf = [{ ...event, client: { leaf: "hub" } }];
+    const restoredBefore = (ms: number) => ({
+      ...last,
+      restores: [{ at: new Date(Date.parse(event.receivedAt) - ms).toISOString() }],
+    });
+    assert.ok(hasDeletionEvent(last, viaLeaf));
+    assert.ok(hasDeletionEvent(restoredBefore(1), [event]));
+    assert.ok(!hasDeletionEvent(restoredBefore(5_000), viaLeaf));
+    assert.ok(hasDeletionEvent(restoredBefore(5_001), viaLeaf));
+    const entry = sketchEntry({ isSafety: true });
+    assert.ok(!hasDeletionEvent({ ...last, entry }, viaLeaf));
+    assert.ok(hasDeletionEvent({ ...restoredBefore(5_001), entry }, viaLeaf));
+  });
+
   it("accepts a late event only for the stream's sole loss, if that was reported without evidence", () => {
     const eventsFor = (fields: object, beforeLosses?: string[]) => {
       const loss = { kind: "vanished", backupAt: hour(10), detectedAt: hour(11), ...fields } as LossRecord;

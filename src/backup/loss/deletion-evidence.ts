@@ -18,10 +18,16 @@ export interface LastState {
  */
 export function hasDeletionEvent({ entry, record, restores }: LastState, events: readonly AuditEvent[]): boolean {
   const existedAtMs = Math.max(Date.parse(record.created), Date.parse(record.serverTime ?? record.created));
-  return events.some(({ kind, at, receivedAt }) => {
+  const hasUnfinishedRestore = entry.isSafety && restores.length === 0;
+  return events.some(({ kind, at, receivedAt, client }) => {
+    // A leaf link hides the client, so the event may be that of a replacement's own deletion, and arrive after its record.
+    const mayBeByRestore = client.leaf !== undefined;
+    if (mayBeByRestore && hasUnfinishedRestore) return false;
+    const marginMs = mayBeByRestore ? clockMarginMs : 0;
+    const isAfterRestores = restores.every((restore) => Date.parse(receivedAt) > Date.parse(restore.at) + marginMs);
     const isAfterBackup =
       Date.parse(at) >= existedAtMs && Date.parse(receivedAt) >= Date.parse(entry.takenAt) - clockMarginMs;
-    return kind === "delete" && isAfterBackup && restores.every((restore) => receivedAt > restore.at);
+    return kind === "delete" && isAfterBackup && isAfterRestores;
   });
 }
 

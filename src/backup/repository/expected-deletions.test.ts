@@ -6,6 +6,7 @@ import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { markDeletedStreams } from "../../maintenance/overview/deleted-new-streams.ts";
 import { recordAuditEvents } from "../../repository/reports/audit-events.ts";
+import { recordRestore, restoredState } from "../../repository/restores/restore-records.ts";
 import { forgetBackups } from "../../repository/retention/forget.ts";
 import { readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { selectStreams } from "../../source/select-streams.ts";
@@ -106,5 +107,20 @@ describe("expected deletions", () => {
     assert.deepEqual(lostStreams(await backUp(story)), ["T2", "T3"]);
     await recordLate();
     assert.deepEqual(lostStreams(await backUp(story)), ["T3"]);
+  });
+
+  it("a late event of a deletion that a restore has undone does not excuse a lost disk", async () => {
+    await using story = await startWithTenants("T1");
+    const { repository, server } = story;
+    const recordLate = await deleteAudited(story, "T1");
+    await createTenant(story, "T1");
+    const after = restoredState(await server.session.api.streamInfo("T1"));
+    await recordRestore(repository, { account: "$G", stream: "T1", action: "create", backups: [], returned: 3, after });
+    await restart(story, { wipe: true });
+    await createTenant(story, "ORDERS", 1);
+    assert.deepEqual(lostStreams(await backUp(story)), ["T1"]);
+    await recordLate();
+    assert.deepEqual(lostStreams(await backUp(story)), ["T1"]);
+    assert.deepEqual(await keptStreams(story), ["T1"]);
   });
 });

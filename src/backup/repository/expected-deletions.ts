@@ -4,6 +4,7 @@ import { readAuditEvents } from "../../repository/reports/audit-events.ts";
 import { streamMatcher } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { openLosses } from "../../repository/restores/open-losses.ts";
+import { type RestoreRecord, readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
@@ -92,12 +93,23 @@ export class ExpectedDeletions {
 
     const record = await this.#repository.readRecord(entry.record).catch(unlessUnreadable);
     if (!record) return "the last backup cannot be read";
-    const last = { entry, record, restores };
+    const last = { entry, record, restores: await this.#restoresSinceBackup(entry) };
     if (hasDeletionEvent(last, usableEvents)) return undefined;
     if (isReported) return "the data loss was already reported";
     // A replacement deletes the stream itself.
     if (entry.isSafety && restores.length === 0) return "a restore of the stream has not finished";
     return await this.#findDoubtAboutServers(last, observation);
+  }
+
+  /**
+   * Unlike `restores.since`, this includes the restores between the backup and the run that found the stream missing.
+   * Otherwise, the late event of a deletion that one of them has undone would excuse a later disk loss.
+   */
+  async #restoresSinceBackup(entry: StreamEntry): Promise<readonly RestoreRecord[]> {
+    const { since, reports } = this.#options.restores;
+    if (entry.vanishedAt === null) return since(entry);
+    const backup = { ...entry, vanishedAt: null };
+    return restoresSince(await readRestores(this.#repository, { after: [backup], reports }))(backup);
   }
 
   async #findDoubtAboutServers(last: LastState, observation: AccountObservation): Promise<string | undefined> {
