@@ -1,5 +1,6 @@
 import { type FollowerNote, renewMs } from "../../repository/log/confirmations.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { timeText } from "../../text/text.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { type Alarm, causedBy, type Failure } from "./alarm.ts";
@@ -9,9 +10,9 @@ import type { RepositoryOverview } from "./overview.ts";
 /** A follower that has something to say renews its note within this time. */
 const silentMs = renewMs + 60_000;
 
-interface StalledStream extends Failure {
-  readonly account: string;
-  readonly stream: string;
+type Named = Pick<StreamEntry, "account" | "stream">;
+
+interface StalledStream extends Failure, Named {
   readonly since: string;
 }
 
@@ -22,6 +23,15 @@ function currentNotes({ followers = [], streams }: RepositoryFacts): readonly Fo
   return followers.filter(({ at }) => backedUp < Date.parse(at) + silentMs);
 }
 
+/**
+ * Whether every stream of the account, or of all accounts for "*", has a backup after that time. A healthy agent writes
+ * no note, so only this ends the account-wide stall in the last note of its predecessor.
+ */
+function isAccountBackedUp({ streams }: RepositoryFacts, account: string, since: string): boolean {
+  const live = streams.filter((entry) => entry.vanishedAt === null && (account === "*" || entry.account === account));
+  return live.length > 0 && live.every(({ takenAt }) => takenAt > since);
+}
+
 /** The streams that a follower cannot get on with, by "ACCOUNT/STREAM", unless they were stored since it said so. Pure. */
 export function stalledStreams(
   facts: RepositoryFacts,
@@ -30,9 +40,11 @@ export function stalledStreams(
   const notes = currentNotes(facts).filter(({ stalls }) => stalls.length > 0);
   if (notes.length === 0) return new Map();
   const safeUntil = new Map(overview.streams.map((one) => [keyOf(one), one.vanishedAt ?? one.safeUntil]));
+  const isStoredSince = (named: Named, at: string): boolean =>
+    named.stream === "*" ? isAccountBackedUp(facts, named.account, at) : (safeUntil.get(keyOf(named)) ?? "") > at;
   const stalled = notes.flatMap(({ at, stalls }) =>
     stalls.flatMap(({ streams, ...why }) =>
-      streams.filter((one) => (safeUntil.get(keyOf(one)) ?? "") <= at).map((one) => ({ ...one, ...why })),
+      streams.filter((one) => !isStoredSince(one, at)).map((one) => ({ ...one, ...why })),
     ),
   );
   return new Map(stalled.map((one) => [keyOf(one), one]));
