@@ -1,7 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expiresQuickly, isCopy, isQueue } from "./history.ts";
 import type { Installation } from "./installation.ts";
-import { type Alarm, isAboutLateBackups, isCritical, judgeAgreement, replayNotifications } from "./oracle/alarms.ts";
+import {
+  type Alarm,
+  isAboutLateBackups,
+  isCritical,
+  judgeAgreement,
+  judgeMetrics,
+  replayNotifications,
+} from "./oracle/alarms.ts";
 import { type Finding, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
 import { printedCommands } from "./read-output.ts";
 
@@ -152,12 +159,7 @@ async function compareViews(installation: Installation, first: Status): Promise<
     const { web, metrics } = await agent.openAlarms();
     const { open, findings } = replayNotifications(agent.notifications);
     const differences = judgeAgreement(status.alarms, { "web API": web, webhook: open });
-    if (metrics !== web.length)
-      differences.push({
-        invariant: 7,
-        code: "views-differ",
-        text: `the metrics count ${metrics} alarms, and the web API ${web.length}`,
-      });
+    differences.push(...judgeMetrics(web, metrics));
     if (differences.length === 0 || Date.now() - began > settleMs) return [...findings, ...differences];
     await sleep(Math.max(100, (Date.now() - began) / 2));
   }

@@ -58,3 +58,10 @@ export function judgeAgreement(
       text: `status has [${idsText(status)}], but the ${view} has [${idsText(alarms)}]`,
     }));
 }
+
+/** Compares the number of alarms in the metrics with the alarms of the web API. Pure. */
+export function judgeMetrics(web: readonly Alarm[], count: number): Finding[] {
+  if (count === web.length) return [];
+  const text = `the metrics count ${count} alarms, but the web API has [${web.map(({ id }) => id).join(", ")}]`;
+  return [{ invariant: 7, code: "views-differ", text }];
+}

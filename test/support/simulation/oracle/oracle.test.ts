@@ -72,6 +72,20 @@ describe("the ledger of a stream", () => {
     assert.deepEqual(purgeAndUndo(), ["too-many-repeats"]);
   });
 
+  it("lets a queue remove only finished messages during a command", () => {
+    const isHarm = (kind: StreamSpec["kind"], backlog: number[], acknowledged: number[]): boolean => {
+      const ledger = new StreamLedger({ ...spec, kind });
+      ledger.acknowledged("c1", acknowledged);
+      ledger.observe(view([1], backlog), false);
+      return ledger.observeCommand(view([]), merge).some(({ code }) => code === "removed-messages");
+    };
+    assert.deepEqual([isHarm("interest", [], []), isHarm("workqueue", [], [1])], [false, false]);
+    assert.deepEqual(
+      [isHarm("interest", [1], [1]), isHarm("workqueue", [], []), isHarm("limits", [], [1])],
+      [true, true, true],
+    );
+  });
+
   it("misses the backed-up messages of an accident until they return", () => {
     const ledger = afterPurge();
     assert.deepEqual(ledger.missing("lost"), [1, 2, 3]);

@@ -1,4 +1,4 @@
-import { expiresQuickly, isCopy, type StreamSpec, type StreamView } from "../history.ts";
+import { expiresQuickly, isCopy, isQueue, type StreamSpec, type StreamView } from "../history.ts";
 
 /** What is wrong, before the simulation adds the circumstances. */
 export interface Finding {
@@ -135,7 +135,7 @@ export class StreamLedger {
     // A bucket keeps one value of each key, so the return of a later value removes an earlier one.
     const isSuperseded = (id: number): boolean =>
       spec.kind === "kv" && after.some((later) => later > id && this.#subjects.get(later) === this.#subjects.get(id));
-    const removed = without(before, after).filter((id) => !isSuperseded(id));
+    const removed = without(before, after).filter((id) => !isSuperseded(id) && !this.#isConsumed(id));
     if (removed.length > 0 && !announcement?.removesMessages)
       yield { invariant: 1, code: "removed-messages", text: `live messages were removed: ${listIds(removed)}` };
     if (isCopy(spec)) return;
@@ -152,6 +152,21 @@ export class StreamLedger {
         code: "wrong-count",
         text: `the plan restores ${stated} messages, but ${added.length} appeared`,
       };
+  }
+
+  /**
+   * A queue removes finished messages in the background, so also during a command. An interest stream also removes
+   * those that its consumers have passed without receiving them, such as the ones before a start sequence.
+   */
+  #isConsumed(id: number): boolean {
+    const consumers = Object.entries(this.view?.consumers ?? {});
+    if (!isQueue(this.spec) || consumers.length === 0) return false;
+    const hasAcknowledged = (name: string): boolean => setOf(this.#acknowledged, name).has(id);
+    const isNeeded = consumers.some(
+      ([name, { backlog, inFlight }]) =>
+        backlog.includes(id) || (!hasAcknowledged(name) && (inFlight.includes(id) || setOf(this.#owed, name).has(id))),
+    );
+    return !isNeeded && (this.spec.kind === "interest" || consumers.some(([name]) => hasAcknowledged(name)));
   }
 
   *#judgeSettings(view: StreamView | undefined, announcement: Announcement | undefined): Generator<Finding> {
