@@ -1,7 +1,8 @@
 import { RelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { Flag } from "../../hints/flag.ts";
-import { around, firstFrom, firstSince, type History, type Stamp } from "./history.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { around, firstFrom, firstSince, type History, mayShareContent, type Stamp } from "./history.ts";
 import { Shifts } from "./shifts.ts";
 
 /** Where the messages of two histories are in the merged stream. A message that both have gets one place. */
@@ -21,12 +22,13 @@ export interface Alignment {
 }
 
 export interface AlignOptions {
-  /** The newer one is a restore of the older one, whatever its creation time says. */
+  /** A restore has made the newer one, so it may continue the older one whatever its creation time says. */
   readonly isRestored?: boolean | undefined;
   /** A restore may have published the messages again, which gave them new times. */
   readonly mayHaveNewTimes?: boolean | undefined;
   /** Messages that get new sequences follow after this one. */
   readonly after?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** What two histories share. */
@@ -42,7 +44,7 @@ const upTo = (last: number): Shared => ({ last, older: new Shifts(), newer: new 
 
 /**
  * Finds what two histories share. A message keeps its time through every restore and merge, so times identify messages
- * where sequences do not. Only a few messages are read.
+ * where sequences do not. Only a few messages are read, unless a restore has changed the times.
  *
  * Throws RESTORE_REFUSED if they share messages in a way that no merge explains, and what the sources throw.
  */
@@ -65,7 +67,9 @@ export async function align(older: History, newer: History, options: AlignOption
   const sameStreamRelation = goesOn ? "continued" : "went-back";
   const relation = isSameStream ? sameStreamRelation : "created-anew";
   const isUnknown = options.mayHaveNewTimes && options.isRestored && shared.last === 0 && newer.sequences.count > 0;
-  if (isUnknown && relation === "went-back") throw unrecognisable(newer.source.stream);
+  // The restore may have read another backup, as when two losses are undone in turn. Then no content is shared.
+  if (isUnknown && relation === "went-back" && (await mayShareContent(older, newer, options.signal)))
+    throw unrecognisable(newer.source.stream);
   const further = relation === "continued" ? 0 : Math.max(olderEnd, options.after ?? 0) + 1 - forkPlace;
   return {
     relation,
@@ -187,10 +191,13 @@ async function firstMisfit(
   return misfit;
 }
 
+const duplicatesHint = (stream: string): string =>
+  `A merge could create duplicates. Restore the backup to a separate stream with ${Flag.ifExists} side-by-side, then accept the loss: ${shellCommand`relight release ${stream}`}`;
+
 const outOfOrder = (stream: string): RelightError =>
   new RelightError("RESTORE_REFUSED", `stream "${stream}" contains messages from this backup in a different order`, {
     context: { stream },
-    hint: `A merge could create duplicates. Restore the backup to a separate stream: ${Flag.ifExists} side-by-side`,
+    hint: duplicatesHint(stream),
   });
 
 const unrecognisable = (stream: string): RelightError =>
@@ -199,7 +206,7 @@ const unrecognisable = (stream: string): RelightError =>
     `cannot tell whether "${stream}" already contains the messages in this backup, because an earlier restore changed their timestamps`,
     {
       context: { stream },
-      hint: `A merge could create duplicates. Restore the backup to a separate stream: ${Flag.ifExists} side-by-side`,
+      hint: duplicatesHint(stream),
     },
   );
 

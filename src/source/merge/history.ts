@@ -140,6 +140,32 @@ export async function around(
   return { before, since };
 }
 
+const hashContent = ({ subject, payload }: { readonly subject: string; readonly payload: Uint8Array }): string =>
+  createHash("sha256").update(`${subject} `).update(payload).digest("base64");
+
+/** Each takes about 100 bytes of memory. */
+const maxHashedMessages = 500_000;
+
+/**
+ * Whether two histories may have a message with the same subject and payload, at any sequence. It reads both in full.
+ * True if both are too large to compare. Throws what the sources throw.
+ */
+export async function mayShareContent(first: History, second: History, signal?: AbortSignal): Promise<boolean> {
+  const [smaller, larger] = first.sequences.count <= second.sequences.count ? [first, second] : [second, first];
+  if (smaller.sequences.count > maxHashedMessages) return true;
+  const hashes = new Set<string>();
+  const remember = (batch: EntryBatch): void => {
+    for (const message of messagesOf(batch)) hashes.add(hashContent(message));
+  };
+  await drain(readOnly(smaller.source, smaller.sequences, remember, { signal }));
+  let isShared = false;
+  const compare = (batch: EntryBatch): void => {
+    for (const message of messagesOf(batch)) isShared ||= hashes.has(hashContent(message));
+  };
+  for await (const _part of readOnly(larger.source, larger.sequences, compare, { signal })) if (isShared) break;
+  return isShared;
+}
+
 async function firstOf(
   read: (take: (batch: EntryBatch) => void, kernels: Kernels) => AsyncGenerator<void>,
 ): Promise<Stamp | undefined> {
@@ -147,8 +173,7 @@ async function firstOf(
   const take = (batch: EntryBatch): void => {
     const [first] = stamp ? [] : messagesOf(batch);
     if (!first) return;
-    const content = createHash("sha256").update(`${first.subject} `).update(first.payload).digest("base64");
-    stamp = { sequence: first.sequence, time: first.time, content };
+    stamp = { sequence: first.sequence, time: first.time, content: hashContent(first) };
   };
   using borrowed = borrowKernels();
   for await (const _part of read(take, borrowed.kernels)) if (stamp) break;

@@ -88,6 +88,39 @@ async function messagesIn({ source }: History): Promise<Modelled[]> {
   return found;
 }
 
+describe("a restored stream whose messages have new timestamps", () => {
+  const streamOf = (created: number, ids: readonly number[]): History =>
+    historyOf({ created, messages: ids.map((id, index) => ({ sequence: index + 1, id })), last: ids.length, floor: 0 });
+  const backup = streamOf(1, [1, 2, 3, 4, 5]);
+  const options = { isRestored: true, mayHaveNewTimes: true };
+
+  it("gets the messages of an earlier loss, if it has none of them", async () => {
+    const live = streamOf(2, [21, 22]);
+    const merged = await messagesIn(applyMerge(await findMerge(backup, live, options), live));
+    assert.deepEqual(
+      merged.map(({ id }) => id),
+      [1, 2, 3, 4, 5, 21, 22],
+    );
+  });
+
+  it("is refused if it has one of them at another sequence", async () => {
+    const live = streamOf(2, [21, 4, 22]);
+    const republished: History = {
+      ...live,
+      source: {
+        ...live.source,
+        read: (take, readOptions) =>
+          live.source.read((batch) => {
+            for (let row = 0; row < batch.count; row++)
+              batch.rows.timestamp[row] = 100n + BigInt(batch.rows.sequence[row] as number);
+            take(batch);
+          }, readOptions),
+      },
+    };
+    await assert.rejects(findMerge(backup, republished, options), /changed their timestamps/);
+  });
+});
+
 describe("MG-17: a mirror whose origin was merged without it", () => {
   // The origin had messages 11 to 15, was recreated, and got 21 to 23. Its merge has moved those to sequences 6 to 8.
   const renumbering = { first: 1, last: 5, by: 5, since: 20n, until: 23n, streamLastSequence: 8 };

@@ -60,7 +60,6 @@ export interface MergeOptions extends AlignOptions {
   readonly leaveOut?: (older: History, lacking: SequenceRanges, alignment: Alignment) => Promise<readonly LeftOut[]>;
   /** Messages come back only as far as these limits leave room, at this time in ms since 1970. */
   readonly limits?: { readonly config: StreamConfig; readonly now: number } | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 export interface Merged extends History {
