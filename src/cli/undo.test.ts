@@ -68,7 +68,8 @@ describe("relight undo", () => {
     await scene.backUp();
     await scene.createAgain({ max_msgs: 10 });
     const texts = await scene.publish(10);
-    const { code, stderr } = await run("undo", "FULL", "--yes", ...flags);
+    const { code, stdout, stderr } = await run("undo", "FULL", "--yes", ...flags);
+    assert.match(stdout, /5 messages did not fit.* raise the limits .*\n {4}relight undo FULL/);
     assert.match(stderr, /"FULL" without exceeding its limits[\s\S]*Raise max_msgs/);
     assert.notEqual(code, 0);
     assert.deepEqual(await scene.texts(), texts);

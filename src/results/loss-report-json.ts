@@ -15,7 +15,7 @@ export interface LossReportJson {
 /** Data that a backup has, and the server has not. */
 export interface DataInBackupJson
   extends Omit<PlainDataInBackup, "isOpen" | "isOfWholeBucket" | "copyCommand" | "expiresAt"> {
-  /** With `history`: the command that restores the backup under another name, and so blocks nobody. */
+  /** With `history` or `limits`: the command that restores the backup under another name, and so blocks nobody. */
   readonly copy_command?: string | undefined;
   /** With `history`: when `max_age` would have removed all of the backup; RFC 3339. The next backup then ends the loss. */
   readonly expires_at?: string | undefined;

@@ -47,7 +47,13 @@ async function review(scene: MergeScene, source: BackupSource, { choices, restor
 }
 
 const planOf = ({ name, stream }: MergeScene, fields: object = {}): RestorePlan =>
-  ({ stream: name, action: "merge", config: stream.config, merge: { way: "swap" }, ...fields }) as RestorePlan;
+  ({
+    stream: name,
+    action: "merge",
+    config: stream.config,
+    merge: { way: "swap", removedAgain: [] },
+    ...fields,
+  }) as unknown as RestorePlan;
 
 const shared = await afterPurge();
 
@@ -74,6 +80,27 @@ describe("the check after a restore that leaves 15 of 25 messages on the server"
       report?.onlyInBackup.map(({ count, isOpen }) => [count, isOpen]),
       [[null, true]],
     );
+  });
+
+  const leavingOut = (firstSequence: number, config = scene.stream.config): Review => {
+    const removedAgain = [{ limit: "max_msgs", messages: 4, firstSequence: 16, lastSequence: 19 }];
+    return { plan: planOf(scene, { config, expected: { firstSequence }, merge: { way: "swap", removedAgain } }) };
+  };
+
+  it("keeps the loss open if older live messages take the room of lost ones", async () => {
+    const { missing, report } = await review(scene, scene.source(last), leavingOut(1));
+    assert.deepEqual(missing, [4]);
+    assert.deepEqual(
+      report?.onlyInBackup.map(({ reason, count, isOpen }) => [reason, count, isOpen]),
+      [["limits", 4, true]],
+    );
+  });
+
+  it("ends the loss if only the oldest messages do not fit, or if the stream is a queue", async () => {
+    for (const ended of [leavingOut(20), leavingOut(1, { ...scene.stream.config, retention: "workqueue" })]) {
+      const { missing, report } = await review(scene, scene.source(last), ended);
+      assert.deepEqual([missing, report?.onlyInBackup.map(({ isOpen }) => isOpen)], [[], [false]]);
+    }
   });
 
   it("trusts a restore that has read and verified all of that backup", async () => {

@@ -9,7 +9,7 @@ import { RepositorySource, repositorySources, repositoryStates } from "../../sou
 import type { EndedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { nanosecondsOf } from "../merge/keys/plan-keys.ts";
-import { classifyLoss, givenUpByTime } from "./classify-loss.ts";
+import { classifyLoss, countDisplaced, givenUpByTime } from "./classify-loss.ts";
 import { countMissing } from "./count-missing.ts";
 import type { Loss } from "./find-losses.ts";
 import { type LeftHistory, startOf, withHistory } from "./left-history.ts";
@@ -44,9 +44,12 @@ export class LossComparer {
     const givenUpBackupTimes = this.#findGivenUpBackupTimes(losses, streamBeforeRestore);
     const filterHasEnd = this.#filter?.before !== undefined || this.#filter?.lastSequence !== undefined;
     const isPart = this.#isPartialRestore();
-    return await Array.fromAsync(losses, async (loss) => {
+    const displacedCount = countDisplaced(this.#ended.plan);
+    return await Array.fromAsync(losses, async (loss): Promise<ComparedLoss> => {
       const isAfterChosenEnd = givenUpBackupTimes.includes(loss.backup) || (loss.isRead && filterHasEnd);
       const verdict = classifyLoss({ isRead: loss.isRead, isAfterChosenEnd, isPart });
+      if (verdict === "back" && displacedCount > 0)
+        return { ...loss, verdict: "compare", missing: { count: displacedCount, unit: "message" }, lacksRoom: true };
       if (verdict !== "compare") return { ...loss, verdict };
       return {
         ...loss,

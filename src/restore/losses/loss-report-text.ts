@@ -96,6 +96,7 @@ function inBackupSentences({
   names = [],
   backup,
   isOfWholeBucket,
+  copyCommand,
 }: PlainDataInBackup): readonly [string, string] {
   const amount = count === null ? `${unit}s` : countText(count, unit);
   const place = backup === null ? "the backup" : `the backup from ${timeText(backup)}`;
@@ -116,7 +117,10 @@ function inBackupSentences({
     case "later":
       return [`${amount} written after the selected point in time ${were} not restored (accepted as data loss)`, toGet];
     case "limits":
-      return [`${amount} did not fit within the stream's limits`, `${toGet} to a separate stream`];
+      return [
+        `${amount} did not fit within the stream's limits`,
+        copyCommand ? `${toGet}, raise the limits with "nats stream edit" and run` : `${toGet} to a separate stream`,
+      ];
     case "lowered":
       return [
         `${amount} ${were} removed when a stream limit was lowered, and ${are} still in ${place}`,

@@ -30,6 +30,8 @@ export interface JudgedLoss {
   readonly verdict: LossVerdict;
   /** What the comparison with the server has found. */
   readonly missing?: Missing | undefined;
+  /** `missing` counts messages that the stream's limits have no room for. */
+  readonly lacksRoom?: boolean | undefined;
   /** An earlier restore has brought back this tail of that backup. */
   readonly earlierTail?: TailOfBackup | undefined;
   /** The restore has left out the oldest messages of that backup. */
@@ -110,7 +112,7 @@ function lacking(facts: StreamFacts): Part[] {
     if (verdict === "given-up")
       return { reason: "later", backup, command: suggested`relight undo ${typedName} --at ${backup}` };
     const isOpen = facts.isRecorded || seenAt !== undefined || isPartlyRestored === true;
-    if (!missing || missing.count === 0) return [];
+    if (!missing || missing.count === 0 || loss.lacksRoom) return [];
     const part: Part = {
       reason: "missing",
       ...missing,
@@ -172,7 +174,13 @@ function withoutRoom(facts: StreamFacts): Part[] {
     .reduce((sum, { messages }) => sum + messages, 0);
   if (count === 0 || !hadLoss(facts)) return [];
   const backup = backupTime(facts);
-  return [{ reason: "limits", count, backup, command: restoreCommand(facts, backup, "side-by-side") }];
+  const copyCommand = restoreCommand(facts, backup, "side-by-side");
+  const { losses, isRecorded, source, typedName } = facts;
+  // A merge that has room for nothing is not recorded, so it resolves no loss.
+  const unresolved = losses.filter(({ isRead, lacksRoom }) => lacksRoom || (isRead && !isRecorded));
+  if (unresolved.length === 0 || !source.canUndo) return [{ reason: "limits", count, backup, command: copyCommand }];
+  const isOpen = isRecorded || unresolved.some(({ seenAt }) => seenAt !== undefined);
+  return [{ reason: "limits", count, backup, isOpen, command: suggested`relight undo ${typedName}`, copyCommand }];
 }
 
 function lowered({ source: { state }, typedName }: StreamFacts): Part[] {

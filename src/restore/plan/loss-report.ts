@@ -54,7 +54,7 @@ export interface DataInBackup extends OfStream {
   readonly isOpen: boolean;
   /** The command that gets the data. Null: the hint of an error says what to do. */
   readonly command: SuggestedCommand | null;
-  /** With `history`: the command that restores the backup under another name, and so blocks nobody. */
+  /** With `history` or `limits`: the command that restores the backup under another name, and so blocks nobody. */
   readonly copyCommand?: SuggestedCommand | undefined;
   /** With `history`: when `max_age` would have removed all of the backup; RFC 3339. The next backup then ends the loss. */
   readonly expiresAt?: string | undefined;
@@ -90,7 +90,7 @@ export interface PlainLossReport extends Omit<LossReport, "onlyInBackup"> {
 export interface PlainDataInBackup extends Omit<DataInBackup, "command" | "copyCommand"> {
   /** The command that gets the data. Null: the hint of an error says what to do. */
   readonly command: string | null;
-  /** With `history`: the command that restores the backup under another name, and so blocks nobody. */
+  /** With `history` or `limits`: the command that restores the backup under another name, and so blocks nobody. */
   readonly copyCommand?: string | undefined;
 }
 

@@ -95,6 +95,11 @@ export class Application implements AsyncDisposable {
     await this.request(stream, "UPDATE", { ...streamConfig(stream), max_msgs: 2 });
   }
 
+  /** It lasts until the application declares the stream again. */
+  async removeLimit(stream: StreamSpec): Promise<void> {
+    await this.request(stream, "UPDATE", { ...streamConfig(stream), max_msgs: -1 });
+  }
+
   #messagesOf({ name, kind, isLarge }: StreamSpec, id: number): Outgoing[] {
     const payload = payloadOf(id, isLarge ? 100_000 : 24);
     const bucket = name.replace(/^(?:KV|OBJ)_/, "");

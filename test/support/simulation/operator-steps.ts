@@ -47,9 +47,6 @@ export async function recover(installation: Installation, { via, hasDryRun = fal
     const ledger = installation.ledgers.get(key ?? "");
     const missing = ledger?.missing("lost") ?? [];
     installation.ignoredAlarms.add(alarm.id);
-    // An undo raises no limit by itself. The operator has to do that, or release the loss.
-    const isFull = (ledger?.view?.messageCount ?? 0) >= (ledger?.spec.maxMessages ?? Number.POSITIVE_INFINITY);
-    if (isFull && missing.length === 0) continue;
     const text = `after its commands, this alarm is open and ${listIds(missing)} messages are missing: ${alarm.text} => ${alarm.cure}`;
     installation.report([{ invariant: 3, code: missing.length > 0 ? "not-restored" : "alarm-stays", text }], key);
   }
@@ -95,6 +92,7 @@ async function follow(installation: Installation, commands: readonly Command[], 
   const queue = [...new Map(commands.map((command) => [command.join(" "), command])).values()];
   for (let index = 0; index < Math.min(queue.length, maxCommandsPerRound); index++) {
     const ran = await changeUntilDone(installation, queue[index] as Command, hasDryRun);
+    await undoWithRaisedLimits(installation, ran, hasDryRun);
     if (ran.code === 0) continue;
     // The way back to the state before a command, and a copy under another name, are offers and not advice.
     const advice = printedCommands(ran.summary).filter(
@@ -110,15 +108,38 @@ async function follow(installation: Installation, commands: readonly Command[], 
   for (const [key, ledger] of installation.ledgers) installation.report(ledger.judgeSkipped(), key);
 }
 
+/** What a summary lists as "Not restored (still in a backup)". */
+interface NotRestored {
+  readonly account?: string;
+  readonly stream: string;
+  readonly reason: string;
+  readonly open?: boolean;
+  readonly command?: string | null;
+}
+
+const leftForUndo = ({ summary }: Ran): NotRestored[] =>
+  ((summary as { loss_report?: { only_in_backup: NotRestored[] } }).loss_report?.only_in_backup ?? []).filter(
+    ({ command }) => command?.startsWith("relight undo "),
+  );
+
+/** An undo deletes no live message to make room. Its summary tells the operator to raise the limit and run it again. */
+async function undoWithRaisedLimits(installation: Installation, ran: Ran, hasDryRun: boolean): Promise<void> {
+  const plannedStreams = (ran.summary as { streams?: { plan?: { target?: { account: string } } }[] }).streams;
+  const withoutRoom = leftForUndo(ran).filter(({ reason }) => reason === "limits");
+  for (const { account = plannedStreams?.[0]?.plan?.target?.account, stream, command } of withoutRoom) {
+    const ledger = installation.ledgers.get(installation.keyOf(account, stream) ?? "");
+    if (!ledger) continue;
+    await installation.parts.application.removeLimit(ledger.spec);
+    await installation.observe();
+    await changeUntilDone(installation, printedCommands(command)[0] as Command, hasDryRun);
+  }
+}
+
 /** An undo takes back one loss, and tells the operator to run it again. Each run must leave fewer losses open. */
 async function changeUntilDone(installation: Installation, command: Command, hasDryRun: boolean): Promise<Ran> {
-  type Summary = {
-    readonly loss_report?: { readonly only_in_backup: readonly { open?: boolean; command?: string }[] };
-  };
   for (let openBefore = Number.POSITIVE_INFINITY; ; ) {
     const ran = await change(installation, command, { hasDryRun });
-    const remaining = (ran.summary as Summary).loss_report?.only_in_backup ?? [];
-    const openCount = remaining.filter(({ open, command }) => open && command?.startsWith("relight undo ")).length;
+    const openCount = leftForUndo(ran).filter(({ open, reason }) => open && reason !== "limits").length;
     if (command[0] !== "undo" || ran.code !== 0 || openCount === 0 || openCount >= openBefore) return ran;
     openBefore = openCount;
   }
