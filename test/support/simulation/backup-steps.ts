@@ -121,7 +121,8 @@ function judgeStream(
       code: "expired-silently",
       text: `a limit removed backed-up messages before a consumer got them: ${listIds(expired)}`,
     });
-  if (!isNamed) ledger.excuse();
+  if (isNamed) ledger.reported();
+  else ledger.excuse();
 
   const stated = rows.find(isThis)?.messages;
   const isSteady = !isCopy(ledger.spec) && !expiresQuickly(ledger.spec);

@@ -60,12 +60,14 @@ async function afterRestart(
   const before = installation.world;
   await installation.parts.application.reconnect();
   await installation.observe((spec) => !spec.isInMemory && isLost(spec));
-  for (const [key, { spec, view }] of installation.ledgers) {
-    if (!spec.isInMemory || !before.has(key) || idsOf(view).length >= Math.max(1, idsOf(before.get(key)).length))
-      continue;
+  for (const [key, ledger] of installation.ledgers) {
+    const { spec, view } = ledger;
+    if (!spec.isInMemory) continue;
+    const isEmptied = before.has(key) && idsOf(view).length < Math.max(1, idsOf(before.get(key)).length);
+    // The restart would also have removed a stream that was already deleted.
+    if (isEmptied || installation.parts.servers.hasRestartedOnlyHost(spec.place)) ledger.excuseUnreported();
+    if (!isEmptied) continue;
     installation.note("memory-restart", key);
-    // A restart hides an earlier accident that no backup has seen.
-    installation.ledgers.get(key)?.excuse();
     // Through a hub, Relight cannot see that a leaf node has restarted.
     if (spec.place === "LEAF") installation.isDisturbed = true;
   }

@@ -21,6 +21,7 @@ export class Servers implements AsyncDisposable {
   #nodes: LocalServer[] = [];
   #cluster: LocalCluster | undefined;
   #leafPort = 0;
+  #lastRestarted: readonly LocalServer[] = [];
 
   private constructor(setup: Setup, directory: string) {
     this.#setup = setup;
@@ -81,6 +82,11 @@ export class Servers implements AsyncDisposable {
     return hosts.map(({ url }) => url);
   }
 
+  /** Whether the latest restart included the standalone server that holds the streams of this place. */
+  hasRestartedOnlyHost(place: Place): boolean {
+    return !this.#cluster && this.#lastRestarted.includes(this.#node(place === "LEAF" ? 1 : 0));
+  }
+
   #node(pick: number): LocalServer {
     return this.#nodes[pick % this.#nodes.length] as LocalServer;
   }
@@ -94,6 +100,7 @@ export class Servers implements AsyncDisposable {
     await Promise.all(stopped.map((node) => node.terminate("SIGTERM")));
     await meanwhile(stopped);
     await Promise.all(stopped.map((node) => node.launch()));
+    this.#lastRestarted = stopped;
     await this.#ready();
   }
 
@@ -149,6 +156,7 @@ export class Servers implements AsyncDisposable {
     const { port } = this.#node(index);
     await this.#node(index).stop();
     this.#nodes[index] = await this.#startNode(index, version, port);
+    this.#lastRestarted = [this.#node(index)];
     await this.#ready();
   }
 

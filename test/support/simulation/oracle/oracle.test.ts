@@ -59,6 +59,25 @@ describe("the ledger of a stream", () => {
     });
   }
 
+  it("misses only the messages of an interest stream that a consumer needs, unless the stream is gone", () => {
+    const lostAfter = (result: StreamView | undefined): number[] => {
+      const ledger = new StreamLedger({ ...spec, kind: "interest" });
+      ledger.observe(view([1, 2, 3], [2, 3]), false);
+      ledger.backedUp();
+      ledger.observe(result, true);
+      return ledger.missing("lost");
+    };
+    assert.deepEqual(lostAfter(view([3], [3])), [2]);
+    assert.deepEqual(lostAfter(undefined), [1, 2, 3]);
+  });
+
+  it("lets a restart hide only a loss that was not reported", () => {
+    const [unseen, seen] = [afterPurge(), afterPurge()];
+    seen.reported();
+    for (const ledger of [unseen, seen]) ledger.excuseUnreported();
+    assert.deepEqual([unseen.missing("lost"), seen.missing("lost")], [[], [1, 2, 3]]);
+  });
+
   it("counts a repeat against one plan, until the consumer has received it", () => {
     const ledger = afterPurge();
     const rewound = view([1, 2, 3, 4], [1, 2, 3, 4]);

@@ -38,6 +38,8 @@ export class StreamLedger {
   readonly #backedUp = new Set<number>();
   /** The absent messages that nothing excuses. `expired`: a limit removed it before a consumer had received it. */
   readonly #absent = new Map<number, "lost" | "expired">();
+  /** The absent messages whose loss the status has reported. */
+  readonly #reported = new Set<number>();
   readonly #acknowledged = new Map<string, Set<number>>();
   /** By consumer: the messages that a backup saw waiting for it. */
   readonly #awaited = new Map<string, Set<number>>();
@@ -90,11 +92,23 @@ export class StreamLedger {
     for (const id of this.#absent.keys()) if (applies(id)) this.#absent.delete(id);
   }
 
+  /** The status names this stream after a backup. */
+  reported(): void {
+    for (const id of this.#absent.keys()) this.#reported.add(id);
+  }
+
+  /** The restart of a memory stream's server hides an accident, but only one that no backup has seen. */
+  excuseUnreported(): void {
+    this.excuse((id) => !this.#reported.has(id));
+  }
+
   /** Takes a read after a step that ran no command. `isAccident`: messages that are gone now were lost. */
   observe(view: StreamView | undefined, isAccident: boolean): void {
     const hasLimits = this.spec.maxMessages !== undefined || expiresQuickly(this.spec);
     const unreceived = new Set(Object.values(this.view?.consumers ?? {}).flatMap(({ backlog }) => backlog));
     for (const id of without(idsOf(this.view), idsOf(view))) {
+      // A restart makes an interest stream remove the messages that no consumer needs.
+      if (view && view.lastSequence >= (this.view?.lastSequence ?? 0) && this.#isConsumed(id)) continue;
       // A copy gets its messages from its origin again, and a short max_age would have removed them anyway.
       if (isAccident && !isCopy(this.spec) && !expiresQuickly(this.spec)) this.#absent.set(id, "lost");
       if (!isAccident && hasLimits && unreceived.has(id) && view?.created === this.view?.created)
@@ -107,7 +121,10 @@ export class StreamLedger {
   #accept(view: StreamView | undefined): void {
     this.view = view;
     const present = idsOf(view);
-    for (const id of present) this.#absent.delete(id);
+    for (const id of present) {
+      this.#absent.delete(id);
+      this.#reported.delete(id);
+    }
     const newestFirst = [...present, ...this.missing("lost")].sort((a, b) => b - a);
     const withoutRoom = new Set(newestFirst.slice(this.spec.maxMessages ?? Number.POSITIVE_INFINITY));
     this.excuse((id) => withoutRoom.has(id) && this.#absent.get(id) === "lost");
