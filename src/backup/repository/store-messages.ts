@@ -45,7 +45,8 @@ export async function storeNewMessages(
     const live = exact?.live ?? (await probeSurvivors(context, startState, lastBackup));
     const plan = continuationOf(lastBackup, live);
     const check = new ContinuityCheck(lastBackup, context.repository.hash);
-    const openSink = (): StreamSink => new StreamSink(context, startState.info, { lastBackup, plan, check, spare });
+    const openSink = (): StreamSink =>
+      new StreamSink(context, startState.info, { lastBackup, plan, check, spare, isIncremental: true });
     const { sink, ...result } = await readIntoSegments(context, exact ?? startState, {
       from: plan.firstReadSequence,
       lastBackup,
@@ -91,11 +92,33 @@ export async function storeAllMessages(
   context: StoreContext,
   startState: SeenStream,
   lastBackup: StreamRecord | undefined,
+  check?: ContinuityCheck,
 ): Promise<StoredMessages> {
-  const openSink = (): StreamSink => new StreamSink(context, startState.info, { lastBackup, plan: fromTheStart });
+  const openSink = (): StreamSink =>
+    new StreamSink(context, startState.info, { lastBackup, plan: fromTheStart, check });
   const { sink, ...result } = await readIntoSegments(context, startState, { from: 0, openSink });
   const live = result.live.intersection(sink.taken);
   return { ...result, ...(await sink.finish(live)), live, isAllRead: true, added: sink.added };
+}
+
+/**
+ * Reads all messages of a stream that could not be compared with its last backup beforehand, and compares them on the
+ * way. Otherwise a recreated stream that only a snapshot can read would pass for the stored one.
+ */
+export async function storeUnconfirmed(
+  context: StoreContext,
+  startState: SeenStream,
+  lastBackup: StreamRecord,
+): Promise<Exclude<NewMessages, { readonly kind: "unconfirmed" }>> {
+  const check = new ContinuityCheck(lastBackup, context.repository.hash);
+  try {
+    const stored = await storeAllMessages(context, startState, lastBackup, check);
+    const reason = otherStream(lastBackup, stored.info) ?? (await check.verdict(context.session, stored.info));
+    return reason === undefined ? { kind: "stored", stored } : { kind: "diverged", reason };
+  } catch (error) {
+    if (isRelightError(error, "HISTORY_DIVERGED")) return { kind: "diverged", reason: error.message };
+    throw error;
+  }
 }
 
 /** Up to this size, reading message by message is as fast as a snapshot. */

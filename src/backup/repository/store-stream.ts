@@ -38,7 +38,7 @@ import { fitsStream, type Positions, readPositions, validatePositions } from "./
 import { resumeFull, resumeIncremental } from "./resume-stream.ts";
 import { hasSpentPins } from "./spent-pins.ts";
 import type { StoreContext } from "./store-context.ts";
-import { type StoredMessages, storeAllMessages, storeNewMessages } from "./store-messages.ts";
+import { type StoredMessages, storeAllMessages, storeNewMessages, storeUnconfirmed } from "./store-messages.ts";
 
 export interface StoredInRun {
   readonly entry: StreamEntry;
@@ -222,6 +222,11 @@ async function storeChanges(
     const resumed = verdict.kind === "diverged" ? await resumeFull(context, state, last.record) : undefined;
     return { stored: resumed ?? (await storeAllMessages(context, state, last.record)), how: "whole", checked: verdict };
   };
+  if (checked.kind === "unconfirmed") {
+    const all = await storeUnconfirmed(context, startState, last.record);
+    if (all.kind === "diverged") return await storeAll(await fetchState(), all);
+    return { stored: all.stored, how: "whole", checked };
+  }
   const base = recordToContinue(last, checked);
   if (!base) return await storeAll(startState, checked);
 

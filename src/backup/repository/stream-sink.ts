@@ -18,8 +18,10 @@ export interface SinkOptions {
   readonly lastBackup: StreamRecord | undefined;
   /** Further segments that are not stored again. */
   readonly spare?: readonly Segment[] | undefined;
-  /** Set if the stream is expected to continue `lastBackup`. */
+  /** Compares the messages with `lastBackup`. */
   readonly check?: ContinuityCheck | undefined;
+  /** The backup continues `lastBackup`, and is not a full read. */
+  readonly isIncremental?: boolean;
 }
 
 /**
@@ -42,12 +44,12 @@ export class StreamSink implements MessageSink {
 
   constructor(context: StoreContext, info: StreamInfo, options: SinkOptions) {
     const { account, progress, repository, run, lasting: appendOnlyWriter } = context;
-    const { lastBackup, plan, check } = options;
+    const { lastBackup, plan, isIncremental } = options;
     const stream = info.config.name;
     this.#options = options;
     this.#info = info;
     this.#keptSequences = lastBackup?.live.upTo(plan.lastKeptSequence);
-    this.#continuedBackup = check ? lastBackup : undefined;
+    this.#continuedBackup = isIncremental ? lastBackup : undefined;
     const writer = isLargeAppendOnly(info, lastBackup) ? appendOnlyWriter : run.messages;
     const known = reusableSegments(context, stream, options);
     this.#store = new SegmentStore(writer, repository.hash, { known, progress });
@@ -103,7 +105,7 @@ export class StreamSink implements MessageSink {
       this.cut();
     }
     // Only an incremental backup checks the byte count against the server's.
-    if (this.#options.check) {
+    if (this.#options.isIncremental) {
       for (let row = 0; row < batch.count; row++) this.added.bytes += storedBytes(batch, row, this.#info.config);
     }
     this.added.messages += batch.count;
