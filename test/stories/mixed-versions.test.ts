@@ -39,6 +39,8 @@ const streams = Object.keys(compressionByStream);
 const messageBytes = 20_000;
 const finished = 10;
 
+type Backlog = { readonly num_pending: number; readonly num_ack_pending: number };
+
 const numbered = (word: string, count: number): string[] =>
   Array.from({ length: count }, (_, index) => `${word}-${index}`);
 
@@ -116,8 +118,9 @@ for (const layout of isLong ? allLayouts : [usualLayout]) {
           assert.deepEqual(await stored(stream), expected, output);
           assert.equal((await info(stream)).config.compression, Reflect.get(compressionByStream, stream));
           await eventually(async () => {
-            const { num_pending: backlog } = await jsRequest(servers.nc, `CONSUMER.INFO.${stream}.worker`);
-            assert.equal(backlog, expected.length - finished, output);
+            // A pull that is repeated after an election leaves the first pull's messages unacknowledged.
+            const worker: Backlog = await jsRequest(servers.nc, `CONSUMER.INFO.${stream}.worker`);
+            assert.equal(worker.num_pending + worker.num_ack_pending, expected.length - finished, output);
           });
         }
         // Across a link the streams show their server's version, so the first archive must already be the right one.
