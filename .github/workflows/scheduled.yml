@@ -50,3 +50,19 @@ jobs:
         with:
           node-version: 24
       - run: npm run mutate -- --part ${{ matrix.part }}/8
+
+  simulate:
+    runs-on: ubuntu-latest
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+      # Without --seed, each run plays new histories.
+      - run: npm run soak -- simulate --count 2000 --minutes 120 --shrink
+      - if: failure()
+        uses: actions/upload-artifact@v6
+        with:
+          name: failed-histories
+          path: build/simulation/

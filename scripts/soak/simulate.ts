@@ -18,7 +18,7 @@ import { availableParallelism } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { LocalServer } from "../../src/drill/servers/local-server.ts";
-import { findExpectedFailure } from "../../test/support/simulation/expected-failures.ts";
+import { expectedFailures, findExpectedFailure } from "../../test/support/simulation/expected-failures.ts";
 import type { History, Setup, Violation } from "../../test/support/simulation/history.ts";
 import { planHistory, serverVersions } from "../../test/support/simulation/plan-history.ts";
 import { type Played, type PlayOptions, playHistory } from "../../test/support/simulation/play-history.ts";
@@ -128,10 +128,13 @@ await Promise.all(Array.from({ length: laneCount }, (_, lane) => playInTurn(lane
 const failed = results.filter(({ failure }) => failure);
 for (const [code, group] of Map.groupBy(failed, ({ failure }) => failure?.code))
   console.log(`${code} in ${group.length}: ${group.map(({ history }) => history.origin).join(" ")}`);
-const causes = results.flatMap(({ violations }) => [
-  ...new Set(violations.flatMap((violation) => findExpectedFailure(violation)?.cause ?? [])),
-]);
-for (const [cause, { length }] of Map.groupBy(causes, (cause) => cause)) console.log(`expected in ${length}: ${cause}`);
+for (const expected of expectedFailures) {
+  const hits = results.filter(({ violations }) =>
+    violations.some((violation) => findExpectedFailure(violation) === expected),
+  );
+  if (hits.length > 0)
+    console.log(`expected in ${hits.length}, first in ${hits[0]?.history.origin}: ${expected.cause}`);
+}
 const flawless = results.filter(({ violations }) => violations.length === 0).length;
 const perHour = Math.round((results.length * 3_600_000) / (Date.now() - began));
 console.log(

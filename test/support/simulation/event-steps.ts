@@ -46,8 +46,8 @@ export async function playApplicationStep(installation: Installation, step: Appl
 
 async function tidyBucket({ parts: { application } }: Installation, { spec, view }: StreamLedger): Promise<void> {
   const [first, ...others] = view?.messages ?? [];
-  // In a smaller bucket, one key counts as a mass deletion.
-  if (!first || others.length < 9) return;
+  // In a smaller bucket, one key is a tenth of the stream, which a backup reports.
+  if (!first || others.length < 10) return;
   await application.deleteKeys(spec, [first.subject]);
   await application.request(spec, "PURGE", { filter: first.subject });
 }

@@ -39,6 +39,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["rename-account"],
   },
   {
+    cause: "a merge into a large queue behind a leaf link is refused, and needs a direct connection",
+    codes: ["not-restored", "alarm-stays"],
+    after: ["too-large-for-link"],
+  },
+  {
     cause: "`site move` sets backed-up messages aside without a warning",
     codes: ["missing-silently"],
     after: ["site-move"],

@@ -156,6 +156,7 @@ async function change(installation: Installation, command: Command, { hasDryRun 
   if (preview) await installation.observeCommand();
   const ran = await relight.run(isVerification ? words : [...words, "--yes"]);
   installation.note("recovery");
+  if (JSON.stringify(ran.summary).includes('"maxPayload"')) installation.note("too-large-for-link");
   await installation.observeCommand(read(ran));
   if (ran.code === 2 || ran.summary.error?.code === "INTERNAL")
     installation.report([{ invariant: 3, code: "command-unusable", text: ran.brief }]);

@@ -135,7 +135,9 @@ export async function audit(installation: Installation, { pick, of, byTime = fal
     words: [usesTime ? backup.time : backup.snapshot, address, "--repository", clone],
   });
   const failure: Finding[] = isListed && !mayBeDamaged ? [{ invariant: 5, code: "restore-failed", text: brief }] : [];
-  installation.report(code === 0 ? compareRestored(backup, key, view, isListed) : failure, key);
+  // The spare server cannot restore the position of an in-memory consumer, which the restore reports with code 3.
+  const isRestored = code === 0 || (code === 3 && spec.consumers.some(({ isInMemory }) => isInMemory));
+  installation.report(isRestored ? compareRestored(backup, key, view, isListed) : failure, key);
 }
 
 const cloneRepository = (from: string, to: string): Promise<void> =>
