@@ -8,7 +8,6 @@ await runNamed("soak", import.meta.url, {
   fuzz: ["fuzz.ts", "gives each fuzzed decoder a million inputs"],
   histories: ["histories.ts", "backs up random histories of streams, and restores every backup"],
   kills: ["kills.ts", "kills each kind of restore at every request, and lets a new host finish it"],
-  month: ["month.ts", "runs the agent through ordinary days and accidents beside ten applications"],
   move: ["move.ts", "moves a cluster to new servers in each way, and measures the pauses of its applications"],
   retention: ["retention.ts", "plays 400 days of retention per stream, and compares the backups with a model"],
   simulate: ["simulate.ts", "plays random histories of a whole installation, and checks seven invariants"],

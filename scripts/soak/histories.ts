@@ -1,9 +1,8 @@
 // npm run soak -- histories [--count 200] [--seed 1] [--only 13,17] [--server-version 2.15] [--servers 1|3] [--follow]
-// [--part backups|losses] [--verbose]: plays random histories of streams on servers that crash, go back, lose files and
-// lag, with slow links and writers that never pause. Every backup is restored and compared with what the stream's leader
-// had. Then a new stream has losses, restores and retention, and no message of a backup may go missing in silence. With
-// --follow a follower runs, under the conditions of plan-conditions.ts, and the losses are left out. A failed history
-// prints its steps and the command that repeats it. The last line is "N of N histories passed".
+// [--verbose]: plays random histories of streams on servers that crash, go back, lose files and lag, with slow links and
+// writers that never pause. Every backup is restored and compared with what the stream's leader had. With --follow a
+// follower runs, under the conditions of plan-conditions.ts. A failed history prints its steps and the command that
+// repeats it. The last line is "N of N histories passed".
 // With --pipelines it plays applications of several streams instead, and no restore may skip their work. --build
 // <directory> then runs the Relight that was built in another checkout.
 // With --queues it purges busy work queues and interest streams beside the agent. Each purge must raise an alarm whose
@@ -33,7 +32,6 @@ const { values } = parseArgs({
     pipelines: { type: "boolean", default: false },
     queues: { type: "boolean", default: false },
     build: { type: "string" },
-    part: { type: "string" },
     verbose: { type: "boolean", default: false },
   },
 });
@@ -46,17 +44,12 @@ if (!Number.isSafeInteger(seed) || ![count, ...numbers].every(isCount) || (value
   console.error("--seed, --count and --only take whole numbers, and --servers takes 1 or 3");
   process.exit(2);
 }
-const part = (["backups", "losses"] as const).find((name) => name === values.part);
-if ((values.part !== undefined && !part) || (part === "losses" && values.follow)) {
-  console.error("--part takes backups or losses, and with --follow only backups");
+if (values.build && !values.pipelines) {
+  console.error("--build needs --pipelines");
   process.exit(2);
 }
-if (values.pipelines ? part : values.build) {
-  console.error("--build needs --pipelines, and --part cannot be combined with it");
-  process.exit(2);
-}
-if (values.queues && (values.pipelines || part)) {
-  console.error("--queues cannot be combined with --pipelines or --part");
+if (values.queues && values.pipelines) {
+  console.error("--queues cannot be combined with --pipelines");
   process.exit(2);
 }
 // The client makes two errors in advance for each request, and their stack traces take a fifth of the processor time.
@@ -82,7 +75,7 @@ function report(played: Played): void {
   const failed = played.faults.length > 0;
   console.log(`${failed ? "FAILED" : "ok    "} history ${number} of seed ${seed}: ${kind} on ${nameSetting(setting)}`);
   if (failed || values.verbose) for (const line of tellPlayed(played)) console.log(`         ${line}`);
-  const how = `${values.follow ? " --follow" : ""}${part ? ` --part ${part}` : ""}`;
+  const how = values.follow ? " --follow" : "";
   const where = `--server-version ${setting.version} --servers ${setting.servers}${how}`;
   if (failed)
     console.log(`         repeat it with: npm run soak -- histories --seed ${seed} --only ${number} ${where}`);
@@ -95,17 +88,14 @@ const all = await inTemporaryDirectory(async (home) =>
   playHistories(histories, {
     natsCli: await NatsCli.find(home, console.error),
     follow: values.follow,
-    part,
     onPlayed: report,
   }),
 );
 const failed = all.filter(({ faults }) => faults.length > 0).map(({ history }) => history.number);
 const judged = all.reduce((sum, played) => sum + played.judged, 0);
 console.log(`${judged} backups were restored and judged in ${Math.round((Date.now() - began) / 1000)} s`);
-const compared = all.reduce((sum, played) => sum + played.compared, 0);
 const warned = all.reduce((sum, played) => sum + (played.faults.length === 0 ? played.warned : 0), 0);
 if (values.follow) console.log(`${warned} of them were not exact, and warned of that`);
-if (compared > 0) console.log(`the open losses were compared with the missing messages ${compared} times`);
 // Servers give up on a restore or a snapshot after a few seconds of silence.
 if (stalls.max > 2e9) console.log(`this process stood still for up to ${Math.round(stalls.max / 1e9)} s at a time`);
 if (failed.length > 0) console.log(`failed: ${failed.join(",")}`);

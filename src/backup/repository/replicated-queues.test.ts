@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { NatsConnection } from "@nats-io/nats-core";
+import { Client } from "../../../test/support/application-client.ts";
 import { eventually, waitTimeoutMs } from "../../../test/support/eventually.ts";
 import { jsRequest } from "../../../test/support/js-request.ts";
-import { Client } from "../../../test/support/month/client.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { readStream } from "../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";

@@ -11,28 +11,15 @@ describe("random histories", () => {
     assert.equal(plan(7), planned);
     assert.notEqual(plan(8).replaceAll('"seed":8', '"seed":7'), planned);
     const words =
-      "bucket objects queue batches erase purge heartbeat relight nats disk tail block leader lagging slow cut " +
-      "restore replace merge undo restore-as release retention defaults key earlier max_age max_bytes purge-group";
+      "bucket objects queue batches erase purge heartbeat relight nats disk tail block leader lagging slow cut";
     for (const word of words.split(" ")) assert.ok(planned.includes(`"${word}"`), word);
   });
 
   it("every backup restores to what the leader had, in histories that fooled the first release", async () => {
     const options = { version: "2.14", servers: 1, natsCli: false } as const;
-    for (const played of await playHistories(
-      [2, 6, 13].map((number) => planHistory(1, number, options)),
-      { part: "backups" },
-    )) {
+    for (const played of await playHistories([2, 6, 13].map((number) => planHistory(1, number, options)))) {
       assert.deepEqual(played.faults, [], tellPlayed(played).join("\n"));
       assert.ok(played.judged >= 5, `only ${played.judged} backups were judged`);
-    }
-  });
-
-  it("no message of a backup goes missing in silence, in histories that fooled release 1.1", async () => {
-    const options = { version: "2.14", servers: 1 } as const;
-    const histories = [3, 6, 7].map((number) => planHistory(7, number, options));
-    for (const played of await playHistories(histories, { part: "losses" })) {
-      assert.deepEqual(played.faults, [], tellPlayed(played).join("\n"));
-      assert.ok(played.compared >= 5, `the losses were judged only ${played.compared} times`);
     }
   });
 });

@@ -1,5 +1,3 @@
-import type { Losses, LossStep } from "./plan-losses.ts";
-
 /** The servers that a history is played on. */
 export interface Setting {
   readonly version: string;
@@ -20,7 +18,6 @@ export interface History {
   /** The smallest and largest payload. Equal sizes keep the stream's counters from telling two histories apart. */
   readonly sizes: readonly [number, number];
   readonly steps: readonly Step[];
-  readonly losses: Losses;
 }
 
 /** What an application does. The same `dice` give the same subjects and sizes, but never the same payloads. */
@@ -67,7 +64,7 @@ export type Step =
 export const nameSetting = ({ version, servers }: Setting): string => `${version} ${servers === 1 ? "single" : "R3"}`;
 
 /** A step in one line: "kill: role follower, loses block". */
-export function tellStep(step: Step | LossStep): string {
+export function tellStep(step: Step): string {
   const details = Object.entries(step)
     .filter(([key, value]) => key !== "do" && key !== "dice" && value !== false && !Array.isArray(value))
     .map(([key, value]) => (value === true ? key : `${key} ${value}`));

@@ -1,7 +1,6 @@
 import { versionAtLeast } from "../stream-info.ts";
 import { Dice } from "../trials/dice.ts";
 import type { Backup, Change, History, Kind, Route, Setting, Step } from "./history.ts";
-import { planLosses } from "./plan-losses.ts";
 
 export const historyVersions: readonly string[] = ["2.15", "2.10", "2.14", "2.11", "2.12"];
 
@@ -45,8 +44,7 @@ export function planHistory(seed: number, number: number, options: HistoryOption
   const largest = dice.pick([500, 5_000, 5_000, 8_000]);
   const sizes = [dice.chance(65) ? largest : 24, largest] as const;
   const plot = new Plot(dice, setting, kind, { onDisk: !inMemory, natsCli: options.natsCli ?? true });
-  const losses = planLosses(new Dice(`losses ${seed} ${number}`), setting.servers);
-  return { seed, number, setting, kind, config, sizes, steps: plot.steps(), losses };
+  return { seed, number, setting, kind, config, sizes, steps: plot.steps() };
 }
 
 /** Strings episodes together. Steps that are drawn one by one would hardly ever line up to fool a backup. */

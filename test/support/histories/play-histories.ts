@@ -3,14 +3,13 @@ import { inParallel } from "../../../src/system/in-parallel.ts";
 import type { NatsCli } from "../nats-cli.ts";
 import { inTemporaryDirectory } from "../temporary-directory.ts";
 import { type History, nameSetting } from "./history.ts";
-import { accountOf, type Played, type Props, playHistory } from "./play-history.ts";
+import { accountOf, type Played, playHistory } from "./play-history.ts";
 import { Stage } from "./stage.ts";
 
 export interface PlayOptions {
   readonly natsCli?: NatsCli | undefined;
   /** See `Props`. */
   readonly follow?: boolean | undefined;
-  readonly part?: Props["part"];
   /** The number of stages at a time. Default: 3, because a cluster often waits for an election. */
   readonly stages?: number | undefined;
   readonly onPlayed?: ((played: Played) => void) | undefined;
@@ -22,7 +21,7 @@ const maxOnStage = 8;
 /** Plays histories, several at a time on the same servers. Throws only if servers do not start. */
 export async function playHistories(
   histories: readonly History[],
-  { natsCli, follow, part, stages = 3, onPlayed }: PlayOptions = {},
+  { natsCli, follow, stages = 3, onPlayed }: PlayOptions = {},
 ): Promise<readonly Played[]> {
   const groups = [...Map.groupBy(histories, ({ setting }) => nameSetting(setting)).values()]
     .flatMap((same) => [...Map.groupBy(same, (_, index) => Math.floor(index / maxOnStage)).values()])
@@ -36,7 +35,6 @@ export async function playHistories(
           stage,
           natsCli,
           follow,
-          part,
           directory: join(directory, accountOf(history)),
         });
         all.push(played);

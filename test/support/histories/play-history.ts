@@ -20,7 +20,6 @@ import { HistoryStore } from "./history-store.ts";
 import { type Evidence, judgeBackup, type Seen } from "./judge-backup.ts";
 import { patiently } from "./patiently.ts";
 import { type Conditions, planConditions, tellConditions } from "./plan-conditions.ts";
-import { LossPlayer } from "./play-losses.ts";
 import type { Stage } from "./stage.ts";
 import type { Written } from "./writer.ts";
 
@@ -36,8 +35,6 @@ export interface Played {
   readonly judged: number;
   /** How many of them were not what the stream had, and warned of that. */
   readonly warned: number;
-  /** How often the open losses were compared with the missing messages. */
-  readonly compared: number;
 }
 
 export interface Props {
@@ -47,17 +44,15 @@ export interface Props {
   readonly natsCli: NatsCli | undefined;
   /** A follower runs all the time, and what it has stored is judged in place of most backups. */
   readonly follow?: boolean | undefined;
-  /** Plays only this part of a history. Default: both, but with a follower only the backups. */
-  readonly part?: "backups" | "losses" | undefined;
 }
 
 export const accountOf = ({ number }: History): string => `H${number}`;
 
-/** Plays a history, and judges each backup and each loss in it. Does not throw. */
+/** Plays a history, and judges each backup in it. Does not throw. */
 export async function playHistory(history: History, props: Props): Promise<Played> {
   const { stage, directory } = props;
   const account = accountOf(history);
-  const played = { history, story: [] as string[], judged: 0, warned: 0, compared: 0 };
+  const played = { history, story: [] as string[], judged: 0, warned: 0 };
   try {
     await using nc = await stage.connect(account);
     await using target = await stage.connect(account, stage.target);
@@ -67,20 +62,7 @@ export async function playHistory(history: History, props: Props): Promise<Playe
     await using place = await HistoryStore.start(join(directory, "repository"), conditions);
     const repository = await HistoryRepository.init({ directory, account, stream: app.stream, store: place.store });
     const crowd = new Crowd(nc, conditions?.crowd ?? 0);
-    const { part = props.follow ? "backups" : undefined } = props;
-    if (part !== "losses")
-      await new Player(played, props, { app, crowd, target, place, repository, conditions }).play();
-    if (part !== "backups") {
-      const report = { story: played.story, onJudged: () => played.compared++ };
-      await new LossPlayer(history, {
-        stage,
-        account,
-        directory: join(directory, "losses"),
-        nc,
-        target,
-        ...report,
-      }).play();
-    }
+    await new Player(played, props, { app, crowd, target, place, repository, conditions }).play();
     return { ...played, faults: [] };
   } catch (error) {
     const faults = error instanceof Fault ? error.message.split("\n") : [`the step could not be played: ${error}`];

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createInbox, type NatsConnection } from "@nats-io/nats-core";
-import { Client } from "../month/client.ts";
+import { Client } from "../application-client.ts";
 import type { Acknowledged, StreamKind } from "./judge.ts";
 
 interface AppStream {

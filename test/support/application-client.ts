@@ -1,6 +1,6 @@
 import { createInbox, headers, type NatsConnection } from "@nats-io/nats-core";
-import { eventually } from "../eventually.ts";
-import { JsApiError, jsRequest } from "../js-request.ts";
+import { eventually } from "./eventually.ts";
+import { JsApiError, jsRequest } from "./js-request.ts";
 
 export interface StreamShape {
   readonly config: { readonly name: string; readonly [setting: string]: unknown };
