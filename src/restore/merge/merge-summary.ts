@@ -11,7 +11,7 @@ import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import { timeText } from "../../text/text.ts";
 import type { UnfinishedMerge } from "../journal/swap-journal.ts";
 import { formatConsumerNames } from "../plan/consumer-names.ts";
-import { canBeReset, startsAtEnd } from "../plan/consumer-positions.ts";
+import { canBeReset, skipsBacklog } from "../plan/consumer-positions.ts";
 import { isOrdered } from "../plan/plan-consumers.ts";
 import { roomForSwap } from "../plan/required-space.ts";
 import type { MergePlan, MessageSpan, RestoreTarget } from "../plan/restore-plan.ts";
@@ -107,7 +107,7 @@ function toldConsumers(
     // A copy sets its own consumer to where it has got, and the plan says that of the copy.
     if (consumer?.config.sourcing) return [];
     // A warning says that it skips its backlog, so the plan must not promise it any messages.
-    if (consumer && skipsBacklog(consumer, description.config, version)) return [];
+    if (consumer && skipsBacklog(consumer.config, description.config, version)) return [];
     const startsAgain = consumer && mayRepeatHistory(consumer, version);
     const passed = startsAgain ? sequences.upTo(consumer.state?.delivered.stream ?? 0).count : 0;
     const twice = one.twice + passed + aboveFloor(reported.get(one.name));
@@ -115,13 +115,6 @@ function toldConsumers(
       ? []
       : { ...one, twice };
   });
-}
-
-/** The case of `planMemoryConsumers` in which the server has no way to keep the position. */
-function skipsBacklog({ config }: ArchivedConsumer, stream: StreamConfig, version: ServerVersion): boolean {
-  const { updatesConsumerStorage, accepts } = versionRules(version);
-  const isLost = config.mem_storage === true && !updatesConsumerStorage && !accepts.includes("v2");
-  return isLost && startsAtEnd(config) && stream.storage !== "memory" && stream.retention !== "interest";
 }
 
 /** An in-memory consumer that restarts by its deliver policy: see `planMemoryConsumers`. `new` repeats nothing. */

@@ -78,7 +78,9 @@ export async function readMerge(
     newer,
     difference,
     moved: consumerMoves,
-    notes: live ? await readUnverifiedNotes({ merge: lostContent, live, backups }, consumerMoves?.moves ?? []) : [],
+    notes: live
+      ? await readUnverifiedNotes({ merge: lostContent, live, backups, version }, consumerMoves?.moves ?? [])
+      : [],
     currentConfig,
     config,
     steps,

@@ -134,6 +134,13 @@ export function supersededWarnings(
   ];
 }
 
+/** The case of {@link planMemoryConsumers} in which the server cannot keep both position and configuration. Pure. */
+export function skipsBacklog(config: ConsumerConfig, stream: StreamConfig, version: ServerVersion): boolean {
+  const { updatesConsumerStorage, accepts } = versionRules(version);
+  const isLost = config.mem_storage === true && !updatesConsumerStorage && !accepts.includes("v2");
+  return isLost && startsAtEnd(config) && stream.storage !== "memory" && stream.retention !== "interest";
+}
+
 export interface MemoryConsumersPlan {
   readonly change: readonly ConsumerChange[];
   readonly warnings: readonly string[];

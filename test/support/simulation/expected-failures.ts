@@ -35,7 +35,7 @@ export const expectedFailures: readonly ExpectedFailure[] = [
   { cause: "a limit removes an unprocessed backlog without a warning", codes: ["expired-silently"], after: [] },
   {
     cause: "a renamed account leaves the status, and no printed command restores into it",
-    codes: ["missing-silently", "not-restored", "alarm-stays"],
+    codes: ["missing-silently", "not-restored", "alarm-stays", "command-unusable"],
     after: ["rename-account"],
   },
   {

@@ -9,10 +9,11 @@ import { applyMerge, type Merge } from "../../../source/merge/merge-histories.ts
 import { RepositorySource } from "../../../source/repository-source.ts";
 import { type Context, currentDate } from "../../../system/context.ts";
 import type { Choices, ConsumerUndo } from "../../plan/choices.ts";
+import { skipsBacklog } from "../../plan/consumer-positions.ts";
 import type { LiveHistory } from "../live-history.ts";
 import { type MoveContext, type PlannedMove, planMove } from "./plan-move.ts";
 import { type SeenRecord, skippingConsumers } from "./skipping-consumers.ts";
-import { findUnverifiedConsumers, unverifiedNote } from "./unverified-consumers.ts";
+import { findUnverifiedConsumers, unmovableNote, unverifiedNote } from "./unverified-consumers.ts";
 
 export interface PlannedMoves extends ConsumerMoves {
   /** `none`: the consumer that the operator has named needs no move. */
@@ -104,7 +105,7 @@ async function findSkipping({ live, backups }: MovesInput, now: Date): Promise<r
 
 /** Notes about the consumers that keep their positions, but may have skipped messages. Throws the errors of the repository. */
 export async function readUnverifiedNotes(
-  { merge, live, backups }: Omit<MovesInput, "version">,
+  { merge, live, backups, version }: MovesInput,
   moves: ConsumerMoves["moves"],
 ): Promise<readonly string[]> {
   const { last: shift, firstMoved } = merge.alignment.newer;
@@ -117,13 +118,19 @@ export async function readUnverifiedNotes(
     );
   const entry = sources.at(-1)?.state.entry;
   if (shift === 0 || consumers.length === 0 || !entry) return [];
+  const firstReused = Math.max(1, firstMoved);
   const unverified = findUnverifiedConsumers({
     consumers,
     sequences: live.sequences,
-    firstReused: Math.max(1, firstMoved),
+    firstReused,
     backups: await Array.fromAsync(sources, readBackupRecord),
   });
-  return unverified.map((consumer) => unverifiedNote(keyOf(entry), consumer));
+  return unverified.map((doubted) => {
+    const consumer = consumers.find(({ name }) => name === doubted.name);
+    return consumer && skipsBacklog(consumer.config, live.info.config, version)
+      ? unmovableNote(entry.stream, consumer, firstReused + shift)
+      : unverifiedNote(keyOf(entry), doubted);
+  });
 }
 
 const readBackupRecord = async ({ repository, state: { entry } }: RepositorySource): Promise<SeenRecord> => ({

@@ -2,6 +2,7 @@ import { isOfApplication } from "../../../backup/loss/former-consumers.ts";
 import type { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { ConsumerInfo } from "../../../jetstream/api-types.ts";
+import { recoverSkippedHint } from "../../send/consumer-faults.ts";
 import type { SeenRecord } from "./skipping-consumers.ts";
 
 /** A live stream that has given the sequences of lost messages to new ones. */
@@ -47,8 +48,15 @@ export function findUnverifiedConsumers(stream: ReusedSequences): readonly Unver
   });
 }
 
+const doubtText = (name: string): string =>
+  `cannot verify that consumer "${name}" received all messages published after the data loss`;
+
+/** For a consumer that a move would strip of `mem_storage`, after which its application could not start. Pure. */
+export const unmovableNote = (stream: string, { name, config }: ConsumerInfo, firstNewSequence: number): string =>
+  `${doubtText(name)}, and this server cannot move it. ${recoverSkippedHint(stream, name, config, firstNewSequence)}`;
+
 /** `stream`: as "ACCOUNT/STREAM". Pure. */
 export function unverifiedNote(stream: string, { name, backup }: UnverifiedConsumer): string {
   const command = shellCommand`relight undo ${stream} --consumer ${name} --at ${backup}`;
-  return `cannot verify that consumer "${name}" received all messages published after the data loss. If it skipped some, replay from the backup (also redelivers acknowledged messages): ${command}`;
+  return `${doubtText(name)}. If it skipped some, replay from the backup (also redelivers acknowledged messages): ${command}`;
 }
