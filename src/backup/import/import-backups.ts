@@ -132,8 +132,9 @@ class SetImport {
     const { repository, run, account } = this.#context;
     const { stream } = one.stored;
     const before = run.find(account, stream);
+    const outOfReach = new Set([...run.archived, ...run.missing]);
     const stored = async (): Promise<readonly Segment[]> =>
-      (before && (await readIntact(repository, before.record, run.archived))?.record.segments) ?? [];
+      (before && (await readIntact(repository, before.record, outOfReach))?.record.segments) ?? [];
     const known = this.#segments.get(stream) ?? (await stored());
     const { entry, segments } = await importStream(this.#context, one, known);
     this.#segments.set(stream, segments);

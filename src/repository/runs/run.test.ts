@@ -59,7 +59,7 @@ describe("a run", () => {
     assert.deepEqual(await reusable(), [true, false, true]);
   });
 
-  it("carries an open loss whose packs are gone, and accepts no other missing pack", async (context) => {
+  it("carries a last backup whose packs are gone, and accepts no other missing pack", async (context) => {
     const scene = await RepositoryScene.start(context);
     const lost = entryOf("LOST", 5, { vanishedAt: hoursAgo(4) });
     const purged = { ...(await scene.backup("PURGED", 5)), beforeLosses: [hoursAgo(9)] };
@@ -70,9 +70,9 @@ describe("a run", () => {
       entryOf("B", 5, { record: purged.record, packs: ["gone"] }),
     ]);
     await using run = await Run.begin(scene.repository);
-    assert.deepEqual([...run.known.keys()], ["APP/LOST", "APP/PURGED"]);
-    await run.commit(contentOf(lost, purged));
-    await assert.rejects(run.commit(contentOf(lost, entryOf("A", 5))), { code: "PACKS_PRUNED" });
+    assert.deepEqual([...run.known.keys()], ["APP/LOST", "APP/PURGED", "APP/A", "APP/B"]);
+    await run.commit(contentOf(...run.known.values()));
+    await assert.rejects(run.commit(contentOf(lost, entryOf("A", 1))), { code: "PACKS_PRUNED" });
     await scene.memory.delete(packName(purged));
     await assert.rejects(run.commit(contentOf(purged)), { code: "PACKS_PRUNED" });
     assert.equal((await scene.repository.snapshots()).length, 2);

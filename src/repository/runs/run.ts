@@ -84,7 +84,7 @@ export class Run implements AsyncDisposable {
   readonly isUsable = (pack: string): boolean => this.packs.has(pack);
   /** Packs of the last backups that are stored in an archive tier. A thawed one counts, because it does not stay readable. */
   readonly archived: ReadonlySet<string>;
-  /** Missing packs of streams with an open loss. They count as damaged, so that the loss is not forgotten. */
+  /** Packs of the last backups that are missing, or that a prune may delete. The run must treat them as damaged. */
   readonly missing: ReadonlySet<string>;
   #publishedBytes = 0;
 
@@ -143,7 +143,8 @@ export class Run implements AsyncDisposable {
     const trimmedAway = await findTrimmedAway(repository, resumableBackups, shard);
 
     const inherited = inheritedProgress(resumable, committed, { packs, trimmedAway });
-    const lastEntries = entriesToBuildOn(committed, inherited, packs);
+    const lastEntries = new Map(committed);
+    for (const entry of inherited.entries) lastEntries.set(keyOf(entry), entry);
     return new Run(repository, {
       shard,
       time,
@@ -157,8 +158,8 @@ export class Run implements AsyncDisposable {
   }
 
   /**
-   * The latest entry of each stream. An entry is left out if a prune may delete its packs, so the stream is stored again.
-   * An entry with an open loss always stays.
+   * The latest entry of each stream, even if its packs are {@link missing}. Without the entry, a stream that has vanished
+   * or is not read in this run would leave `latest` and the status, and its loss would go unreported.
    */
   get known(): ReadonlyMap<string, StreamEntry> {
     return this.#lastEntries;
@@ -304,8 +305,10 @@ export class Run implements AsyncDisposable {
 
   async #checkPacks(snapshot: Snapshot): Promise<void> {
     const usable = await this.findUsable(packsOf(snapshot));
-    const required = packsOf({ streams: snapshot.streams.filter((entry) => !hasOpenLoss(entry)) });
-    // An open loss must be carried forward even if its packs were already missing when the run began.
+    // These entries must be carried forward even if their packs were already missing when the run began.
+    const isCarriedForward = (entry: StreamEntry): boolean =>
+      hasOpenLoss(entry) || this.#lastEntries.get(keyOf(entry))?.takenAt === entry.takenAt;
+    const required = packsOf({ streams: snapshot.streams.filter((entry) => !isCarriedForward(entry)) });
     const mayBeMissing = (pack: string): boolean => this.missing.has(pack) && !required.has(pack);
     const prunedPacks = [...packsOf(snapshot)].filter((pack) => !usable.has(pack) && !mayBeMissing(pack));
     prunedPacks.push(...(await findTrimmedAway(this.#repository, snapshot.streams, this.shard)));
@@ -321,19 +324,6 @@ export class Run implements AsyncDisposable {
 }
 
 const packsOfEntries = (entries: Iterable<StreamEntry>): readonly string[] => [...packsOf({ streams: [...entries] })];
-
-/** See {@link Run.known}. Pure. */
-function entriesToBuildOn(
-  committed: ReadonlyMap<string, StreamEntry>,
-  inherited: RunProgress,
-  usable: UsablePacks,
-): ReadonlyMap<string, StreamEntry> {
-  const newest = new Map(committed);
-  for (const entry of inherited.entries) newest.set(keyOf(entry), entry);
-  const isIntact = ({ record, packs }: StreamEntry): boolean =>
-    [record.pack, ...packs].every((pack) => usable.has(pack));
-  return new Map([...newest].filter(([, entry]) => hasOpenLoss(entry) || isIntact(entry)));
-}
 
 /** Each stream's newest checkpoint whose packs are all readable and usable. Pure. */
 function inheritedProgress(
