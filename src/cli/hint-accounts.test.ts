@@ -62,6 +62,13 @@ describe("data loss in the second of two accounts", () => {
     assert.equal(findHint(await paste("relight snapshots -r both"), "undo"), "relight undo BANK/ORDERS -r both");
   });
 
+  it("--lost merges into the other account only if the streams are named with their account", async () => {
+    const merge = (rest: string) => paste(`relight restore latest ${rest} --lost --if-exists merge --dry-run -r both`);
+    assert.match(await merge("--context shop"), /the lost streams belong to BANK, but you are connected to/);
+    assert.match(await merge("--context bank"), /Target: account BANK/);
+    assert.match(await merge("'BANK/*' --context shop"), /Target: account SHOP/);
+  });
+
   it("piped snapshots have all columns despite their notes", async () => {
     assert.match(await paste("relight snapshots -r both"), /^Snapshot +Time \(UTC\) +Age +Streams +Added +Notes$/m);
   });

@@ -34,6 +34,8 @@ export interface StreamMatches {
   readonly expired: readonly ExpiredEntry[];
   /** The names of the selection, with accounts as the repository spells them. */
   readonly names: readonly string[];
+  /** All streams at that snapshot or time, including those that are deleted, expired or not selected. */
+  readonly available: readonly StreamName[];
 }
 
 /** Throws if the stream was deleted as expected. The usual "did you mean" could suggest another tenant's stream. */
@@ -91,6 +93,7 @@ export async function matchStreams(
     states: states.filter(({ entry }) => isSelected(entry, withGone)),
     expired: expired.filter((entry) => isSelected(entry)),
     names,
+    available,
   };
 }
 
@@ -125,7 +128,7 @@ export const isPattern = (name: string): boolean => name.replace("@*/", "/").inc
 /** The rest of a selection can do without expired streams, unless one was named or nothing is left. */
 async function reportExpired(
   repository: Repository,
-  { states, expired, names }: StreamMatches,
+  { states, expired, names }: Omit<StreamMatches, "available">,
   selection: StreamSelection,
 ): Promise<void> {
   const { onExpired, backupCommand } = selection;
@@ -138,20 +141,26 @@ async function reportExpired(
 
 /**
  * Like {@link findStreams}, but limited to one account for a restore. If the names do not select one of several
- * accounts, `account` does. Throws USAGE if the account is still ambiguous, and NO_STREAMS.
+ * accounts, `account` does. Throws USAGE if the account is still ambiguous, STREAM_NOT_FOUND and NO_STREAMS.
  */
 export async function selectStreams(
   repository: Repository,
   { account, ...selection }: StreamSelection & { readonly account?: string | undefined },
 ): Promise<readonly StreamState[]> {
-  const { states, expired, names } = await matchStreams(repository, selection);
+  const { states, expired, names, available } = await matchStreams(repository, selection);
   if (states.length + expired.length === 0) {
     throw new RelightError("NO_STREAMS", "the account had no streams at the specified time", {
       hint: hintWith`Specify an earlier snapshot or time, or specify the deleted streams by name. List them with: ${suggested`relight show latest`}`,
     });
   }
   // Expired streams take part, or another account's stream of that name would be selected in their place.
-  const chosen = inOneAccount([...states, ...expired.map((entry) => ({ entry }))], selection.streams, account);
+  const candidates = [...states, ...expired.map((entry) => ({ entry }))];
+  const isLatest = selection.snapshot === "latest" && !selection.at;
+  const hasOtherAccount = account !== undefined && candidates.some(({ entry }) => entry.account !== account);
+  // A released stream has left `latest`, but its name still belongs to its account.
+  const released = isLatest && hasOtherAccount ? await readReleases(repository) : [];
+  const ownStreams = [...available, ...released].filter((stream) => stream.account === account);
+  const chosen = inOneAccount(withoutOtherTenants(candidates, names, ownStreams), selection.streams);
   const statesByKey = new Map(states.map((state) => [keyOf(state.entry), state]));
   const matches = {
     states: chosen.flatMap(({ entry }) => statesByKey.get(keyOf(entry)) ?? []),
@@ -162,19 +171,44 @@ export async function selectStreams(
   return matches.states;
 }
 
-/** Picks one account for each stream name, or one for all streams if no names were typed. Throws USAGE. */
+/**
+ * A name or pattern without an account, or "all streams", means the connected account's streams if it matches any of
+ * `ownStreams`. That holds even if none of them can be restored, or another tenant's streams would take their place.
+ * Throws NO_STREAMS or STREAM_NOT_FOUND in that case. Pure.
+ */
+function withoutOtherTenants<Match extends { readonly entry: StreamName }>(
+  matches: readonly Match[],
+  names: readonly string[],
+  ownStreams: readonly StreamName[],
+): readonly Match[] {
+  const account = ownStreams[0]?.account ?? "";
+  const selected = new Set<Match>();
+  for (const name of names.length > 0 ? names : ["*"]) {
+    const matching = matches.filter(({ entry }) => matchesStreamName(entry, name));
+    const meansOwn = !name.includes("/") && ownStreams.some((stream) => matchesStreamName(stream, name));
+    const meant = meansOwn ? matching.filter(({ entry }) => entry.account === account) : matching;
+    const other = matching[0]?.entry.account;
+    if (meant.length === 0 && other !== undefined) {
+      const what = name === "*" ? "streams" : `stream ${name}`;
+      const message = `account ${account} has no ${what} to restore in the selected backups`;
+      throw new RelightError(isPattern(name) ? "NO_STREAMS" : "STREAM_NOT_FOUND", message, {
+        hint: hintWith`To restore from account ${other} into ${account}, specify '${other}/${name}'. To find an earlier backup, run: ${suggested`relight snapshots`}`,
+      });
+    }
+    for (const match of meant) selected.add(match);
+  }
+  return matches.filter((match) => selected.has(match));
+}
+
+/** Requires one account for each stream name, or one for all streams if no names were typed. Throws USAGE. */
 function inOneAccount<Match extends { readonly entry: StreamName }>(
   matches: readonly Match[],
   typed: readonly string[],
-  account: string | undefined,
 ): readonly Match[] {
   const isAll = typed.length === 0;
   return [...Map.groupBy(matches, ({ entry }) => (isAll ? "*" : entry.stream))].flatMap(([stream, states]) => {
     const byAccount = Map.groupBy(states, ({ entry }) => entry.account);
     if (byAccount.size === 1) return states;
-    const mayUseConnectedAccount = account !== undefined && (isAll || !typed.some((name) => name.includes("/")));
-    const ofConnectedAccount = mayUseConnectedAccount ? byAccount.get(account) : undefined;
-    if (ofConnectedAccount) return ofConnectedAccount;
     const names = [...byAccount.keys()].map((name) => `'${name}/${stream}'`).join(" or ");
     throw new RelightError(
       "USAGE",

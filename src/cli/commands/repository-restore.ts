@@ -144,15 +144,16 @@ function checkFlags(command: Command, { shard, lost, ifExists }: Flags): void {
     throw new RelightError("USAGE", `${Flag.restoreId} and ${Flag.waitForShards} require ${Flag.shard}`);
 }
 
-/** With `--lost`, narrows the selection to the streams that have lost data. Throws NO_STREAMS. */
+/** With `--lost`, narrows the selection to the streams that have lost data. Throws what `lostStreams` throws. */
 async function applyLostFilter(
   repository: Repository,
   streams: readonly string[],
   { lost }: Flags,
+  targetAccount?: string,
 ): Promise<readonly string[]> {
   if (lost === undefined) return streams;
   const { lostStreams } = await import("../../maintenance/overview/lost-streams.ts");
-  return await lostStreams(repository, lost, streams);
+  return await lostStreams(repository, lost, streams, targetAccount);
 }
 
 async function restoreIntoAccount(
@@ -189,7 +190,7 @@ async function restoreIntoAccount(
     return await restoreAccount(context, session, repository, {
       snapshot,
       at,
-      streams: await applyLostFilter(repository, streams, flags),
+      streams: await applyLostFilter(repository, streams, flags, accountNameOf(connected)),
       salvage,
       connected,
       route,

@@ -137,6 +137,7 @@ export async function selectBackups(repository: Repository, request: BackupReque
       hint: hintWith`To recover several streams, run: ${suggested`relight restore ${at?.toISOString() ?? "latest"} ${streams} --if-exists merge`}`,
     });
   }
+  gone = gone.filter((entry) => entry.account === matches[0]?.entry.account);
   const includesDeletedStreams = withGone && matches.some(({ entry }) => entry.vanishedAt !== null);
   if (!includesDeletedStreams) return { states: await warnOfMixedRuns(repository, matches), gone };
   // Another stream may have taken over the subjects of a deleted one, and both cannot be restored.
