@@ -201,7 +201,7 @@ function mergeOne(
   const earlier = stream.older.past?.get(name)?.twice ?? 0;
   const wantedRepeats = Math.max(
     wanted.intersection(received).count,
-    Math.min(wanted.count, earlier + acknowledgedSince(wanted.count, state, before)),
+    Math.min(wanted.count, earlier + acknowledgedSince(wanted.count, consumer, before)),
   );
   // It receives everything above its position, including what the backup shows as acknowledged.
   const upcomingRepeats = received.above(position).difference(wanted);
@@ -214,8 +214,14 @@ function mergeOne(
 }
 
 /** How many of the returning messages a consumer may have acknowledged since the backup, by its delivery count. */
-function acknowledgedSince(gets: number, { delivered }: ConsumerState, before: ArchivedConsumer | undefined): number {
-  const deliveries = delivered.consumer - (before?.state?.ackFloor.consumer ?? 0);
+function acknowledgedSince(
+  gets: number,
+  { config, state = fresh }: ArchivedConsumer,
+  before: ArchivedConsumer | undefined,
+): number {
+  // A server restart resets the count of an in-memory consumer, and may keep its creation time.
+  if (config.mem_storage === true) return gets;
+  const deliveries = state.delivered.consumer - (before?.state?.ackFloor.consumer ?? 0);
   return deliveries < 0 ? gets : Math.min(gets, deliveries);
 }
 

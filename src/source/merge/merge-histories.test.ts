@@ -363,6 +363,16 @@ describe("merged histories", () => {
     assert.deepEqual([consumers[0]?.state?.delivered.stream, outcomes[0]?.twice], [2, 8]);
   });
 
+  it("MG-59: do not trust the delivery count of an in-memory consumer, which a restart resets", async () => {
+    const messages = Array.from({ length: 10 }, (_, index) => ({ sequence: index + 1, id: index + 1 }));
+    const boundOf = async (config: object): Promise<number | undefined> => {
+      const backup = historyOf({ created: 1, messages, last: 10, floor: 0, config });
+      const purged = historyOf({ created: 1, messages: [], last: 10, floor: 0, config });
+      return applyMerge(await findMerge(backup, purged), purged).outcomes[0]?.twice;
+    };
+    assert.deepEqual([await boundOf({}), await boundOf({ mem_storage: true })], [0, 10]);
+  });
+
   it("MG-53: remember the jobs in flight when another stream takes the name during the swap", async () => {
     const streamOf = (created: number, last: number, floor: number): History => {
       const messages = Array.from({ length: last }, (_, at) => ({ sequence: at + 1, id: 10 * created + at }));
