@@ -2,24 +2,43 @@ import { nuid } from "@nats-io/nats-core";
 import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { mayBeClustered } from "../../jetstream/clustering.ts";
+import { isMarked } from "../../jetstream/held-consumer.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
+import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { EventContext } from "../../system/context.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
 import { mergeWait, replicasBehind } from "./replicas-behind.ts";
 import type { StreamRestoreEvent } from "./restore-plan.ts";
+import { isSentAsV1 } from "./sent-format.ts";
 
 /** How long to wait for replicas before the retention changes. Offline servers are not waited for. */
 const timeoutMs = 10 * 60_000;
 
+/** 2.9 cannot change the retention, and no server changes a sealed stream. */
+const canChangeRetention = (config: StreamConfig, version: ServerVersion): boolean =>
+  versionRules(version).readsDeletes && config.sealed !== true;
+
 /**
- * Consumers that are created by request once the stream is there. They have no position, and a server refuses a v2
- * archive with such a consumer. Source: nats-server server/stream_backup.go. Pure.
+ * Consumers that are left out of the archive, and created by request once the stream is there. Pure.
+ *
+ * - A server refuses a v2 archive with a consumer that has no position. Source: nats-server server/stream_backup.go.
+ * - A v1 archive leaves a configuration file on disk even for a consumer with `mem_storage`, and no update rewrites it.
+ *   If it has the hold of a swap, the next restart of a single server revives the consumer with that hold, and all pulls
+ *   fail. A cluster takes the configuration from its assignment instead. Such a consumer gets no position from the
+ *   archive either way: see `resetToFloors`.
  */
-export function lateConsumers({ plan, facts }: PreparedRestore): readonly ConsumerFacts[] {
-  if (plan.route !== "as-is" || plan.format !== "v2") return [];
-  return facts.consumers.filter(({ name, state }) => !state && plan.expected.consumers.includes(name));
+export function lateConsumers({ plan, facts, target }: PreparedRestore): readonly ConsumerFacts[] {
+  const restored = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name));
+  if (!isSentAsV1(plan)) return plan.route === "as-is" ? restored.filter(({ state }) => !state) : [];
+  // An interest stream drops its messages if it has to start without its consumers.
+  const needsConsumers = plan.config.retention === "interest" && !canChangeRetention(plan.config, target.version);
+  if (target.clustered || needsConsumers) return [];
+  const sentOnDisk = new Set(plan.consumerEdit.change.flatMap(({ name, isSentOnDisk }) => (isSentOnDisk ? name : [])));
+  return restored
+    .filter(({ name, config }) => config.mem_storage === true && isMarked(config) && !sentOnDisk.has(name))
+    .map((consumer) => ({ ...consumer, state: undefined }));
 }
 
 /**
@@ -33,8 +52,7 @@ export function configToSend({ api }: Session, prepared: PreparedRestore): Strea
   // A single server has the same trouble with consumers that are created after the restore, and with that of a copy.
   const hasCopy = facts.consumers.length > 1 && facts.consumers.some((one) => one.config.ack_policy === "flow_control");
   const inSteps = mayBeClustered(api) || lateConsumers(prepared).length > 0 || hasCopy;
-  // 2.9 cannot change the retention, and no server changes a sealed stream.
-  const changeable = versionRules(api.hostVersion).readsDeletes && config.sealed !== true;
+  const changeable = canChangeRetention(config, api.hostVersion);
   const isInterestLast = inSteps && changeable && config.retention === "interest" && facts.consumers.length > 0;
   if (!isInterestLast && prepared.firstMaxBytes === undefined) return config;
   // 2.10 restores a missing max_consumers as 0, which no update can change.
