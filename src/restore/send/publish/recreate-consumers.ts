@@ -166,8 +166,10 @@ export class ConsumerRecreation {
 
   async #open(consumer: ConsumerFacts, moved: ConsumerInfo): Promise<void> {
     const { delivered } = await readConsumer(this.#context, this.#api, moved);
+    // A filtered consumer can start past its floor. After a fetch, its counted backlog proves that it has missed nothing.
+    const lastProven = this.#methods.get(consumer) === "fetch" ? moved.delivered.stream_seq : 0;
     // The server may have moved it without a delivery, for example when the fillers were purged.
-    const lastSkippable = Math.max(floorOf(consumer), this.#facts.firstSequence - 1);
+    const lastSkippable = Math.max(floorOf(consumer), this.#facts.firstSequence - 1, lastProven);
     const hasSkipped = delivered.consumer_seq === moved.delivered.consumer_seq && delivered.stream_seq > lastSkippable;
     if (hasSkipped) throw notAdvanced(moved, floorOf(consumer));
     const config = this.#ownConfig(consumer);
