@@ -32,6 +32,7 @@ export async function findRecreatedConsumers(
   return {
     firstBackup: isRestoredSince ? new Set(consumers.map(({ name }) => name)) : await createdSince(first),
     lastBackup: await createdSince(backups.at(-1)),
+    isRestoredSince,
   };
 }
 

@@ -32,6 +32,8 @@ export interface MergedConsumer extends ConsumerOrder {
 export interface ConsumersCreatedAfter {
   readonly firstBackup: ReadonlySet<string>;
   readonly lastBackup: ReadonlySet<string>;
+  /** The live stream has had a restore or a merge since the first backup. */
+  readonly isRestoredSince?: boolean | undefined;
 }
 
 /** The merged stream, for its consumers. Sets hold merged sequences. */
@@ -96,6 +98,16 @@ export function mergeConsumers(stream: ConsumersCase): MergedConsumers {
     ]),
   );
   return { consumers: merged.map(([consumer]) => consumer), outcomes, past };
+}
+
+/**
+ * Whether the delivery counts cover every live message that a consumer has finished. A server restart resets the count
+ * of an in-memory consumer. The undo of a later loss puts a consumer after the messages that its predecessor finished,
+ * without adding them to its count.
+ */
+function hasCompleteCount({ config }: ArchivedConsumer, { alignment, createdAfter }: ConsumersCase): boolean {
+  if (config.mem_storage === true) return false;
+  return alignment.relation === "continued" || !createdAfter?.isRestoredSince;
 }
 
 /** An upper bound. A consumer that was created again with its stream counts from 0. */
@@ -177,12 +189,13 @@ function mergeOne(
   const between = open.count > 0 ? sequences.upTo(position).above(back).difference(open).count : 0;
   // With a filter, it has had only some of them.
   const isExact = before !== undefined && filtersOf(config).length === 0;
-  const repeated = isExact ? between : Math.min(between, deliveriesOf(name, stream));
+  const isCappedByCount = !isExact && hasCompleteCount(consumer, stream);
+  const repeated = isCappedByCount ? Math.min(between, deliveriesOf(name, stream)) : between;
   // Going back keeps the order, and may cost nothing. A work queue has no finished jobs.
   const isFree =
     repeated === 0 ||
     newer.description.config.retention === "workqueue" ||
-    (!isExact && isIdle(name, state, before, stream));
+    (isCappedByCount && isIdle(name, state, before, stream));
   const because = findRewindReason({
     config,
     pending: open.count,

@@ -31,12 +31,15 @@ interface Moment {
   readonly floor: number;
   /** But not this one. */
   readonly pending?: number | undefined;
+  /** Its delivery count. Default: `floor`. */
+  readonly deliveries?: number | undefined;
   /** Its settings. Without them, it has a filter. */
   readonly config?: object | undefined;
 }
 
-function historyOf({ created, messages, last, floor, pending, config = { filter_subject: "s.0" } }: Moment): History {
-  const at = { consumer: floor, stream: floor };
+function historyOf(moment: Moment): History {
+  const { created, messages, last, floor, pending, deliveries = floor, config = { filter_subject: "s.0" } } = moment;
+  const at = { consumer: deliveries, stream: floor };
   const ackFloor = pending ? { consumer: pending - 1, stream: pending - 1 } : at;
   const waiting = new PendingColumns(pending ? 1 : 0);
   if (pending) waiting.add(pending, pending, 0n);
@@ -371,6 +374,21 @@ describe("merged histories", () => {
       return applyMerge(await findMerge(backup, purged), purged).outcomes[0]?.twice;
     };
     assert.deepEqual([await boundOf({}), await boundOf({ mem_storage: true })], [0, 10]);
+  });
+
+  it("MG-59: do not cap the repeats of a rewind by a delivery count that omits finished messages", async () => {
+    const tenFrom = (id: number) => Array.from({ length: 10 }, (_, index) => ({ sequence: index + 1, id: id + index }));
+    const repeatsOf = async (settings: object, isRestoredSince: boolean): Promise<number | undefined> => {
+      const config = { filter_subject: "s.*", ...settings };
+      const backup = historyOf({ created: 1, messages: tenFrom(1), last: 10, floor: 0, config });
+      const recreated = historyOf({ created: 2, messages: tenFrom(11), last: 10, floor: 10, deliveries: 1, config });
+      const createdAfter = { firstBackup: new Set(["C"]), lastBackup: new Set(["C"]), isRestoredSince };
+      const merge = await findMerge(backup, recreated, { keepOrder: true });
+      return applyMerge({ ...merge, createdAfter }, recreated).outcomes[0]?.goesBack?.repeats;
+    };
+    assert.equal(await repeatsOf({}, false), 1);
+    assert.equal(await repeatsOf({ mem_storage: true }, false), 10);
+    assert.equal(await repeatsOf({}, true), 10);
   });
 
   it("MG-53: remember the jobs in flight when another stream takes the name during the swap", async () => {
