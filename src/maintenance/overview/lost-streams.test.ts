@@ -12,8 +12,8 @@ describe("the lost streams to restore into an account", () => {
   it("exclude those of another account", () => {
     assert.deepEqual(select([app, shop], "SHOP"), ["SHOP/S2"]);
     assert.deepEqual(select([app, shop], "SHOP", "*/*"), ["SHOP/S2"]);
-    assert.throws(() => select([app], "SHOP"), { code: "NO_STREAMS" });
-    assert.throws(() => select([app], "SHOP", "S1"), { code: "NO_STREAMS" });
+    assert.throws(() => select([app], "SHOP"), { code: "ACCOUNT_MISMATCH" });
+    assert.throws(() => select([app], "SHOP", "S1"), { code: "ACCOUNT_MISMATCH" });
   });
 
   it("include those that are named with their account", () => {

@@ -32,7 +32,7 @@ export async function lostStreams(
 
 /**
  * The lost streams that may be restored into an account. Those of another account must be named with their account,
- * unless the target has no backups of its own, as after a rebuild with new keys. Throws NO_STREAMS and USAGE. Pure.
+ * unless the target has no backups of its own, as after a rebuild with new keys. Throws ACCOUNT_MISMATCH and USAGE. Pure.
  */
 export function lostForAccount(
   { lost, names, backedUp }: FoundStreams<StreamName>,
@@ -46,7 +46,7 @@ export function lostForAccount(
   const hasOwnBackups = backedUp.some(({ account }) => account === target);
   if (!hasOwnBackups && accounts.length === 1) return lost;
   const message = `the lost streams belong to ${shortNameList(accounts)}, but you are connected to account ${target}`;
-  throw new RelightError(hasOwnBackups ? "NO_STREAMS" : "USAGE", message, {
+  throw new RelightError(hasOwnBackups ? "ACCOUNT_MISMATCH" : "USAGE", message, {
     hint: `Pass ${Flag.context} for account ${accounts[0]}. To restore its streams into ${target} instead, specify '${accounts[0]}/*'.`,
   });
 }
