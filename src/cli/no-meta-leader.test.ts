@@ -68,6 +68,11 @@ describe("a cluster without a meta leader", () => {
         const reply = await shop.request("$JS.API.STREAM.NAMES", "", { timeout: 500 });
         assert.match(reply.string(), /10008/);
       });
+      // If the survivor leads this stream, it keeps serving backups until it notices that it has no quorum.
+      await eventually(async () => {
+        const reply = await shop.request("$JS.API.STREAM.INFO.REPLICATED", "", { timeout: 500 });
+        assert.doesNotMatch(reply.string(), /"leader":/);
+      });
       await publishTo(site, "SHOP/ORDERS", 2);
       await publishTo(site, "SHOP/JOBS", 2);
 
