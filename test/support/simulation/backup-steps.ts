@@ -94,9 +94,9 @@ async function resolveSiteConflict(installation: Installation): Promise<void> {
     installation.report(judgeStream(installation, { key, ledger, status, rows: status.streams }), key);
 }
 
-/** A backup reports a tenth of a stream, or a fifth of a bucket's keys. Only limits and rewrites leave so few missing. */
-function minReported({ spec }: StreamLedger): number {
-  if (spec.kind === "kv") return 3;
+/** A backup reports a tenth of a stream, or ten deleted keys. Only limits and rewrites leave so few missing. */
+function minReported(installation: Installation, { spec }: StreamLedger): number {
+  if (spec.kind === "kv") return installation.has("delete-keys") ? 10 : 3;
   return spec.maxMessages ? 5 : 1;
 }
 
@@ -109,7 +109,7 @@ function judgeStream(
     installation.keyOf(account, stream) === key;
   const isNamed = status.alarms.some(isThis) || status.streams.some((row) => isThis(row) && row.state !== "safe");
   const [lost, expired] = [ledger.missing("lost"), ledger.missing("expired")];
-  if (!isNamed && lost.length >= minReported(ledger))
+  if (!isNamed && lost.length >= minReported(installation, ledger))
     findings.push({
       invariant: 2,
       code: "missing-silently",

@@ -44,7 +44,12 @@ export async function playApplicationStep(installation: Installation, step: Appl
   await installation.observe(undefined, { hasOnlyTraffic: step.do !== "tenant-leaves" && step.do !== "tidy-bucket" });
 }
 
-async function tidyBucket({ parts: { application } }: Installation, { spec, view }: StreamLedger): Promise<void> {
+async function tidyBucket(installation: Installation, { spec, view }: StreamLedger): Promise<void> {
+  const { application } = installation.parts;
+  const key = streamKey(spec);
+  const backedUp = installation.backups.findLast(({ world }) => world.has(key))?.world.get(key);
+  // Two keys between two backups would exceed the threshold.
+  if ((view?.messageCount ?? 0) < (backedUp?.messageCount ?? 0)) return;
   const [first, ...others] = view?.messages ?? [];
   // In a smaller bucket, one key is a tenth of the stream, which a backup reports.
   if (!first || others.length < 10) return;
