@@ -11,7 +11,7 @@ import type { EventContext } from "../../system/context.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
 import { mergeWait, replicasBehind } from "./replicas-behind.ts";
 import type { StreamRestoreEvent } from "./restore-plan.ts";
-import { isSentAsV1 } from "./sent-format.ts";
+import { consumersSentOnDisk, isSentAsV1 } from "./sent-format.ts";
 
 /** How long to wait for replicas before the retention changes. Offline servers are not waited for. */
 const timeoutMs = 10 * 60_000;
@@ -35,7 +35,7 @@ export function lateConsumers({ plan, facts, target }: PreparedRestore): readonl
   // An interest stream drops its messages if it has to start without its consumers.
   const needsConsumers = plan.config.retention === "interest" && !canChangeRetention(plan.config, target.version);
   if (target.clustered || needsConsumers) return [];
-  const sentOnDisk = new Set(plan.consumerEdit.change.flatMap(({ name, isSentOnDisk }) => (isSentOnDisk ? name : [])));
+  const sentOnDisk = new Set(consumersSentOnDisk(plan));
   return restored
     .filter(({ name, config }) => config.mem_storage === true && isMarked(config) && !sentOnDisk.has(name))
     .map((consumer) => ({ ...consumer, state: undefined }));

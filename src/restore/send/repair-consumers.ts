@@ -9,6 +9,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { type Context, uncancelled } from "../../system/context.ts";
 import { canBeReset, floorOf } from "../plan/consumer-positions.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import { consumersSentOnDisk } from "../plan/sent-format.ts";
 import { awaitConsumers } from "./await-consumers.ts";
 import { resetConsumerTo } from "./publish/recreate-consumers.ts";
 
@@ -37,7 +38,7 @@ export async function restoreMemoryStorage(
 ): Promise<void> {
   if (!versionRules(target.version).updatesConsumerStorage) return;
   const { stream } = plan;
-  const names = plan.consumerEdit.change.filter(({ isSentOnDisk }) => isSentOnDisk).map(({ name }) => name);
+  const names = consumersSentOnDisk(plan);
   const update = async (info: ConsumerInfo): Promise<boolean> => {
     // Before a cluster has assigned the consumer, the request would create a new one.
     if (!isLeaderResponse(info)) return false;

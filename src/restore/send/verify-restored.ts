@@ -5,7 +5,7 @@ import type { ConsumerOutcome } from "../../source/backup-source.ts";
 import type { Fault } from "../plan/fault.ts";
 import { idleLimit } from "../plan/plan-lifetimes.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
-import { isSentAsV1 } from "../plan/sent-format.ts";
+import { consumersSentOnDisk, isSentAsV1 } from "../plan/sent-format.ts";
 import { type ComparedConsumer, toComparedConsumer } from "./compare/compare-consumers.ts";
 import { compareStream } from "./compare/compare-stream.ts";
 import { type Deviation, judgeDeviations } from "./compare/deviation.ts";
@@ -40,16 +40,16 @@ export function verifyRestored(
   const { expected } = plan;
   const { state } = info;
   const arrived = Math.max(0, state.last_seq - expected.streamLastSequence);
-  const anew = plan.route === "by-message" || plan.route === "through-mirror";
+  const isRecreated = plan.route === "by-message" || plan.route === "through-mirror";
   const isQueue = removesAcknowledged(plan.config);
-  const taken = isQueue ? deliveriesSince(anew ? [] : facts.consumers, consumers) : 0;
+  const taken = isQueue ? deliveriesSince(isRecreated ? [] : facts.consumers, consumers) : 0;
   const counters = {
     messages: { backedUp: expected.messages, fewest: expected.atLeast - taken, most: expected.messages + arrived },
     firstSequence: expected.firstSequence,
     lastSequence: expected.streamLastSequence,
   };
   const wanted = facts.consumers.filter(({ name }) => expected.consumers.includes(name));
-  const found = anew ? consumers.map((one) => effectivePosition(one, state.first_seq)) : consumers;
+  const found = isRecreated ? consumers.map((one) => effectivePosition(one, state.first_seq)) : consumers;
   const deviations = compareStream(
     { counters, consumers: wanted.map(archivedPosition) },
     { info, consumers: found.map(toComparedConsumer) },
@@ -67,11 +67,11 @@ export function verifyRestored(
   }
   const archived = new Map(facts.consumers.map(({ name, state }) => [name, state?.delivered]));
   const inexact = new Set(outcomes.filter(({ outcome }) => outcome !== "exact").map(({ name }) => name));
-  const sentOnDisk = new Set(plan.consumerEdit.change.flatMap(({ name, isSentOnDisk }) => (isSentOnDisk ? name : [])));
+  const sentOnDisk = new Set(consumersSentOnDisk(plan));
   const overtaken = consumers.filter(({ name, config, delivered: { consumer_seq, stream_seq } }) => {
     // One in memory loses its position in a v1 archive without any race.
     const wasSent = !config.mem_storage || !isSentAsV1(plan) || sentOnDisk.has(name);
-    const was = !anew && wasSent && inexact.has(name) && archived.get(name);
+    const was = !isRecreated && wasSent && inexact.has(name) && archived.get(name);
     return was && (consumer_seq < was.consumer_seq || stream_seq < was.stream_seq);
   });
   const unstarted = overtaken.filter(({ delivered }) => delivered.consumer_seq === 0);
@@ -81,7 +81,7 @@ export function verifyRestored(
     const restored = actual.get(consumer.name);
     return restored ? [[consumer, restored] as const] : [];
   });
-  const jumps = pairs.flatMap((pair) => findJump(...pair, info, anew) ?? []);
+  const jumps = pairs.flatMap((pair) => findJump(...pair, info, isRecreated) ?? []);
   const faults = pairs.flatMap((pair) => findChangedSettings(plan.stream, ...pair) ?? []);
   const findings = { ...(jumps.length > 0 && { jumps }), ...(faults.length > 0 && { faults }) };
   return { mismatches, notes, consumers: outcomes, arrived, ...reset, ...findings };

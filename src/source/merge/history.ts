@@ -140,7 +140,8 @@ export async function around(
   return { before, since };
 }
 
-const hashContent = ({ subject, payload }: { readonly subject: string; readonly payload: Uint8Array }): string =>
+/** Identifies a message whose sequence or time a restore may have changed. Pure. */
+export const hashContent = ({ subject, payload }: { readonly subject: string; readonly payload: Uint8Array }): string =>
   createHash("sha256").update(`${subject} `).update(payload).digest("base64");
 
 /** Each takes about 100 bytes of memory. */

@@ -1,8 +1,7 @@
-import { createHash } from "node:crypto";
 import type { EntryBatch } from "../../../formats/archive/archive-sink.ts";
-import { type Message, messagesOf } from "../../../formats/message-batches.ts";
+import { messagesOf } from "../../../formats/message-batches.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
-import { type History, readOnly } from "../../../source/merge/history.ts";
+import { type History, hashContent, readOnly } from "../../../source/merge/history.ts";
 import { drain } from "../../../source/read-edited.ts";
 import type { Context } from "../../../system/context.ts";
 import { parseOriginalHeaders } from "./appended-message.ts";
@@ -13,9 +12,6 @@ interface Copy {
   readonly sequence: number;
   readonly content: string;
 }
-
-const hashContent = ({ subject, payload }: Message): string =>
-  createHash("sha256").update(`${subject} `).update(payload).digest("base64");
 
 /**
  * Finds the appended copies among `lost` whose originals are in `kept`. Throws what reading throws.
