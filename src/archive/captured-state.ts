@@ -59,8 +59,10 @@ export function longestState(state: StreamState, consumers: number): Description
  * acknowledgement floor, as 2.15 does in clusters.
  *
  * A `last_per_subject` consumer gets its position even before its first delivery, because its policy would skip the
- * backlog. As after a server restart, it forgets which superseded messages it was going to leave out. `num_pending` cannot
- * show whether there were any: after a restart or an election, it counts one message per subject in either case.
+ * backlog. It then also receives superseded messages, as it does after a server restart.
+ *
+ * `num_pending` cannot show whether it was going to leave any out. After a restart or an election, that count is one
+ * message per subject in either case.
  */
 export const capturedConsumers = (consumers: readonly ConsumerInfo[], lastSequence: number): Description[] =>
   archivedConsumers(consumers, lastSequence).map(({ name, config, state }) => describeConsumer(name, config, state));

@@ -20,7 +20,8 @@ export function hasDeletionEvent({ entry, record, restores }: LastState, events:
   const existedAtMs = Math.max(Date.parse(record.created), Date.parse(record.serverTime ?? record.created));
   const hasUnfinishedRestore = entry.isSafety && restores.length === 0;
   return events.some(({ kind, at, receivedAt, client }) => {
-    // A leaf link hides the client, so the event may be that of a replacement's own deletion, and arrive after its record.
+    // A leaf link hides the client, so Relight itself may have deleted the stream during a replacement.
+    // That event can arrive after the replacement's record.
     const mayBeByRestore = client.leaf !== undefined;
     if (mayBeByRestore && hasUnfinishedRestore) return false;
     const marginMs = mayBeByRestore ? clockMarginMs : 0;
