@@ -156,7 +156,11 @@ describe("restoring a compressed stream", () => {
 
       await deleteMessage(scene.nc, "S", 30, false);
       await scene.publish(3);
-      const modified = await readStream(scene.nc, "S");
+      const modified = await eventually(async () => {
+        const stream = await readStream(scene.nc, "S");
+        assert.equal(stream.consumers[0]?.num_pending, stream.messages.length - 5);
+        return stream;
+      });
       await Promise.all(servers.map((server) => server.kill()));
       await Promise.all(servers.map((server) => server.launch()));
       if (site instanceof LocalCluster) await site.ready();

@@ -5,7 +5,7 @@ import type { CaptureMethod } from "../../src/jetstream/capture/choose-method.ts
 import { JetStreamApi } from "../../src/jetstream/jetstream-api.ts";
 import { jsRequest } from "./js-request.ts";
 import { MessageTable } from "./message-table.ts";
-import { type ConsumerFacts, readConsumers } from "./read-consumers.ts";
+import { type ConsumerFacts, readConsumer, readConsumers } from "./read-consumers.ts";
 import type { StreamFacts } from "./stream-info.ts";
 
 /** The content of a stream: configuration, state, every live message and every consumer. */
@@ -13,7 +13,7 @@ export interface StreamContents {
   readonly name: string;
   readonly info: StreamFacts;
   readonly messages: MessageTable;
-  /** Read before the messages. Empty if they were not requested. */
+  /** Empty if they were not requested. */
   readonly consumers: readonly ConsumerFacts[];
   /** How the messages were read. Undefined if there are none. */
   readonly method: CaptureMethod | undefined;
@@ -59,11 +59,18 @@ export async function readStream(
     const moved = sameState(info.state, after.state) ? undefined : "the stream changed while it was read";
     const problem = moved ?? doubt(messages, info.state);
     const method = captured.methods.at(-1);
-    if (!problem) return { name, info, messages, consumers, method };
+    if (!problem) return { name, info, messages, consumers: await reread(nc, name, consumers), method };
     if (attempt === attempts) throw new Error(`${name}, read by ${method}: ${problem}`);
     info = after;
   }
 }
+
+/**
+ * A server acknowledges a publish before it adds the message to `num_pending`, so the first read of a consumer can be
+ * stale. Reading the messages may leave a consumer behind, so only the earlier ones are read again.
+ */
+const reread = (nc: NatsConnection, stream: string, consumers: readonly ConsumerFacts[]): Promise<ConsumerFacts[]> =>
+  Promise.all(consumers.map((consumer) => readConsumer(nc, stream, consumer.name).catch(() => consumer)));
 
 /** Returns what is wrong with the messages, compared with the stream's state. */
 function doubt(messages: MessageTable, state: StreamFacts["state"]): string | undefined {
