@@ -11,6 +11,7 @@ import {
   streamKey,
 } from "./history.ts";
 import type { Installation } from "./installation.ts";
+import { outlastRpo } from "./long-outage.ts";
 import { idsOf, type StreamLedger } from "./oracle/stream-ledger.ts";
 
 /** The ledger of a stream that exists. */
@@ -116,7 +117,8 @@ export async function playRoutineStep(installation: Installation, step: RoutineS
   }
 }
 
-async function playOutage(installation: Installation, { of, attempts }: RoutineStep & { do: "outage" }): Promise<void> {
+async function playOutage(installation: Installation, step: RoutineStep & { do: "outage" }): Promise<void> {
+  const { of, attempts, isLong } = step;
   const { servers, relight } = installation.parts;
   installation.note("pause");
   await installation.registerRuns();
@@ -129,6 +131,7 @@ async function playOutage(installation: Installation, { of, attempts }: RoutineS
   installation.note("repeated-backups");
   await servers.whileDown("all", async () => {
     await attemptBackups(installation, attempts);
+    if (isLong) await outlastRpo(installation, attempts);
     await installation.registerRuns([]);
   });
   await afterRestart(installation);

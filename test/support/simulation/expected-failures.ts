@@ -32,6 +32,7 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     codes: ["false-queue-recreation"],
     after: [],
   },
+  { cause: "an account's alarm resolves those of its streams", codes: ["ended-early"], after: [] },
   { cause: "a limit removes an unprocessed backlog without a warning", codes: ["expired-silently"], after: [] },
   {
     cause: "a renamed account leaves the status, and no printed command restores into it",

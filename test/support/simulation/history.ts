@@ -81,8 +81,8 @@ export type ApplicationStep =
 export type RoutineStep =
   | { readonly do: "restart" | "upgrade"; readonly pick: number }
   | { readonly do: "elect" }
-  /** Backups are attempted while the servers or the repository are away. */
-  | { readonly do: "outage"; readonly of: "nats" | "store"; readonly attempts: number }
+  /** Backups are attempted while the servers or the repository are away. A long outage exceeds the agent's RPO. */
+  | { readonly do: "outage"; readonly of: "nats" | "store"; readonly attempts: number; readonly isLong?: boolean }
   /** The agent stays down until the next backup. */
   | { readonly do: "stop-agent" }
   | { readonly do: "edit-policy"; readonly policy: Policy }

@@ -168,6 +168,12 @@ function planSteps(dice: Dice, setup: Setup, { isRoutine = false }: PlanOptions)
   });
   // The servers' clock does not skip, so Relight would take every message of such a stream for expired.
   const maySkipDays = streams.every(({ maxAgeSeconds }) => maxAgeSeconds === undefined);
+  const outage = (): Step => ({
+    do: "outage",
+    of: dice.pick(["nats", "store"] as const),
+    attempts: dice.between(1, 4),
+    ...(hasAgent && maySkipDays && dice.chance(50) && { isLong: true }),
+  });
   const ways = [
     "alarms",
     "alarms",
@@ -195,7 +201,7 @@ function planSteps(dice: Dice, setup: Setup, { isRoutine = false }: PlanOptions)
     [3, true, () => [{ do: "restart", pick: pick() }, start]],
     [1, topology !== "cluster", () => [{ do: "upgrade", pick: pick() }, start]],
     [2, topology === "cluster", () => [{ do: "elect" }]],
-    [1, true, () => [{ do: "outage", of: dice.pick(["nats", "store"] as const), attempts: dice.between(1, 4) }, start]],
+    [1, true, () => [outage(), start]],
     [1, hasAgent, () => [{ do: "stop-agent" }]],
     [2, true, () => [{ do: "backup", stream: key(streams) }]],
     [3, true, () => [{ do: "forget", using: dice.pick(["file", "flags", "stale-file"] as const) }]],

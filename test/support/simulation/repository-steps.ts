@@ -4,8 +4,11 @@ import { connect } from "@nats-io/transport-node";
 import { jsRequest } from "../js-request.ts";
 import { expiresQuickly, isCopy, type RelightStep, type StreamSpec, type StreamView } from "./history.ts";
 import type { Installation, KnownBackup } from "./installation.ts";
-import { type Finding, idsOf, listIds } from "./oracle/stream-ledger.ts";
+import { timeOfSnapshot } from "./oracle/retention-model.ts";
+import { storedPayloadIds } from "./oracle/stored-payloads.ts";
+import { type Finding, idsOf, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
 import { readStreamView, streamNames } from "./read-streams.ts";
+import { dayMs } from "./relight.ts";
 
 type Of<Action> = Extract<RelightStep, { readonly do: Action }>;
 
@@ -44,6 +47,37 @@ export async function forget(installation: Installation, { using }: Of<"forget">
   await installation.observeCommand();
   for (const key of keys)
     installation.report(await judgeRetention(installation, key, { isExact: using === "file" }), key);
+  if (!mayKeepMore(installation)) await judgePayloads(installation);
+}
+
+/** Losses, holds and continuous backups keep more than the rules do. */
+const mayKeepMore = (installation: Installation): boolean =>
+  installation.parts.agent !== undefined ||
+  ["accident", "memory-restart", "tenant-left"].some((circumstance) => installation.has(circumstance));
+
+/** A backup has nothing of a message that left the server a week earlier, so a prune then frees the payload. */
+async function judgePayloads(installation: Installation): Promise<void> {
+  const { backups, keys, ledgers, parts } = installation;
+  const stored = await storedPayloadIds(parts.relight.repository, await parts.relight.list("packs"));
+  const required = new Set<number>();
+  for (const key of keys) {
+    const own = backups.filter(({ world, addresses }) => world.has(key) && addresses.has(key));
+    const [oldest] = own.length > 0 ? await listBackups(installation, own[0]?.addresses.get(key) as string) : [];
+    // A snapshot can repeat an earlier backup.
+    const repeated = own.findLast(({ snapshot }) => snapshot <= (oldest ?? ""));
+    const weekEarlierMs = repeated ? timeOfSnapshot(repeated.snapshot) - 7 * dayMs : 0;
+    const lastWeekOld = own.findLastIndex(({ snapshot }) => timeOfSnapshot(snapshot) <= weekEarlierMs);
+    for (const { world } of own.slice(Math.max(0, lastWeekOld)))
+      for (const id of idsOf(world.get(key))) required.add(id);
+    const { spec, view } = ledgers.get(key) as StreamLedger;
+    const unstored = idsOf(own.at(-1)?.world.get(key)).filter((id) => !stored.has(id) && idsOf(view).includes(id));
+    if (unstored.length > 0 && !isCopy(spec))
+      installation.report([{ invariant: 6, code: "removed-required", text: `no pack has ${listIds(unstored)}` }], key);
+  }
+  const everBackedUp = new Set(backups.flatMap(({ world }) => [...world.values()].flatMap(idsOf)));
+  const surplus = [...stored].filter((id) => everBackedUp.has(id) && !required.has(id));
+  if (surplus.length > 0)
+    installation.report([{ invariant: 6, code: "kept-payloads", text: `the packs still have ${listIds(surplus)}` }]);
 }
 
 /** `isExact`: the whole policy has just been applied. */
@@ -52,7 +86,7 @@ async function judgeRetention(
   key: string,
   { isExact }: { readonly isExact: boolean },
 ): Promise<Finding[]> {
-  const { retention, policy, keys, parts } = installation;
+  const { retention, policy, keys } = installation;
   const address = installation.backups.findLast(({ addresses }) => addresses.has(key))?.addresses.get(key);
   if (address === undefined) return [];
   const listed = await listBackups(installation, address);
@@ -69,13 +103,8 @@ async function judgeRetention(
       },
     ];
 
-  // Losses, holds and continuous backups keep more, and without rules of its own a stream stays in every kept snapshot.
-  const keepsMore =
-    parts.agent !== undefined ||
-    installation.has("accident") ||
-    installation.has("memory-restart") ||
-    installation.has("tenant-left");
-  if (!isExact || keepsMore) return [];
+  if (!isExact || mayKeepMore(installation)) return [];
+  // Without rules of its own, a stream stays in every kept snapshot.
   const keepers = policy.perStream[key.split("/")[1] as string] ? [key] : keys;
   const surplus = known.filter(
     (id) => listed.includes(id) && !keepers.some((keeper) => retention.isRequired(keeper, id)),
