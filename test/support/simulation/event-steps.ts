@@ -4,6 +4,7 @@ import { attemptBackups, backUp } from "./backup-steps.ts";
 import {
   type Accident,
   type ApplicationStep,
+  type ConsumerSpec,
   isQueue,
   type RoutineStep,
   type StreamSpec,
@@ -68,6 +69,11 @@ async function afterRestart(
   await installation.observe((spec) => !spec.isInMemory && isLost(spec));
   for (const [key, ledger] of installation.ledgers) {
     const { spec, view } = ledger;
+    // The application recreates an in-memory consumer by its deliver policy, which can really skip its backlog.
+    const dropsBacklog = ({ name, policy }: ConsumerSpec): boolean =>
+      /^(?:new|last)/.test(policy) && !view?.consumers[name] && before.get(key)?.consumers[name] !== undefined;
+    if (spec.consumers.some((consumer) => consumer.isInMemory && dropsBacklog(consumer)))
+      installation.isDisturbed = true;
     if (!spec.isInMemory) continue;
     const isEmptied = before.has(key) && idsOf(view).length < Math.max(1, idsOf(before.get(key)).length);
     // The restart would also have removed a stream that was already deleted.

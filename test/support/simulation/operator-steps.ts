@@ -1,4 +1,5 @@
 import { backUp, readStatus } from "./backup-steps.ts";
+import { playApplicationStep } from "./event-steps.ts";
 import { expiresQuickly, isBucket, type OperatorStep } from "./history.ts";
 import type { Installation } from "./installation.ts";
 import { type Alarm, isAboutLateBackups, isCritical } from "./oracle/alarms.ts";
@@ -105,7 +106,13 @@ async function follow(installation: Installation, commands: readonly Command[], 
     for (const command of advice)
       if (!queue.some((known) => known.join(" ") === command.join(" "))) queue.push(command);
   }
-  for (const [key, ledger] of installation.ledgers) installation.report(ledger.judgeSkipped(), key);
+  for (const [key, ledger] of installation.ledgers) {
+    // The counters of a `last_per_subject` consumer do not show what it leaves out, so only its deliveries can.
+    for (const [pick, { name, policy }] of ledger.spec.consumers.entries())
+      if (policy === "last_per_subject" && ledger.skipped(name).length > 0)
+        await playApplicationStep(installation, { do: "work", stream: key, pick, count: 1_000 });
+    installation.report(ledger.judgeSkipped(), key);
+  }
 }
 
 /** What a summary lists as "Not restored (still in a backup)". */

@@ -2,7 +2,7 @@ import { cp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { connect } from "@nats-io/transport-node";
 import { jsRequest } from "../js-request.ts";
-import { expiresQuickly, isCopy, type RelightStep, type StreamSpec, type StreamView } from "./history.ts";
+import { expiresQuickly, isCopy, type RelightStep, type StreamSpec, type StreamView, streamKey } from "./history.ts";
 import type { Installation, KnownBackup } from "./installation.ts";
 import { timeOfSnapshot } from "./oracle/retention-model.ts";
 import { storedPayloadIds } from "./oracle/stored-payloads.ts";
@@ -166,7 +166,7 @@ export async function audit(installation: Installation, { pick, of, byTime = fal
   const failure: Finding[] = isListed && !mayBeDamaged ? [{ invariant: 5, code: "restore-failed", text: brief }] : [];
   // The spare server cannot restore the position of an in-memory consumer, which the restore reports with code 3.
   const isRestored = code === 0 || (code === 3 && spec.consumers.some(({ isInMemory }) => isInMemory));
-  installation.report(isRestored ? compareRestored(backup, key, view, isListed) : failure, key);
+  installation.report(isRestored ? compareRestored(backup, spec, view, isListed) : failure, key);
 }
 
 const cloneRepository = (from: string, to: string): Promise<void> =>
@@ -175,11 +175,15 @@ const cloneRepository = (from: string, to: string): Promise<void> =>
 /** A time without a backup of its own may get deleted messages too, but must lack none. */
 function compareRestored(
   { world, snapshot }: KnownBackup,
-  key: string,
+  spec: StreamSpec,
   view: StreamView | undefined,
   isListed: boolean,
 ): Finding[] {
-  const original = world.get(key) as StreamView;
+  const whole = world.get(streamKey(spec)) as StreamView;
+  // An interest stream may drop what no consumer needs, such as the messages before a start sequence.
+  const needed = Object.values(whole.consumers).flatMap(({ backlog, inFlight }) => [...backlog, ...inFlight]);
+  const isOwed = (id: number): boolean => spec.kind !== "interest" || needed.includes(id) || idsOf(view).includes(id);
+  const original = { ...whole, messages: whole.messages.filter(({ id }) => isOwed(id)) };
   const lacking = idsOf(original).filter((id) => !idsOf(view).includes(id));
   if (!isListed)
     return lacking.length > 0

@@ -240,15 +240,20 @@ export class StreamLedger {
     }
   }
 
+  /** The present messages that a recovery owes to a consumer, and that are out of its reach. */
+  skipped(name: string): number[] {
+    const consumer = this.view?.consumers[name];
+    if (!consumer) return [];
+    const reachable = [...consumer.backlog, ...consumer.inFlight, ...setOf(this.#acknowledged, name)];
+    const present = new Set(idsOf(this.view));
+    return without(this.#owed.get(name) ?? [], reachable).filter((id) => present.has(id));
+  }
+
   /** Call this when the operator has run every command that was printed. */
   judgeSkipped(): Finding[] {
     const findings: Finding[] = [];
-    const present = new Set(idsOf(this.view));
-    for (const [name, owed] of this.#owed) {
-      const consumer = this.view?.consumers[name];
-      if (!consumer) continue;
-      const reachable = [...consumer.backlog, ...consumer.inFlight, ...setOf(this.#acknowledged, name)];
-      const skipped = without(owed, reachable).filter((id) => present.has(id));
+    for (const name of this.#owed.keys()) {
+      const skipped = this.skipped(name);
       if (skipped.length > 0)
         findings.push({ invariant: 1, code: "skipped-messages", text: `${name} will never get ${listIds(skipped)}` });
     }
