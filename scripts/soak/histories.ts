@@ -5,8 +5,6 @@
 // repeats it. The last line is "N of N histories passed".
 // With --pipelines it plays applications of several streams instead, and no restore may skip their work. --build
 // <directory> then runs the Relight that was built in another checkout.
-// With --queues it purges busy work queues and interest streams beside the agent. Each purge must raise an alarm whose
-// command restores the jobs, and no healthy queue may raise one.
 import { resolve } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { parseArgs } from "node:util";
@@ -18,7 +16,6 @@ import { NatsCli } from "../../test/support/nats-cli.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
 import { soakPipelines } from "./pipelines.ts";
-import { soakQueues } from "./queues.ts";
 import { requireServers } from "./require-servers.ts";
 
 const { values } = parseArgs({
@@ -30,7 +27,6 @@ const { values } = parseArgs({
     servers: { type: "string" },
     follow: { type: "boolean", default: false },
     pipelines: { type: "boolean", default: false },
-    queues: { type: "boolean", default: false },
     build: { type: "string" },
     verbose: { type: "boolean", default: false },
   },
@@ -48,10 +44,6 @@ if (values.build && !values.pipelines) {
   console.error("--build needs --pipelines");
   process.exit(2);
 }
-if (values.queues && values.pipelines) {
-  console.error("--queues cannot be combined with --pipelines");
-  process.exit(2);
-}
 // The client makes two errors in advance for each request, and their stack traces take a fifth of the processor time.
 Error.stackTraceLimit = 0;
 const options = { version: values["server-version"], servers };
@@ -60,10 +52,6 @@ if (values.pipelines) {
   const build = values.build && resolve(values.build);
   const passed = await soakPipelines({ ...options, seed, numbers: [...new Set(numbers)], build, follow, verbose });
   process.exit(passed ? 0 : 1);
-}
-if (values.queues) {
-  const { follow, verbose } = values;
-  process.exit((await soakQueues({ ...options, seed, numbers: [...new Set(numbers)], follow, verbose })) ? 0 : 1);
 }
 const histories = [...new Set(numbers)].map((number) => planHistory(seed, number, options));
 await requireServers([...new Set(histories.map(({ setting }) => setting.version))]);
