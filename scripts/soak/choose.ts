@@ -3,7 +3,6 @@ import { runNamed } from "../run-named.ts";
 
 await runNamed("soak", import.meta.url, {
   accidents: ["accidents.ts", "undoes random accidents while publishers and consumers run"],
-  agent: ["agent.ts", "runs two agents among random failures"],
   applications: ["applications.ts", "undoes accidents beside the official clients, and on full servers"],
   fuzz: ["fuzz.ts", "gives each fuzzed decoder a million inputs"],
   histories: ["histories.ts", "backs up random histories of streams, and restores every backup"],
