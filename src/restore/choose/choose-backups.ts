@@ -90,7 +90,8 @@ export async function chooseBackups(
   const base: ChosenBackups = { request, selected, states, accidents: [], choices: {} };
   if (request.purpose === "undo") return await chooseForUndo(repository, session, base);
   if (request.purpose === "restore") return base;
-  if (isLatestMerge(request)) return { ...base, states: await withLosses(repository, session, states) };
+  if (isLatestMerge(request))
+    return { ...base, states: await withLosses(repository, session, states, { inspectsBuckets: true }) };
   return { ...base, states: await withInterruptedMerge(repository, session, states) };
 }
 

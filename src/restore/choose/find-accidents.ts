@@ -1,4 +1,6 @@
+import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { possibleLoadFailures } from "../../backup/loss/possible-load-failures.ts";
+import { ignoring } from "../../errors.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import { findLoadFailures } from "../../jetstream/accounts/load-failures.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -54,6 +56,21 @@ const withoutEarlierUndos = (search: Search): Search => ({
   ...search,
   since: (backup) => search.since(backup).map((restore) => ({ ...restore, undoes: [] })),
 });
+
+/** Puts the loss since the last backup first. A mass deletion that has continued since it was reported is one accident. */
+function withLatest(latest: FoundAccident | undefined, earlier: readonly FoundAccident[]): FoundAccident[] {
+  if (!latest) return [...earlier];
+  const isPartOfLatest = (loss: FoundAccident): boolean =>
+    Boolean(latest.deleted && loss.deleted && isSameStart(loss, latest));
+  return [latest, ...earlier.filter((loss) => !isPartOfLatest(loss))];
+}
+
+export interface MergeSearch {
+  /** Sends no request, and so may miss the purge of a queue. */
+  readonly isOffline?: boolean;
+  /** Also looks for a mass deletion or a rollback in a live bucket that no backup has seen yet. */
+  readonly inspectsBuckets?: boolean;
+}
 
 /** The search depth for unreported losses: deep for a stream that the operator has named, shallow in a listing. */
 const deepSearch: QueueSearch = { maxSnapshots: 300, isNamed: true };
@@ -204,11 +221,13 @@ export class Accidents {
 
   /**
    * The states that a merge of `latest` reads, oldest first: the latest backup, the last backup before each open loss,
-   * and that before a queue's latest confirmed purge. With `isOffline` it sends no request, and may miss a purge.
+   * and that before a queue's latest confirmed purge.
    */
-  async latestStates(state: StreamState, { isOffline = false } = {}): Promise<readonly StreamState[]> {
+  async latestStates(state: StreamState, options: MergeSearch = {}): Promise<readonly StreamState[]> {
+    const { isOffline = false, inspectsBuckets = false } = options;
     const lastBackup = state.entry;
-    const losses = await this.stillOpen(lastBackup);
+    const keyLoss = inspectsBuckets ? await this.#keyLossSinceBackup(lastBackup) : undefined;
+    const losses = withLatest(keyLoss, await this.stillOpen(lastBackup));
     const { config } = await this.#search.repository.readRecord(lastBackup.record);
     const needsLiveState = removesAcknowledged(config) && !isOffline;
     const info = needsLiveState ? await fetchLeaderInfo(this.#search.session, lastBackup.stream) : undefined;
@@ -223,6 +242,22 @@ export class Accidents {
     const remainingPurge = earlierPurge ?? possiblePurge;
     if (!remainingPurge?.backup) return states;
     return states.map((toMerge) => ({ ...toMerge, unclear: { backup: remainingPurge.backup } }));
+  }
+
+  /**
+   * The mass deletion or rollback that a live bucket shows against its last backup. A merge must know of it: otherwise it
+   * takes the delete markers for ordinary writes, and its record then hides the loss from the next backup.
+   */
+  async #keyLossSinceBackup(lastBackup: StreamEntry): Promise<FoundAccident | undefined> {
+    if (!isBucketName(lastBackup.stream)) return undefined;
+    const inspect = async (): Promise<FoundAccident | undefined> => {
+      const info = await fetchLeaderInfo(this.#search.session, lastBackup.stream);
+      const includeSmallLosses = false;
+      return info && (await accidentSinceBackup(this.#search, lastBackup, info, includeSmallLosses));
+    };
+    // One unreadable bucket must not stop the merge of other streams. Its plan reads it again, and reports the error.
+    const loss = await inspect().catch(ignoring());
+    return loss?.deleted || loss?.kind === "went-back" ? loss : undefined;
   }
 
   /** Oldest first. The last backup may itself precede a loss, and must then appear only once. */
@@ -341,13 +376,7 @@ export class Accidents {
       return [accident("unfinished", lastBackup, unfinishedMerge.backups.map(stateOfNote))];
 
     const latest = await this.#lossSinceBackup(lastBackup, info);
-    // A mass deletion that has continued since a backup reported it is still one accident.
-    const isPartOfLatest = (loss: FoundAccident): boolean =>
-      Boolean(latest?.deleted && loss.deleted && isSameStart(loss, latest));
-    const reported = (await reportedAccidents(this.#search, lastBackup, continuousBackups)).filter(
-      (loss) => !isPartOfLatest(loss),
-    );
-    const losses = latest ? [latest, ...reported] : reported;
+    const losses = withLatest(latest, await reportedAccidents(this.#search, lastBackup, continuousBackups));
     const annotated = info ? losses.map((loss) => withRestoredParts(loss, this.#search.restores)) : losses;
     return combineInterrupted(annotated, [unfinishedMerge, this.#repairedMerges.get(keyOf(lastBackup))]);
   }
@@ -374,7 +403,7 @@ export async function withLosses(
   repository: Repository,
   session: Pick<Session, "api">,
   latest: readonly StreamState[],
-  options: { readonly isOffline?: boolean } = {},
+  options: MergeSearch = {},
 ): Promise<StreamState[]> {
   const accidents = await Accidents.open(repository, session as Session);
   return (await Array.fromAsync(readAhead(latest, 16, (state) => accidents.latestStates(state, options)))).flat();

@@ -53,6 +53,16 @@ async function purgedBucket(keys = ["a"], version?: string): Promise<KeyValueSce
   return scene;
 }
 
+/** The backup has three revisions of each key, and the bucket only the first. */
+async function rolledBackBucket(): Promise<KeyValueScene> {
+  const scene = new KeyValueScene();
+  for (const value of ["first", "second", "third"]) scene.put(value, ...manyKeys);
+  await scene.checkpoint();
+  scene.stream.remove(...Array.from({ length: 40 }, (_, index) => 21 + index));
+  scene.stream.lastSequence = 20;
+  return scene;
+}
+
 describe("the plan for a KV bucket", () => {
   it("overwrites and deletes only for a point in time, and only the selected keys", async () => {
     const { scene, to } = await changedBucket();
@@ -99,6 +109,22 @@ describe("the plan for a KV bucket", () => {
     const sources = [scene.source(await scene.lastBackup())];
     assert.equal(outcomeText(await scene.undo({ dryRun: true }, { sources, fromSite: "other" })), "skipped");
     assert.equal(outcomeText(await scene.undo({ dryRun: true }, { sources })), "planned");
+  });
+
+  it("leaves bulk deletions after a rollback to the operator, although they reuse sequences", async () => {
+    const scene = await rolledBackBucket();
+    scene.delete(...manyKeys);
+    const backups = [{ source: scene.source(await scene.lastBackup(), { isBeforeLoss: true }), isAfterLoss: false }];
+    assert.deepEqual(new Set(await scene.actions({ backups })), new Set(manyKeys.map((key) => `impossible ${key}`)));
+    assert.deepEqual(await scene.execute(await scene.prepare({ backups, keys: [">"] })), []);
+    assert.deepEqual(new Set(Object.values(scene.values)), new Set(["third"]));
+  });
+
+  it("keeps a loss open if no backup has seen the rollback or the deletions after it", async () => {
+    const scene = await rolledBackBucket();
+    scene.delete(...manyKeys.slice(5));
+    await scene.undo({}, { request: { purpose: "merge" } });
+    assert.equal((await scene.backUp()).beforeLosses?.length, 1);
   });
 
   it("prefers the newer value of an exact mirror, and of no other stream", async () => {

@@ -5,7 +5,15 @@ import { visibleText } from "../../../text/visible-text.ts";
 import { entryWord, type PlannedKey } from "../../plan/keys-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import type { BucketEntry } from "./bucket-entry.ts";
-import { classifyMarkers, type DeleteMarker, type DetectedDeletion, type MarkerCause } from "./deletion-extent.ts";
+import {
+  classifyMarkers,
+  type DeleteMarker,
+  type DetectedDeletion,
+  isAfterLastWrite,
+  isLaterMarker,
+  type MarkerCause,
+  type MarkerPosition,
+} from "./deletion-extent.ts";
 
 /** The `reason` of a key that is restored only if the operator selects it. */
 export const uncertainReason = "possibly deleted on purpose";
@@ -51,7 +59,7 @@ export class DeletedByAccident {
     if (key && key.cause !== "unrelated") {
       const { after, earliest = after } = key.deletion;
       const start = key.marker.sequence > after ? after : earliest;
-      if (sequence > start) return start;
+      if (sequence > start || isAfterLastWrite(toMarkerPosition(entry), key.deletion)) return start;
     }
     const isClassifiedAsUnrelated = key?.marker.sequence === sequence;
     if (isClassifiedAsUnrelated) return undefined;
@@ -103,6 +111,12 @@ export class DeletedByAccident {
   }
 }
 
+/** Pure. */
+export const toMarkerPosition = ({ sequence, time }: Pick<BucketEntry, "sequence" | "time">): MarkerPosition => ({
+  sequence,
+  timeMs: Number(time / 1_000_000n),
+});
+
 /** The last delete marker of each key in any of the contents. Pure. */
 export function lastMarkers(
   allContents: readonly BucketContents[],
@@ -110,9 +124,10 @@ export function lastMarkers(
 ): DeleteMarker[] {
   const markers = new Map<string, DeleteMarker>();
   for (const contents of allContents) {
-    for (const [name, { sequence, time }] of contents.lastMarker) {
-      if (sequence <= (markers.get(name)?.sequence ?? 0)) continue;
-      markers.set(name, { name, sequence, timeMs: Number(time / 1_000_000n), hadValue: hadValue(name) });
+    for (const [name, entry] of contents.lastMarker) {
+      const position = toMarkerPosition(entry);
+      if (isLaterMarker(position, markers.get(name)))
+        markers.set(name, { ...position, name, hadValue: hadValue(name) });
     }
   }
   return [...markers.values()];

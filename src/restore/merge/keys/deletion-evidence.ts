@@ -55,21 +55,23 @@ export async function findDeletionEvidence(
 
 /**
  * A loss without markers may be the start of a deletion that continues with markers. Returns an empty range at the end
- * of the last backup before the loss, so that the markers after it are examined. Pure.
+ * of the last backup before the loss, so that the markers after it are examined. Throws the store's errors.
  */
-export function deletionAfterLoss(backups: readonly BucketBackup[]): readonly DetectedDeletion[] {
-  const after = backups.flatMap(entryIfBeforeLoss).at(-1)?.lastSequence;
-  return after === undefined ? [] : [{ after, upTo: after }];
+export async function deletionAfterLoss(backups: readonly BucketBackup[]): Promise<readonly DetectedDeletion[]> {
+  const source = backups.flatMap(sourceIfBeforeLoss).at(-1);
+  if (!source) return [];
+  const after = source.state.entry.lastSequence;
+  const { lastTime } = (await source.describe()).facts;
+  return [{ after, upTo: after, lastWriteMs: lastTime ? Date.parse(lastTime) : undefined }];
 }
 
-function entryIfBeforeLoss({ source, isAfterLoss }: BucketBackup): readonly StreamEntry[] {
+function sourceIfBeforeLoss({ source, isAfterLoss }: BucketBackup): readonly RepositorySource[] {
   if (!(source instanceof RepositorySource)) return [];
-  const { entry, isBeforeLoss } = source.state;
   // The check after an undo does not classify its backups, because all of them predate the loss.
   const isClassified = isAfterLoss !== undefined;
-  if (!isClassified) return [entry];
+  if (!isClassified) return [source];
   // `isAfterLoss` cannot decide this: it is also false if there was no loss at all.
-  return isBeforeLoss ? [entry] : [];
+  return source.state.isBeforeLoss ? [source] : [];
 }
 
 async function* entriesIn(repository: Repository, snapshots: readonly SnapshotName[], bucket: StreamEntry) {

@@ -8,10 +8,26 @@ export interface DetectedDeletion {
   readonly upTo: number;
   /** Set if deletions also preceded that backup: the last sequence of the backup before those. */
   readonly earliest?: number | undefined;
+  /**
+   * Set for a loss that left no markers: the server's time of the backup's last write. A rollback or a recreation reuses
+   * sequences, so only its time shows that a marker is newer than the backup.
+   */
+  readonly lastWriteMs?: number | undefined;
 }
 
-/** Only markers above this sequence can belong to the deletion. Pure. */
-export const sequenceBeforeDeletion = ({ after, earliest = after }: DetectedDeletion): number => earliest;
+export type MarkerPosition = Pick<DeleteMarker, "sequence" | "timeMs">;
+
+/** Whether a marker was written after the backup, even if it has a reused sequence. Pure. */
+export const isAfterLastWrite = ({ timeMs }: MarkerPosition, { lastWriteMs }: DetectedDeletion): boolean =>
+  lastWriteMs !== undefined && timeMs > lastWriteMs;
+
+/** Whether a marker is late enough to belong to the deletion. Pure. */
+export const mayBelongTo = (marker: MarkerPosition, deletion: DetectedDeletion): boolean =>
+  marker.sequence > (deletion.earliest ?? deletion.after) || isAfterLastWrite(marker, deletion);
+
+/** Compares times first, because sequences can be reused. Pure. */
+export const isLaterMarker = (marker: MarkerPosition, other: MarkerPosition | undefined): boolean =>
+  !other || (marker.timeMs - other.timeMs || marker.sequence - other.sequence) > 0;
 
 /** The last delete marker of a key or an object. */
 export interface DeleteMarker {
@@ -69,14 +85,12 @@ type MarkerGroups = Readonly<Record<"earlier" | "detected" | "later", readonly D
 
 function groupMarkers(markers: readonly DeleteMarker[], deletion: DetectedDeletion): MarkerGroups {
   const { after: sequenceBeforeRange, upTo: lastSequenceInRange } = deletion;
-  const candidates = markers
-    .filter(({ sequence }) => sequence > sequenceBeforeDeletion(deletion))
-    .sort((a, b) => a.sequence - b.sequence);
-  return {
-    earlier: candidates.filter(({ sequence }) => sequence <= sequenceBeforeRange),
-    detected: candidates.filter(({ sequence }) => sequence > sequenceBeforeRange && sequence <= lastSequenceInRange),
-    later: candidates.filter(({ sequence }) => sequence > lastSequenceInRange),
-  };
+  const candidates = markers.filter((marker) => mayBelongTo(marker, deletion)).sort((a, b) => a.sequence - b.sequence);
+  const groups = Object.groupBy(candidates, (marker): keyof MarkerGroups => {
+    if (marker.sequence > lastSequenceInRange || isAfterLastWrite(marker, deletion)) return "later";
+    return marker.sequence > sequenceBeforeRange ? "detected" : "earlier";
+  });
+  return { earlier: [], detected: [], later: [], ...groups };
 }
 
 function measureAccident({ earlier, detected, later }: MarkerGroups): Accident {

@@ -5,7 +5,14 @@ import { freeColumns, grown } from "../../../formats/subjects/columns.ts";
 import { SubjectTable } from "../../../formats/subjects/subject-table.ts";
 import type { KeptKeys } from "./bucket-contents.ts";
 import { keyStart } from "./bucket-entry.ts";
-import { type DeleteMarker, sequenceBeforeDeletion } from "./deletion-extent.ts";
+import { toMarkerPosition } from "./deleted-by-accident.ts";
+import {
+  type DeleteMarker,
+  type DetectedDeletion,
+  isLaterMarker,
+  type MarkerPosition,
+  mayBelongTo,
+} from "./deletion-extent.ts";
 import { userHeaders } from "./entry-headers.ts";
 import type { KeysSituation } from "./keys-situation.ts";
 import { RewrittenKeys } from "./rewritten-keys.ts";
@@ -69,8 +76,8 @@ export class KeyComparison implements Disposable {
   readonly #isPointInTime: boolean;
   /** False for the backups of another installation. */
   readonly #hasComparableRevisions: boolean;
-  /** Delete markers above this sequence may belong to a mass deletion. Infinity if there is none to undo. */
-  readonly #sequenceBeforeDeletions: number;
+  /** The mass deletions to undo. */
+  readonly #deletions: readonly DetectedDeletion[];
   readonly #keys = new SubjectTable();
   #flags = new Uint16Array(256);
   #wantedSequence = new Float64Array(256);
@@ -83,7 +90,7 @@ export class KeyComparison implements Disposable {
   #lastScan = new Uint16Array(256);
   #scanCount = 0;
   /** The last delete marker of each key since the first mass deletion began. */
-  readonly #lastMarkers = new Map<number, Pick<DeleteMarker, "sequence" | "timeMs">>();
+  readonly #lastMarkers = new Map<number, MarkerPosition>();
 
   constructor({
     to,
@@ -94,7 +101,7 @@ export class KeyComparison implements Disposable {
     this.#selection = selection;
     this.#isPointInTime = to !== undefined;
     this.#hasComparableRevisions = !isForeign;
-    this.#sequenceBeforeDeletions = Math.min(...deletions.map(sequenceBeforeDeletion));
+    this.#deletions = deletions;
   }
 
   /** The filter for the first pass over one source. It keeps no entry. */
@@ -127,10 +134,10 @@ export class KeyComparison implements Disposable {
   }
 
   /** Remembers a delete marker that a mass deletion may have written, in which case the key will be restored. */
-  #recordMarker(row: number, { sequence, time }: Revision): void {
-    const previousSequence = this.#lastMarkers.get(row)?.sequence ?? this.#sequenceBeforeDeletions;
-    if (sequence <= previousSequence) return;
-    this.#lastMarkers.set(row, { sequence, timeMs: Number(time / 1_000_000n) });
+  #recordMarker(row: number, revision: Revision): void {
+    const marker = toMarkerPosition(revision);
+    if (!this.#deletions.some((deletion) => mayBelongTo(marker, deletion))) return;
+    if (isLaterMarker(marker, this.#lastMarkers.get(row))) this.#lastMarkers.set(row, marker);
     this.#setFlag(row, SecondPass.isForced);
   }
 

@@ -13,6 +13,7 @@ import type { BucketContents, KeptKeys } from "./bucket-contents.ts";
 import { chunkPrefix, entryPrefix, keyStart } from "./bucket-entry.ts";
 import { BucketReader, type KeysOptions } from "./bucket-reader.ts";
 import { deletionAfterLoss, findDeletionEvidence } from "./deletion-evidence.ts";
+import type { DetectedDeletion } from "./deletion-extent.ts";
 import { KeyComparison } from "./key-comparison.ts";
 import { KeySelection } from "./key-selection.ts";
 import { mirroredValueWarnings, overwrittenCopyWarnings } from "./newer-in-copies.ts";
@@ -38,7 +39,8 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   const kind = requireBucketKind((await api.streamInfo(stream)).config);
   const selection = new KeySelection(kind, options.keys);
   // Extra backups from around a mass deletion show which keys it removed.
-  const { deletions, backups: evidenceBackups } = await findDeletionEvidence(options.backups, deletionsToUndo(options));
+  const detected = await deletionsToUndo(options);
+  const { deletions, backups: evidenceBackups } = await findDeletionEvidence(options.backups, detected);
   // The chunks and the metadata of objects depend on each other, so an object store is read in one pass and kept whole.
   using comparison = kind === "key-value" ? new KeyComparison({ isForeign, deletions, to, selection }) : undefined;
   const reader = new BucketReader(api, { ...options, stream, kind, evidenceBackups });
@@ -71,8 +73,8 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   return { ...planned, warnings, refusals, info, live, sources: new Map([...backups, ...evidence]), mirrors };
 }
 
-function deletionsToUndo({ deletions = [], to, backups }: KeysOptions): NonNullable<KeysOptions["deletions"]> {
-  return deletions.length > 0 || to ? deletions : deletionAfterLoss(backups);
+async function deletionsToUndo({ deletions = [], to, backups }: KeysOptions): Promise<readonly DetectedDeletion[]> {
+  return deletions.length > 0 || to ? deletions : await deletionAfterLoss(backups);
 }
 
 /** Nanoseconds since 1970. Servers before 2.10 do not tell their time. */
