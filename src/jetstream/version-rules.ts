@@ -102,6 +102,11 @@ export interface VersionRules {
   readonly restoresCollide: boolean;
   /** Deleting that stream blocks the meta group on its servers until they restart (before 2.11.9). */
   readonly hangsAfterCollision: boolean;
+  /**
+   * A new consumer whose `opt_start_seq` is beyond the stream's end starts at the next message, and keeps its configuration
+   * (before 2.11, except 2.10.19 to 2.10.21).
+   */
+  readonly clampsStartSequence: boolean;
   /** Answers `$SYS.REQ.USER.INFO`, and can have an auth callout (2.10). */
   readonly namesUsers: boolean;
   /**
@@ -118,6 +123,7 @@ export interface VersionRules {
 /** Rules that name something a server can do. Every other boolean rule names a behaviour that Relight must allow for. */
 const capabilities: ReadonlySet<string> = new Set<keyof VersionRules>([
   "acceptsCompressedBlocks",
+  "clampsStartSequence",
   "copiesByDurable",
   "endStatus",
   "firstSequence",
@@ -177,6 +183,7 @@ function rulesOfRelease(version: ServerVersion): VersionRules {
     repeatsSourceRequests: !isAtLeast(version, 2, 11, 11),
     resetsCreationTime: !isAtLeast(version, 2, 14),
     resetsConsumers: isAtLeast(version, 2, 14),
+    clampsStartSequence: !isAtLeast(version, 2, 11) && !(is210 && version.patch >= 19 && version.patch <= 21),
     updatesConsumerStorage: !isAtLeast(version, 2, 14, 4),
     replicasSkipSuperseded: !isAtLeast(version, 2, 12, 8),
     placesOnOfflineServers: isAtLeast(version, 2, 12),

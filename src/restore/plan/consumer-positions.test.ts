@@ -30,6 +30,7 @@ it("changes the deliver policy of a recreated consumer only if nothing else reac
   };
   const large = { messages: 1e6, firstSequence: 1, streamLastSequence: 1e6 };
   const largeFiles = { stream: { name: "S", storage: "file" }, bounds: large, isRepublished: false } as const;
+  const late = consumer({ deliver_policy: "by_start_sequence", opt_start_seq: 70 });
   const cases: readonly (readonly [ConsumerFacts, Partial<RecreationCase>, string])[] = [
     [consumer({}, 0), {}, "create"],
     [consumer({ deliver_policy: "new" }, 100), {}, "create"],
@@ -40,7 +41,13 @@ it("changes the deliver policy of a recreated consumer only if nothing else reac
     [consumer({ replay_policy: "original" }), {}, "while-publishing"],
     [consumer({ deliver_policy: "last" }), { version: release("2.14.6") }, "while-publishing"],
     [consumer({ deliver_policy: "new" }), { isRepublished: false }, "start-sequence"],
-    [consumer({ deliver_policy: "by_start_sequence", opt_start_seq: 70 }), {}, "start-sequence"],
+    [late, {}, "start-sequence"],
+    [late, { version: release("2.10.26") }, "while-publishing"],
+    [late, { version: release("2.10.26"), isRepublished: false }, "start-sequence"],
+    [late, { version: release("2.10.20") }, "start-sequence"],
+    [late, { version: { ...release("2.10.26"), alternatives: [release("2.11.11")] } }, "start-sequence"],
+    [late, { bounds: { messages: 0, firstSequence: 0, streamLastSequence: 60 } }, "start-sequence"],
+    [late, { bounds: { messages: 0, firstSequence: 0, streamLastSequence: 69 } }, "create"],
     [consumer({ durable_name: undefined }), {}, "start-sequence"],
     [consumer({}, 900_000), largeFiles, "start-sequence"],
   ];

@@ -61,13 +61,17 @@ export function chooseRecreationMethod(
 ): RecreationMethod {
   const { config, state } = consumer;
   // A work queue holds only unacknowledged messages.
-  if (!state || bounds.messages === 0 || stream.retention === "workqueue") return "create";
-  const nextSequence = Math.max(floorOf(consumer) + 1, bounds.firstSequence);
+  if (!state || stream.retention === "workqueue") return "create";
+  const isEmpty = bounds.messages === 0;
+  const nextSequence = isEmpty ? bounds.streamLastSequence + 1 : Math.max(floorOf(consumer) + 1, bounds.firstSequence);
   const start = startByPolicy(config, bounds);
-  if (start === nextSequence) return "create";
   const startsTooLate = !startsAtEnd(config) && start !== undefined && start > nextSequence;
+  if (start === nextSequence || (isEmpty && !startsTooLate)) return "create";
   // No application declares an ephemeral consumer again.
-  if (startsTooLate || !isLongLivedConsumer(config)) return "start-sequence";
+  if (!isLongLivedConsumer(config)) return "start-sequence";
+  // No request moves a consumer to before its start. Some servers do, if the stream ends there when it is created.
+  if (startsTooLate)
+    return isRepublished && versionRules(version).clampsStartSequence ? "while-publishing" : "start-sequence";
   if (canBeReset(config, version)) return "reset";
   // A push consumer cannot be stopped at a sequence, and `original` replays at the pace of the publishers.
   const isFetchable = !startsAtEnd(config) && !config.deliver_subject && config.replay_policy !== "original";

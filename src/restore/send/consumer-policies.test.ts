@@ -157,6 +157,42 @@ for (const { version, storage, consumers, route, replicas = 1, skips } of cases)
   });
 }
 
+const lateStartCases = testedCases<{ version: string; replicas?: number; last: number; worked: number }>(
+  [
+    { version: "2.10", last: 0, worked: 0 },
+    { version: "2.10", last: 12, worked: 3 },
+  ],
+  { version: "2.10", last: 12, worked: 0 },
+  { version: "2.10", last: 5, worked: 5 },
+  { version: "2.10", last: 12, worked: 3, replicas: 3 },
+);
+
+for (const { version, replicas = 1, last, worked } of lateStartCases) {
+  it(`keeps a start sequence of 10 at position ${worked} of ${last}: R${replicas}, nats-server ${version}`, async () => {
+    await using story = replicas > 1 ? await StoryCluster.start(version) : await StoryServer.start(version);
+    const { session } = story;
+    const nc = session.api.connection;
+    const directory = join(story.directory, "backup");
+    const declare = (): Promise<void> =>
+      createConsumer(nc, "S", { durable_name: "late", deliver_policy: "by_start_sequence", opt_start_seq: 10 });
+    await createStream(nc, { name: "S", subjects: ["S.*"], storage: "memory" }, { replicas });
+    await declare();
+    await publish(nc, 1, last);
+    await work(nc, "late", worked);
+    await eventually(async () => assert.equal((await consumerInfo(nc, "late")).ack_floor.stream_seq, worked));
+    await backupStream(session, { stream: "S", directory, tool });
+    await session.api.deleteStream("S");
+
+    const sources = directorySources(await readBackup(directory));
+    const [result] = await restoreStreams(session, { sources, ifExists: "fail", tool });
+    assert.ok(result?.status === "restored", JSON.stringify(result));
+    assert.deepEqual(result.done.outcome.faults ?? [], []);
+    await declare();
+    await publish(nc, last + 1, 13);
+    assert.deepEqual(await work(nc, "late", 13 - worked), sequences(worked + 1, 13));
+  });
+}
+
 interface UnstartedCase {
   readonly version: string;
   readonly storage: "file" | "memory";

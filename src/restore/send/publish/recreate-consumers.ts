@@ -116,7 +116,9 @@ export class ConsumerRecreation {
 
   #ownConfig(consumer: ConsumerFacts): ConsumerConfig {
     const config = recreatedConsumer(consumer, this.#stream, this.#api.hostVersion);
-    return startWithin(config, this.#facts.streamLastSequence);
+    // The server moves the start of such a consumer itself, and `#open` verifies that.
+    const isPositionedByServer = this.#methods.get(consumer) === "while-publishing";
+    return isPositionedByServer ? config : startWithin(config, this.#facts.streamLastSequence);
   }
 
   #configWithStartSequence(consumer: ConsumerFacts): ConsumerConfig {
