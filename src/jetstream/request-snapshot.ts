@@ -1,6 +1,7 @@
 import { RelightError } from "../errors.ts";
 import { surveyLeaderVersions } from "./accounts/survey-versions.ts";
 import type { StreamInfo } from "./api-types.ts";
+import type { JetStreamApi } from "./jetstream-api.ts";
 import type { Session } from "./session.ts";
 import { type Snapshot, type SnapshotOptions, snapshotStream } from "./snapshot.ts";
 import { isReplicatedQueue, snapshotDesyncsQueue } from "./snapshot-hazards.ts";
@@ -22,13 +23,20 @@ export async function requestSnapshot(
   { mayDesyncQueue, ...options }: SnapshotRequest,
 ): Promise<Snapshot> {
   const stream = info.config.name;
-  // Without consumers, nothing is acknowledged during the snapshot.
-  if (!mayDesyncQueue && isReplicatedQueue(info.config) && info.state.consumer_count > 0) {
-    await surveyLeaderVersions(api, [info]);
-    if (snapshotDesyncsQueue(info.config, api.hostVersion)) {
-      const message = `a snapshot on nats-server ${api.hostVersion.text} could make the replicas of "${stream}" diverge`;
-      throw new RelightError("SNAPSHOT_UNSUPPORTED", message, { context: { stream, desyncsQueue: true } });
-    }
+  if (!mayDesyncQueue && (await wouldDesyncQueue(api, info))) {
+    const message = `a snapshot on nats-server ${api.hostVersion.text} could make the replicas of "${stream}" diverge`;
+    throw new RelightError("SNAPSHOT_UNSUPPORTED", message, { context: { stream, desyncsQueue: true } });
   }
   return await snapshotStream(connection, stream, { ...apiOptions, leaderVersion: api.hostVersion, ...options });
+}
+
+/** Whether {@link requestSnapshot} refuses this stream. Never throws. */
+export async function wouldDesyncQueue(
+  api: JetStreamApi,
+  info: Pick<StreamInfo, "config" | "state" | "cluster">,
+): Promise<boolean> {
+  // Without consumers, nothing is acknowledged during the snapshot.
+  if (!isReplicatedQueue(info.config) || info.state.consumer_count === 0) return false;
+  await surveyLeaderVersions(api, [info]);
+  return snapshotDesyncsQueue(info.config, api.hostVersion);
 }

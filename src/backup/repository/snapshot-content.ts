@@ -46,7 +46,9 @@ function describeFailedAccount({ account, error }: FailedAccount): Unexpected {
 
 function describeFailedStream({ account, stream, error }: FailedStream): Unexpected {
   const isNotLoaded = error.code === "STREAM_NOT_LOADED";
-  return { account, stream, code: "failed", text: error.message, ...(isNotLoaded && { isNotLoaded }) };
+  // A retry cannot help here, so the status has to repeat the remedy.
+  const remedy = error.code === "SNAPSHOT_UNSUPPORTED" && { hint: error.hint };
+  return { account, stream, code: "failed", text: error.message, ...(isNotLoaded && { isNotLoaded }), ...remedy };
 }
 
 /**

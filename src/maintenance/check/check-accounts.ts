@@ -8,12 +8,11 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { planCapture } from "../../jetstream/capture/capture-stream.ts";
 import { connectedAs, connectedAsText } from "../../jetstream/connected-as.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { describePurgeDetection, findPurgeDetection, type PurgeDetection } from "./check-audit.ts";
-import { checkPermissions } from "./check-permissions.ts";
+import { canUseSnapshot, checkPermissions } from "./check-permissions.ts";
 import type { ClockReading } from "./clocks.ts";
 import { attempt, type CheckResult } from "./setup-check.ts";
 
@@ -108,7 +107,7 @@ async function checkAccount(
     if (as.restricted !== false) await checkPermissions(api, streams);
     // With all permissions, only a stream without snapshots can be out of reach.
     for (const info of as.restricted === false ? streams : []) {
-      if (!hasSnapshots(api.hostVersion, info.config)) await planCapture(api, info, { inboxPrefix: api.inboxPrefix });
+      if (!(await canUseSnapshot(api, info))) await planCapture(api, info, { inboxPrefix: api.inboxPrefix });
     }
     return `sufficient to back up ${countText(streams.length, "stream")}`;
   });

@@ -3,6 +3,7 @@ import { requestError } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { captureHeaders, planCapture } from "../../jetstream/capture/capture-stream.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { wouldDesyncQueue } from "../../jetstream/request-snapshot.ts";
 import { mayListDeleted } from "../../jetstream/stream-with-deleted.ts";
 import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import { inParallel } from "../../system/in-parallel.ts";
@@ -74,12 +75,16 @@ export async function readingRoutes(api: JetStreamApi, info: StreamInfo): Promis
     if (!methods.includes("consumer") || !(await acceptsConsumer(api, info))) return ["message-get", ...snapshot];
     return (await mayListDeleted(api, info)) ? ["consumer"] : ["consumer", ...snapshot];
   } catch (error) {
-    if (isRelightError(error, "SNAPSHOT_UNSUPPORTED") && snapshot.length > 0) return snapshot;
+    if (isRelightError(error, "SNAPSHOT_UNSUPPORTED") && (await canUseSnapshot(api, info))) return snapshot;
     // The missing permission is reported together with the others.
     if (isRelightError(error, "PERMISSION_DENIED")) return ["consumer"];
     throw error;
   }
 }
+
+/** Whether a backup can fall back to a snapshot if it cannot read the messages one by one. Never throws. */
+export const canUseSnapshot = async (api: JetStreamApi, info: StreamInfo): Promise<boolean> =>
+  hasSnapshots(api.hostVersion, info.config) && !(await wouldDesyncQueue(api, info));
 
 /** Only the server knows all limits. So this creates the backup's consumer, behind the last message. */
 async function acceptsConsumer(api: JetStreamApi, info: StreamInfo): Promise<boolean> {

@@ -44,7 +44,7 @@ function lastFailure(
   const failed = unexpected.findLast(
     (one) => one.account === account && [stream, "*"].includes(one.stream) && one.at >= since && !isLoss(one),
   );
-  return failed && { text: failed.text, hint: streamHint };
+  return failed && { text: failed.text, hint: failed.hint ?? streamHint };
 }
 
 /** The alarms for the RPO and the RTO of one account and its streams. Pure. */
@@ -171,7 +171,7 @@ export function neverBackedUp(
         since: overdueSince(since, targetOf({ account, stream }).loseAtMostMs),
         ...causedBy(
           `${key} has never been backed up`,
-          (failure && { text: failure.text, hint: streamHint }) ??
+          (failure && { text: failure.text, hint: failure.hint ?? streamHint }) ??
             facts.failures?.["first-backup"] ??
             causeOf({ account, stream }) ??
             unfinished,

@@ -50,6 +50,8 @@ export interface Unexpected {
   readonly text: string;
   /** With the code `failed`: the server failed to load the stream, and still has its files. */
   readonly isNotLoaded?: true | undefined;
+  /** With the code `failed`: the remedy, if the stream was reachable but Relight had no safe way to read it. */
+  readonly hint?: string | undefined;
   /** For a purge that only its audit event shows: the time of the last backup before it, and the request. */
   readonly backupAt?: string | undefined;
   readonly audit?: AuditEvidence | undefined;

@@ -21,8 +21,10 @@ export interface HeadlineFacts {
   readonly deleted?: number;
   /** A verification or a drill has found a backup that does not restore. */
   readonly mayNotRestore?: boolean;
-  /** Accounts and servers that the last backup could not read, and whether an alarm says so. */
+  /** Accounts and servers that the last backup could not read, and whether an alarm or a refusal says so. */
   readonly unseen?: readonly { readonly name: string; readonly isTold: boolean }[];
+  /** Streams that the last backup reached but had no safe way to read, and that no alarm is about. */
+  readonly refused?: readonly { readonly name: string; readonly text: string; readonly hint: string }[];
   /** Streams of restores that have not ended, and that no alarm is about. Only the servers know whether those are alive. */
   readonly restoring?: readonly string[];
   /** Shards that do not run. */
@@ -44,10 +46,11 @@ export function headline(facts: HeadlineFacts): readonly string[] {
     mayNotRestore = false,
     stopped = [],
     unseen = [],
+    refused = [],
   } = facts;
   if (facts.isUnreadable) return [unreadableTitle, "The status shown may be out of date."];
   const [worst] = alarms;
-  const isWhole = withoutBackup.length + stopped.length + unseen.length === 0;
+  const isWhole = withoutBackup.length + stopped.length + unseen.length + refused.length === 0;
   if (!worst && !total && isWhole) {
     return deleted > 0
       ? [
@@ -60,6 +63,7 @@ export function headline(facts: HeadlineFacts): readonly string[] {
   const good = isWhole && !alarms.some(({ kind }) => kind === "expiring") ? "protected" : "backed up on schedule";
   return [
     ...(worst ? [titleOf(worst, alarms)] : []),
+    ...refusalNotices(facts).flatMap(({ title, text, hint }) => [title, text, hint]),
     ...coverageNotices(facts).flatMap(({ title, text }) => (text ? [title, text] : [title])),
     ...(total && safe > 0 ? [`${counted(safe, "stream is", "streams are")} ${good}.`] : []),
     ...(total && !totalCaveat(facts) ? costOf(total, now) : []),
@@ -70,7 +74,7 @@ export function headline(facts: HeadlineFacts): readonly string[] {
 
 /** The problems in the headline that raise no alarm. Pure. */
 export const listNotices = (facts: HeadlineFacts): readonly Notice[] =>
-  facts.isUnreadable ? [] : [...coverageNotices(facts), ...restoreNotices(facts)];
+  facts.isUnreadable ? [] : [...refusalNotices(facts), ...coverageNotices(facts), ...restoreNotices(facts)];
 
 /** Why the totals may understate the RPO and the RTO. Undefined if they are reliable. Pure. */
 export function totalCaveat({ isUnreadable, mayNotRestore, withoutBackup, unseen }: HeadlineFacts): string | undefined {
@@ -78,6 +82,18 @@ export function totalCaveat({ isUnreadable, mayNotRestore, withoutBackup, unseen
   if (mayNotRestore) return "A backup may not restore";
   if (withoutBackup?.length) return "Some streams have no backup";
   return unseen?.length ? "Last backup incomplete" : undefined;
+}
+
+/** Streams with the same remedy share a notice, which quotes the first one's error. */
+function refusalNotices({ refused = [] }: HeadlineFacts): readonly (Notice & { readonly text: string })[] {
+  return Array.from(
+    Map.groupBy(refused, ({ hint }) => hint),
+    ([hint, streams]) => ({
+      title: `Cannot back up ${shortNameList(streams.map(({ name }) => name))}.`,
+      text: `Cause: ${streams[0]?.text}.`,
+      hint,
+    }),
+  );
 }
 
 function coverageNotices({ stopped = [], unseen = [], withoutBackup = [] }: HeadlineFacts): readonly Notice[] {

@@ -81,6 +81,27 @@ it("calls no stream safe whose account the last backup could not read, also with
   assert.equal(stateAfter("OTHER").streams[0]?.state, "safe");
 });
 
+it("gives the cause and the remedy of a refused backup, until the stream is backed up", () => {
+  const refusal = {
+    account: "APP",
+    stream: "JOBS",
+    code: "failed" as const,
+    text: "too large",
+    hint: "Connect directly.",
+  };
+  const statusAfter = (backups: readonly string[]): string => {
+    const streams = [backedUp("ORDERS", ago(1)), ...backups.map((takenAt) => backedUp("JOBS", takenAt))];
+    const facts = { ...noFacts, streams, unexpected: [{ ...refusal, at: ago(2) }] };
+    const { state, headline } = overviewDocument({ ...source, facts, now });
+    return `${state}: ${headline.join(" ")}`;
+  };
+  for (const status of [statusAfter([]), statusAfter([ago(3)])]) {
+    assert.match(status, /^late: Cannot back up APP\/JOBS\. Cause: too large\. Connect directly\./);
+    assert.doesNotMatch(status, /Could not reach/);
+  }
+  assert.match(statusAfter([ago(1)]), /^safe: /);
+});
+
 it("shows a leaf node as unreachable if a command has failed to reach its context", () => {
   const accounts = ["hub", "edge"].map((domain) => ({ label: `context ${domain}`, name: `APP@${domain}` }));
   const streams = accounts.map(({ name }) => backedUp("EVENTS", ago(2), { account: name }));

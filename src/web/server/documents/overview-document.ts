@@ -55,11 +55,12 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const shards = shardRows(facts, overview, alarms);
   const stopped = shards.filter(({ isRunning }) => !isRunning);
   const withoutBackup = labelStreams(facts, [...streamsWithoutBackup(facts), ...streamsLeftOut(facts)]).sort();
-  const unseen = listUnreached(facts, streams);
+  const refused = listRefused(facts, streams, alarms);
+  const unseen = listUnreached(facts, streams, new Set(refused.map(({ name }) => name)));
   const unfinished = alarmedStreamKeys(alarms.filter(isUnfinished));
   const [worst] = alarms;
   const retired = worst || trouble ? undefined : facts.standing?.retired;
-  const isWhole = total !== null && withoutBackup.length + stopped.length + unseen.length === 0;
+  const isWhole = total !== null && withoutBackup.length + stopped.length + unseen.length + refused.length === 0;
   const stateWithoutAlarms = isWhole || retired ? "safe" : "late";
   const headlineFacts: HeadlineFacts = {
     now,
@@ -68,6 +69,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     isUnreadable,
     withoutBackup,
     unseen,
+    refused,
     safe: streams.filter(({ state, vanishedAt }) => state === "safe" && vanishedAt === null).length,
     deleted: streams.length - (total?.streams ?? 0),
     mayNotRestore: mayNotRestore(facts, alarms),
@@ -108,14 +110,34 @@ const accountLabel = ({ site }: RepositoryFacts, account: string): string => sit
 const labelStreams = (facts: RepositoryFacts, streams: readonly Pick<StreamRow, "account" | "stream">[]): string[] =>
   streams.map(({ account, stream }) => keyOf({ account: accountLabel(facts, account), stream }));
 
-/** The accounts, servers and streams that the last backup could not read. */
-function listUnreached(facts: RepositoryFacts, streams: readonly StreamRow[]): NonNullable<HeadlineFacts["unseen"]> {
+/** The streams whose last backup failed with a known remedy. An alarm about such a stream has that remedy too. */
+function listRefused(
+  facts: RepositoryFacts,
+  streams: readonly StreamRow[],
+  alarms: readonly AlarmRow[],
+): NonNullable<HeadlineFacts["refused"]> {
+  const backedUpAt = new Map(streams.map((row) => [keyOf(row), row.safeUntil]));
+  const alarmed = alarmedStreamKeys(alarms.filter(({ kind }) => kind === "stream-not-backed-up"));
+  const lastFindings = new Map(facts.unexpected.map((finding) => [keyOf(finding), finding]));
+  return [...lastFindings].flatMap(([key, { account, stream, text, hint, at }]) => {
+    if (hint === undefined || alarmed.has(key) || (backedUpAt.get(key) ?? "") >= at) return [];
+    return { name: keyOf({ account: accountLabel(facts, account), stream }), text, hint };
+  });
+}
+
+/** The accounts, servers and streams that the last backup could not read. `refused` have a notice of their own. */
+function listUnreached(
+  facts: RepositoryFacts,
+  streams: readonly StreamRow[],
+  refused: ReadonlySet<string>,
+): NonNullable<HeadlineFacts["unseen"]> {
   const unreached = siteFaults(facts).map(({ about, isAccount, isLasting, isLeafOutage }) => ({
     name: isAccount ? `account ${accountLabel(facts, about)}` : about,
     isTold: isLasting && !isLeafOutage,
   }));
   if (hasUnlistedAccount(facts)) unreached.push({ name: "the meta leader", isTold: false });
-  return [...unreached, ...streams.filter(hasFailedQuietly).map((row) => ({ name: rowLabel(row), isTold: false }))];
+  const failed = streams.filter(hasFailedQuietly).map(rowLabel);
+  return [...unreached, ...failed.map((name) => ({ name, isTold: refused.has(name) }))];
 }
 
 function mayNotRestore({ newest, streams }: RepositoryFacts, alarms: readonly AlarmRow[]): boolean {
