@@ -48,6 +48,17 @@ export async function confirmMerge(plans: readonly RestorePlan[], signal: AbortS
   });
 }
 
+/**
+ * The question before a merge creates a stream that may only have failed to load. Undefined with `--yes` or without a
+ * terminal: scripts rely on a missing stream being created without a question, so they get only the warning.
+ */
+export function confirmOverwrite(
+  { yes }: { readonly yes?: boolean | undefined },
+  signal: AbortSignal,
+): (() => Promise<boolean>) | undefined {
+  return !yes && process.stdin.isTTY ? () => confirm([], signal) : undefined;
+}
+
 /** Asks before a restore of all accounts, unless `--yes` was passed. Throws USAGE without a terminal. */
 export async function confirmSiteRestore(
   { yes }: { readonly yes?: boolean | undefined },

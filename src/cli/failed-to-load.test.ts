@@ -101,6 +101,8 @@ describe("a stream that failed to load", () => {
     const list = await scene.relight(0, "undo");
     assert.match(list, /ORDERS disappeared after .* may have failed to load/);
     assert.match(list, /OTHER was deleted/);
+    const merge = await scene.relight(0, "restore", "latest", "--if-exists", "merge", "--dry-run");
+    assert.match(merge, /missing from the server: ORDERS\. The stream may have failed to load/);
     // The backup has recorded a deletion, which must not override the health check.
     assert.match(await scene.relight(1, "undo", "ORDERS", "--yes", ...systemFlags), refusal);
     const badLogin = ["--system-user", "sys", "--system-password", "wrong"];

@@ -31,7 +31,7 @@ import { exitCodeOfRestore } from "../results/restore-result-json.ts";
 import type { StreamState } from "../source/choose-state.ts";
 import type { Context } from "../system/context.ts";
 import { nameList } from "../text/text.ts";
-import { confirm } from "./confirm.ts";
+import { confirmOverwrite } from "./confirm.ts";
 import { engineOptions } from "./engine-options.ts";
 import { accountChoiceOf } from "./options/account-choice.ts";
 import { type OneStreamFlags, oneStreamOptions } from "./options/one-stream-options.ts";
@@ -122,9 +122,8 @@ export async function undoStream(
   const text = consumerAccident ? consumerAccidentText(consumerAccident) : accidents[0] && accidentText(accidents[0]);
   if (text) await context.onEvent({ kind: "accident", text });
   const options = await optionsToRestore(repository, chosen);
-  // A missing stream is otherwise created without a question. Scripts rely on that, so they get only the warning.
   const mayOverwriteFiles = accidents.some(({ mayHaveFailedToLoad }) => mayHaveFailedToLoad);
-  const asksFirst = mayOverwriteFiles && !flags.yes && process.stdin.isTTY;
+  const agree = mayOverwriteFiles ? confirmOverwrite(flags, context.signal) : undefined;
   const opened = await restoreSources(context, session, {
     ...engineOptions(
       context,
@@ -132,7 +131,7 @@ export async function undoStream(
       { ...chosen.choices, ...(await oneStreamOptions(flags)) },
     ),
     ...options,
-    ...(asksFirst && { agree: () => confirm([], context.signal) }),
+    ...(agree && { agree }),
   });
   const results = await awaitWorkersOf(context, opened);
   const { entry } = chosen.selected.states[0] as StreamState;

@@ -6,7 +6,7 @@ import type { AccountEvent, RestoredAccount } from "../../restore/site/restore-a
 import type { RestoredAccounts, SiteEvent } from "../../restore/site/restore-all-accounts.ts";
 import { exitCodeOfRestore } from "../../results/restore-result-json.ts";
 import { exitCodeOfSite } from "../../results/site-restore-json.ts";
-import { confirmSiteRestore } from "../confirm.ts";
+import { confirmOverwrite, confirmSiteRestore } from "../confirm.ts";
 import { engineOptions } from "../engine-options.ts";
 import { collectSooner, keepHeapModerate, keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
@@ -194,6 +194,7 @@ async function restoreIntoAccount(
       salvage,
       connected,
       route,
+      agreeToOverwrite: confirmOverwrite(flags, sessionContext.signal),
       // A rerun and the other shards recognise this restore by the next two values.
       words: accountRestoreArgs([repository.config.id, typedSnapshot, ...streams, ...siteNames], flags, typedSnapshot),
       shard: buildShardRequest(typedSnapshot, [accountNameOf(connected), streams, ...siteNames], flags),

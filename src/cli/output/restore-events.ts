@@ -1,3 +1,4 @@
+import { loadFailureWarning } from "../../backup/loss/possible-load-failures.ts";
 import { shardText } from "../../repository/snapshots/shard.ts";
 import type { JobProgress } from "../../restore/job/job-meter.ts";
 import type { Times } from "../../restore/journal/run-place.ts";
@@ -9,7 +10,7 @@ import type { ProgressEvent, RecordEvent } from "../../restore/restore-sources.t
 import type { JoinEvent, RunEvent } from "../../restore/site/join-run.ts";
 import type { AccountEvent } from "../../restore/site/restore-account.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
-import { countText, formatBytes, groupDigits, timeText } from "../../text/text.ts";
+import { countText, formatBytes, groupDigits, shortNameList, timeText } from "../../text/text.ts";
 import { jsonEvents } from "./json-events.ts";
 import { printExpired, printGone } from "./left-out.ts";
 import { printJson, printMessage, printText, printWarning } from "./print-text.ts";
@@ -39,6 +40,8 @@ export function restoreEvents(
   const printNotice = (event: AccountEvent): void => {
     if (event.kind === "gone") printGone(event.streams);
     else if (event.kind === "expired") printExpired(event.streams);
+    else if (event.kind === "maybe-not-loaded")
+      printWarning(`missing from the server: ${shortNameList(event.streams)}. ${loadFailureWarning}\n`);
     else if (isNotice(event)) printRunNotice(event, printTimes);
   };
   return {

@@ -25,7 +25,7 @@ import { massDeletionAccident } from "./mass-deletion.ts";
 import { lastStates, type Search, snapshotOf } from "./search.ts";
 
 /** A backup may have recorded why the stream is gone, unless a restore has created it again since. */
-async function deletionAccident(search: Search, last: StreamEntry): Promise<FoundAccident> {
+export async function deletionAccident(search: Search, last: StreamEntry): Promise<FoundAccident> {
   const deletion = accident("vanished", last, await lastStates(search, last));
   if (last.vanishedAt === null || search.since(last).length > 0) return deletion;
   const audit = last.losses?.findLast(({ kind, backupAt }) => kind === "vanished" && backupAt === last.takenAt)?.audit;

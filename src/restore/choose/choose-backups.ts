@@ -237,6 +237,23 @@ async function findPossibleLoadFailure(
 }
 
 /**
+ * The streams that a merge would create although they may only have failed to load. The backups of another site or
+ * account say nothing about that. Throws the errors of the repository and the API.
+ */
+export async function findMaybeNotLoaded(
+  repository: Repository,
+  session: Session,
+  { request, selected }: ChosenBackups,
+): Promise<readonly string[]> {
+  if (request.purpose !== "merge" || repository.target !== repository) return [];
+  const newest = await newestEntries(repository);
+  const lastBackups = selected.states
+    .filter(({ entry }) => entry.account === request.account)
+    .map(({ entry }) => newest.get(keyOf(entry)) ?? entry);
+  return await (await Accidents.open(repository, session)).findMaybeNotLoaded(lastBackups);
+}
+
+/**
  * Adds the backups of an interrupted merge to a point-in-time merge, if the stream was since repaired (reopened without
  * finishing that merge). They may hold the only copy of the messages of a deleted stream.
  */

@@ -34,7 +34,7 @@ import { readAhead } from "../../system/in-parallel.ts";
 import { stateOfNote } from "../journal/repository-journal.ts";
 import { fetchLeaderInfo } from "../swap/leader-info.ts";
 import { accident, type FoundAccident, inTimeOrder, isNoted, isSameStart } from "./accident.ts";
-import { accidentSinceBackup } from "./accident-since-backup.ts";
+import { accidentSinceBackup, deletionAccident } from "./accident-since-backup.ts";
 import { combineInterrupted, withLoweredLimit, withoutReported } from "./combine-accidents.ts";
 import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
 import { type Followed, reportedAccidents } from "./earlier-accidents.ts";
@@ -286,6 +286,16 @@ export class Accidents {
       ? (await reportedAccidents(this.#search, lastBackup)).filter((loss) => isNoted(loss, note))
       : [];
     return inTimeOrder(remaining.flatMap(({ states }) => states));
+  }
+
+  /** The names of those streams that are missing and may only have failed to load, as an undo would warn. */
+  async findMaybeNotLoaded(lastBackups: readonly StreamEntry[]): Promise<readonly string[]> {
+    const { streams, missing: unresponsive } = await this.#search.session.api.streams();
+    const existing = new Set([...streams.map(({ config }) => config.name), ...unresponsive]);
+    const absent = lastBackups.filter(({ stream }) => !existing.has(stream));
+    const deletions = await Array.fromAsync(readAhead(absent, 8, (entry) => deletionAccident(this.#search, entry)));
+    const accidents = await this.#withLoadFailures(deletions, absent);
+    return accidents.filter(({ mayHaveFailedToLoad }) => mayHaveFailedToLoad).map(({ stream }) => stream);
   }
 
   /** The streams for which {@link leftByRepair} may find something, as "ACCOUNT/STREAM". */

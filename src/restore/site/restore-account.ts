@@ -12,7 +12,13 @@ import type { ExpiredEvent } from "../../source/expired-streams.ts";
 import { findLatestTime } from "../../source/latest-time.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
-import { type BackupRequest, chooseBackups, optionsToRestore, selectBackups } from "../choose/choose-backups.ts";
+import {
+  type BackupRequest,
+  chooseBackups,
+  findMaybeNotLoaded,
+  optionsToRestore,
+  selectBackups,
+} from "../choose/choose-backups.ts";
 import { lossReportOf } from "../job/restore-result.ts";
 import { runTasks } from "../job/schedule.ts";
 import type { Times } from "../journal/run-place.ts";
@@ -46,6 +52,8 @@ import { unfinishedFirstBackups, unsavedReport } from "./unsaved-streams.ts";
 export interface AccountRequest extends RunRequest {
   readonly options: Omit<SourcesRequest, "sources">;
   readonly connected: ConnectedAs;
+  /** Replaces the question of `options` if a merge would create a stream that may only have failed to load. */
+  readonly agreeToOverwrite?: (() => Promise<boolean>) | undefined;
 }
 
 export type AccountEvent =
@@ -54,6 +62,8 @@ export type AccountEvent =
   | ExpiredEvent
   /** These streams are left out, because the account no longer had them. */
   | { readonly kind: "gone"; readonly streams: readonly { readonly stream: string }[] }
+  /** A merge will create these streams. They may only have failed to load, and their files would be overwritten. */
+  | { readonly kind: "maybe-not-loaded"; readonly streams: readonly string[] }
   /** A mirror or source has failed, because another shard did not restore its origin. It gets no other result. */
   | { readonly kind: "given-up"; readonly result: StreamRestoreResult; readonly error: RelightError };
 
@@ -173,8 +183,12 @@ async function restorePart(
     if (streams.size === 0) return;
     const states = [...streams].map(({ state }) => state);
     const chosen = await chooseBackups(repository, session, backupRequest(request, facts.times), { states });
+    // This is only a warning, so a failed check must not block the recovery.
+    const maybeNotLoaded = (await findMaybeNotLoaded(repository, session, chosen).catch(ignoring())) ?? [];
+    if (maybeNotLoaded.length > 0) onEvent({ kind: "maybe-not-loaded", streams: maybeNotLoaded });
     const stepResults = await restoreSources({ ...context, onEvent }, session, {
       ...options,
+      ...(maybeNotLoaded.length > 0 && request.agreeToOverwrite && { agree: request.agreeToOverwrite }),
       ...(await optionsToRestore(repository, chosen, onLost)),
       choices: withTimes({ ...options.choices, ...chosen.choices }, facts.times),
       shared: { ...options.shared, journal, restored: restoredOrigins },
