@@ -32,6 +32,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     codes: ["false-queue-recreation"],
     after: [],
   },
+  {
+    cause: "on 2.11 to 2.14, the restore of a memory stream changes a start sequence that was not reached",
+    codes: ["changed-start"],
+    after: ["recovery"],
+  },
   { cause: "an account's alarm resolves those of its streams", codes: ["ended-early"], after: [] },
   { cause: "a limit removes an unprocessed backlog without a warning", codes: ["expired-silently"], after: [] },
   {

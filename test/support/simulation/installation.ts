@@ -125,7 +125,12 @@ export class Installation {
   /** The application declares its streams and consumers, which must always succeed. */
   async startApplication(): Promise<void> {
     const refusals = await this.parts.application.declare(this.parts.setup.streams);
-    this.report(refusals.map((text) => ({ invariant: 1, code: "application-refused", text })));
+    const inMemory = this.parts.setup.streams.filter(({ isInMemory }) => isInMemory);
+    const codeOf = (text: string): string =>
+      text.includes("start sequence can not") && inMemory.some(({ name }) => text.includes(`.${name}.`))
+        ? "changed-start"
+        : "application-refused";
+    this.report(refusals.map((text) => ({ invariant: 1, code: codeOf(text), text })));
     await this.observe();
   }
 }

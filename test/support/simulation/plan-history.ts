@@ -4,6 +4,7 @@ import {
   expiresQuickly,
   type History,
   isCopy,
+  isQueue,
   type Place,
   type Policy,
   type Rules,
@@ -166,8 +167,8 @@ function planSteps(dice: Dice, setup: Setup, { isRoutine = false }: PlanOptions)
     count: dice.pick([3, 10, 500]),
     ...(isStuck() && { isStuck: true }),
   });
-  // The servers' clock does not skip, so Relight would take every message of such a stream for expired.
-  const maySkipDays = streams.every(({ maxAgeSeconds }) => maxAgeSeconds === undefined);
+  // The servers' clock does not skip. Relight would take messages for expired, and date a purge before its backups.
+  const maySkipDays = streams.every((stream) => stream.maxAgeSeconds === undefined && !(hasAgent && isQueue(stream)));
   const outage = (): Step => ({
     do: "outage",
     of: dice.pick(["nats", "store"] as const),

@@ -125,9 +125,16 @@ export class StreamLedger {
       this.#absent.delete(id);
       this.#reported.delete(id);
     }
+    this.excuse((id) => this.#isSuperseded(id, present));
     const newestFirst = [...present, ...this.missing("lost")].sort((a, b) => b - a);
     const withoutRoom = new Set(newestFirst.slice(this.spec.maxMessages ?? Number.POSITIVE_INFINITY));
     this.excuse((id) => withoutRoom.has(id) && this.#absent.get(id) === "lost");
+  }
+
+  /** A bucket keeps one value of each key, so the return of a later value removes an earlier one. */
+  #isSuperseded(id: number, present: readonly number[]): boolean {
+    const isLaterValue = (other: number): boolean => other > id && this.#subjects.get(other) === this.#subjects.get(id);
+    return this.spec.kind === "kv" && present.some(isLaterValue);
   }
 
   /** Takes a read after a command. `announcement` is undefined if its plan did not name this stream. */
@@ -149,10 +156,7 @@ export class StreamLedger {
     if (corrupt?.length)
       yield { invariant: 1, code: "wrong-content", text: `wrong content in ${listIds(corrupt.map(({ id }) => id))}` };
     if (expiresQuickly(spec)) return;
-    // A bucket keeps one value of each key, so the return of a later value removes an earlier one.
-    const isSuperseded = (id: number): boolean =>
-      spec.kind === "kv" && after.some((later) => later > id && this.#subjects.get(later) === this.#subjects.get(id));
-    const removed = without(before, after).filter((id) => !isSuperseded(id) && !this.#isConsumed(id));
+    const removed = without(before, after).filter((id) => !this.#isSuperseded(id, after) && !this.#isConsumed(id));
     if (removed.length > 0 && !announcement?.removesMessages)
       yield { invariant: 1, code: "removed-messages", text: `live messages were removed: ${listIds(removed)}` };
     if (isCopy(spec)) return;
