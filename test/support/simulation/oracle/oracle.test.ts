@@ -27,12 +27,12 @@ function afterPurge(): StreamLedger {
   return ledger;
 }
 
-it("the oracle imports nothing but itself and the description of a history", () => {
+it("the oracle imports nothing of the project but itself and the description of a history", () => {
   const sources = readdirSync(import.meta.dirname).filter((name) => !name.endsWith(".test.ts"));
   const text = [...sources, "../history.ts"]
     .map((name) => readFileSync(join(import.meta.dirname, name), "utf8"))
     .join("\n");
-  const imported = Array.from(text.matchAll(/from "(.*)"/g), ([, path]) => path);
+  const imported = Array.from(text.matchAll(/from "(\..*)"/g), ([, path]) => path);
   assert.deepEqual([...new Set(imported)].sort(), ["../history.ts", "./stream-ledger.ts"]);
 });
 
