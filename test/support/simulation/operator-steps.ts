@@ -7,6 +7,7 @@ import { type Announcement, idsOf, listIds } from "./oracle/stream-ledger.ts";
 import { announcementsOf, printedCommands } from "./read-output.ts";
 import type { Ran } from "./relight.ts";
 import { listBackups } from "./repository-steps.ts";
+import { checkUnrecoverable } from "./unrecoverable.ts";
 
 type Of<Action> = Extract<OperatorStep, { readonly do: Action }>;
 type Command = readonly string[];
@@ -165,6 +166,7 @@ async function change(installation: Installation, command: Command, { hasDryRun 
   installation.note("recovery");
   if (JSON.stringify(ran.summary).includes('"maxPayload"')) installation.note("too-large-for-link");
   await installation.observeCommand(read(ran));
+  checkUnrecoverable(installation, ran, read(ran).keys());
   if (ran.code === 2 || ran.summary.error?.code === "INTERNAL")
     installation.report([{ invariant: 3, code: "command-unusable", text: ran.brief }]);
   if (!preview || ran.code !== 0) return ran;

@@ -24,6 +24,8 @@ export interface BucketOrigin {
    * moment: the restore may have added them, so their timestamps do not prove that the bucket had them then.
    */
   readonly since?: bigint | undefined;
+  /** For the live bucket: the last sequence of the last backup before the loss. */
+  readonly backupEnd?: number | undefined;
   /** It was read after the moment, so no write from before the moment has a higher sequence. */
   readonly isAfterMoment?: boolean | undefined;
   /** The backup follows the loss, so a live key that matches it is not necessarily intact. */
@@ -60,6 +62,8 @@ export class BucketContents {
   firstLater = Number.POSITIVE_INFINITY;
   /** The time of the last entry, kept or not, in nanoseconds since 1970. */
   lastWrite = 0n;
+  /** The time of the newest message up to `backupEnd`, or of all messages without one. Chunks count too. */
+  timeAtBackupEnd = 0n;
   readonly #kept: KeptKeys | undefined;
   readonly #firstChunks = new Map<string, number>();
   readonly #kind: BucketKind;
@@ -79,6 +83,7 @@ export class BucketContents {
     const { sequence, time } = passing;
     const isAfterMoment = this.#moment !== undefined && (time > this.#moment || time <= (this.origin.since ?? -1n));
     this.sequences.append(sequence);
+    if (sequence <= (this.origin.backupEnd ?? sequence) && time > this.timeAtBackupEnd) this.timeAtBackupEnd = time;
     if (isAfterMoment) this.firstLater = Math.min(this.firstLater, sequence);
     if (this.#kept?.keeps(passing, isAfterMoment) === false) {
       if (time > this.lastWrite) this.lastWrite = time;

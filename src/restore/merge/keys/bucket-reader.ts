@@ -48,6 +48,11 @@ interface ReaderOptions extends KeysOptions {
 
 type BackupContents = Map<BucketContents, BackupSource>;
 
+interface StreamReading {
+  readonly contents: BucketContents;
+  readonly info: StreamInfo;
+}
+
 /** What one pass has read. `live` and `info` describe the live bucket. */
 interface Pass extends Pick<KeysSituation, "live" | "info"> {
   readonly backups: BackupContents;
@@ -108,7 +113,7 @@ export class BucketReader {
     const mirrorChoice = this.#chooseMirrors([...backups.keys()]);
     const mirrors = await this.#readMirrors(mirrorChoice, () => comparison?.comparing("mirror"));
     // The bucket is read last, so that the revisions which the writes expect are as recent as possible.
-    const { contents: live, info } = await this.#readStream(this.#options.stream, comparison?.comparing("live"));
+    const { contents: live, info } = await this.#readBucket(backups, comparison?.comparing("live"));
     return { backups, evidence, mirrors, live, info, mirrorChoice };
   }
 
@@ -126,7 +131,7 @@ export class BucketReader {
     // If the bucket has none of the differing keys, the empty result of its first pass is already correct.
     if (differingCounts.live === 0) return { ...firstPass, backups, evidence, mirrors };
 
-    const { contents: live, info } = await this.#readStream(this.#options.stream, onlyDiffering());
+    const { contents: live, info } = await this.#readBucket(backups, onlyDiffering());
     checkSameStream(firstPass.info, info);
     return { backups, evidence, mirrors, live, info };
   }
@@ -187,16 +192,21 @@ export class BucketReader {
     { names, writtenAfterNs }: MirrorChoice,
     newFilter: () => KeptKeys | undefined,
   ): Promise<BucketReading["mirrors"]> {
-    const mirrors = await Array.fromAsync(names, (name) => this.#readStream(name, newFilter(), writtenAfterNs));
+    const mirrors = await Array.fromAsync(names, (name) => this.#readStream(name, newFilter(), { writtenAfterNs }));
     return new Map(mirrors.map(({ contents, info }) => [contents, info]));
+  }
+
+  #readBucket(backups: BackupContents, filter: KeptKeys | undefined): Promise<StreamReading> {
+    const backupEnd = [...backups.keys()].findLast(({ origin }) => !origin.isAfterLoss)?.origin.lastSequence;
+    return this.#readStream(this.#options.stream, filter, { backupEnd });
   }
 
   /** Reads the bucket or a mirror. By default, it reads the writes of all times. */
   async #readStream(
     name: string,
     filter: KeptKeys | undefined,
-    writtenAfterNs = -1n,
-  ): Promise<{ readonly contents: BucketContents; readonly info: StreamInfo }> {
+    { writtenAfterNs = -1n, backupEnd }: Pick<LiveOptions, "writtenAfterNs" | "backupEnd">,
+  ): Promise<StreamReading> {
     const { stream: bucketName, dedicate, historySinceMs } = this.#options;
     const info = await this.#api.streamInfo(name);
     const isRestoredBucket = name === bucketName && historySinceMs !== undefined;
@@ -204,6 +214,7 @@ export class BucketReader {
       ...this.#scanOptions(filter),
       since: isRestoredBucket ? nanosecondsOf(new Date(historySinceMs)) : undefined,
       writtenAfterNs,
+      backupEnd,
       dedicate,
     });
     return { contents, info };

@@ -41,7 +41,7 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
   }
 
   const { gap, backupsBeforeLoss } = history;
-  const mayLackWrites = to ? gap !== undefined : hasUnknownWrites(backupsBeforeLoss.at(-1), situation.live);
+  const mayLackWrites = to ? gap !== undefined : hasUnknownWrites(backupsBeforeLoss.at(-1), situation, changes);
   const plan: KeysPlan = {
     stream: info.config.name,
     kind,
@@ -78,12 +78,23 @@ function massDeletionDoubts(
   ];
 }
 
-/** Whether the bucket may have lost writes that came after its backup. */
-function hasUnknownWrites(backup: BucketContents | undefined, live: BucketContents): boolean {
+/**
+ * Whether the bucket may have lost writes that came after its backup. Gapless sequences after the backup's end rule that
+ * out only if the bucket continues the backup. After a rollback, new writes take the sequences of the lost ones.
+ */
+function hasUnknownWrites(
+  backup: BucketContents | undefined,
+  { live, backups }: KeysSituation,
+  changes: readonly KeyWrite[],
+): boolean {
   if (!backup) return false;
   const { created, lastSequence } = backup.origin;
-  const isSameBucket = live.origin.created === created && live.origin.lastSequence >= lastSequence;
-  return !isSameBucket || live.sequences.above(lastSequence).count < live.origin.lastSequence - lastSequence;
+  const laterStates = [...backups.slice(backups.indexOf(backup) + 1), live];
+  const endedEarlier = laterStates.some(({ origin }) => origin.lastSequence < lastSequence);
+  const reusesSequences = live.timeAtBackupEnd > backup.timeAtBackupEnd;
+  const hasOutdatedEntry = changes.some(({ live: entry, old }) => entry && old && entry.time < old.entry.time);
+  if (live.origin.created !== created || endedEarlier || reusesSequences || hasOutdatedEntry) return true;
+  return live.sequences.above(lastSequence).count < live.origin.lastSequence - lastSequence;
 }
 
 /** A purge has no timestamp, so the keys that it removed may have been gone at the point in time already. */

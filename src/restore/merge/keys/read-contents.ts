@@ -143,18 +143,19 @@ export interface LiveOptions extends ContentsOptions, Pick<CaptureOptions, "dedi
   /** Only the writes after this time, in nanoseconds since 1970. */
   readonly writtenAfterNs?: bigint;
   readonly since?: BucketOrigin["since"];
+  readonly backupEnd?: BucketOrigin["backupEnd"];
 }
 
 /** Reads a bucket from its leader. Throws what `captureStream` throws. */
 export async function readLiveContents(
   api: JetStreamApi,
   info: StreamInfo,
-  { kind, moment, kept, signal, dedicate, since, writtenAfterNs = -1n }: LiveOptions,
+  { kind, moment, kept, signal, dedicate, since, backupEnd, writtenAfterNs = -1n }: LiveOptions,
 ): Promise<BucketContents> {
   const { config, created, state, ts: takenAt } = info;
   const contents = new BucketContents(
     kind,
-    { config, created, lastSequence: state.last_seq, takenAt, since },
+    { config, created, lastSequence: state.last_seq, takenAt, since, backupEnd },
     moment,
     kept,
   );

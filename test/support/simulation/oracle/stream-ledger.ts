@@ -47,6 +47,7 @@ export class StreamLedger {
   readonly #owed = new Map<string, Set<number>>();
   /** By consumer: the finished messages that a recovery has queued again, and that the consumer has not received since. */
   readonly #queuedRepeats = new Map<string, Set<number>>();
+  #unsavedLosses: number[] = [];
   #declaredConfig: string | undefined;
 
   constructor(spec: StreamSpec) {
@@ -56,6 +57,11 @@ export class StreamLedger {
   /** The backed-up messages that are absent for this reason. */
   missing(reason: "lost" | "expired"): number[] {
     return [...this.#absent].flatMap(([id, why]) => (why === reason && this.#backedUp.has(id) ? id : []));
+  }
+
+  /** The messages that the last accident took before any backup had them, if it took backed-up ones too. Returns each once. */
+  takeUnsavedLosses(): number[] {
+    return this.#unsavedLosses.splice(0).filter((id) => this.#absent.has(id));
   }
 
   published(subjects: ReadonlyMap<number, string>): void {
@@ -106,7 +112,10 @@ export class StreamLedger {
   observe(view: StreamView | undefined, isAccident: boolean): void {
     const hasLimits = this.spec.maxMessages !== undefined || expiresQuickly(this.spec);
     const unreceived = new Set(Object.values(this.view?.consumers ?? {}).flatMap(({ backlog }) => backlog));
-    for (const id of without(idsOf(this.view), idsOf(view))) {
+    const removed = without(idsOf(this.view), idsOf(view));
+    if (isAccident && removed.some((id) => this.#backedUp.has(id)))
+      this.#unsavedLosses = without(removed, this.#backedUp);
+    for (const id of removed) {
       // A restart makes an interest stream remove the messages that no consumer needs.
       if (view && view.lastSequence >= (this.view?.lastSequence ?? 0) && this.#isConsumed(id)) continue;
       // A copy gets its messages from its origin again, and a short max_age would have removed them anyway.
