@@ -150,7 +150,9 @@ export async function undoStream(
   };
   const unproven = isIdle ? chosen.unproven : undefined;
   // An undo is idempotent: repeating one that has succeeded succeeds too.
-  const needsTime = unproven !== undefined && unproven.reason !== "restored" && !unproven.restoredAt;
+  const isUnproven = unproven !== undefined && unproven.reason !== "restored" && !unproven.restoredAt;
+  const lacksBacklog = consumer !== undefined && !to && Boolean(skipped?.merge?.moved?.moves[0]?.gone);
+  const needsTime = isUnproven || lacksBacklog;
   const exitCode = refusal?.exitCode ?? exitCodeOfRestore(results);
   return {
     kind: "undone",

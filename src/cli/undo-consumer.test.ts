@@ -47,31 +47,28 @@ describe("relight undo --consumer", () => {
     },
   );
 
-  it(
-    "counts the backlog that an interest stream has dropped with a consumer, and prints the command for it",
-    widens,
-    async () => {
-      const scene = await new UndoScene("EVENTS", story.server.session, story.repository).create({
-        retention: "interest",
-      });
-      await createConsumer(scene.nc, "EVENTS", { durable_name: "ship" });
-      const events = await scene.publish(10);
-      await scene.consume("ship", 4);
-      await scene.backUp();
-      await story.server.session.api.request("CONSUMER.DELETE.EVENTS.ship");
-      await eventually(async () => assert.deepEqual(await scene.texts(), []));
-      await createConsumer(scene.nc, "EVENTS", { durable_name: "ship" });
-      await scene.publish(2);
-      await scene.consume("ship", 2);
-      await scene.backUp();
-      const home = await mkdtemp(story.server.path("home-"));
-      const { stdout } = await runRelight(home, ["undo", "EVENTS", "--consumer", "ship", ...stage.flags]);
-      const [, at = ""] =
-        /Up to 6 messages cannot be delivered[\s\S]*relight undo EVENTS --at (\S+)/.exec(stdout) ?? assert.fail(stdout);
-      assert.equal((await runRelight(home, ["undo", "EVENTS", "--at", at, "--yes", ...stage.flags])).code, 0);
-      assert.deepEqual(await scene.consumeAll("ship", 6), events.slice(4));
-    },
-  );
+  it("counts the backlog that an interest stream has dropped with a consumer, and prints the command for it", async () => {
+    const scene = await new UndoScene("EVENTS", story.server.session, story.repository).create({
+      retention: "interest",
+    });
+    await createConsumer(scene.nc, "EVENTS", { durable_name: "ship" });
+    const events = await scene.publish(10);
+    await scene.consume("ship", 4);
+    await scene.backUp();
+    await story.server.session.api.request("CONSUMER.DELETE.EVENTS.ship");
+    await eventually(async () => assert.deepEqual(await scene.texts(), []));
+    await createConsumer(scene.nc, "EVENTS", { durable_name: "ship" });
+    await scene.publish(2);
+    await scene.consume("ship", 2);
+    await scene.backUp();
+    const home = await mkdtemp(story.server.path("home-"));
+    const { code, stdout } = await runRelight(home, ["undo", "EVENTS", "--consumer", "ship", ...stage.flags]);
+    assert.equal(code, 3);
+    const [, at = ""] =
+      /Up to 6 messages cannot be delivered[\s\S]*relight undo EVENTS --at (\S+)/.exec(stdout) ?? assert.fail(stdout);
+    assert.equal((await runRelight(home, ["undo", "EVENTS", "--at", at, "--yes", ...stage.flags])).code, 0);
+    assert.deepEqual(await scene.consumeAll("ship", 6), events.slice(4));
+  });
 
   it("takes the position that a follower has seen last", widens, async () => {
     const scene = await ConsumerScene.open("FOLLOWED", stage);

@@ -40,6 +40,7 @@ describe("KY-12: an undo with --key and without --at", () => {
     }
     await bucket.put("db.host", "wrong");
     const output = await stage.expect(3, "undo", "conf", "--key", "db.host");
+    assert.match(output, /Relight did not revert key "db.host"/);
     const commands = output.match(/relight undo .*--at .*/g) ?? [];
     assert.equal(commands.length, 2, output);
     assert.doesNotMatch(output, /second|wrong/);

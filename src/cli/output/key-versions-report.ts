@@ -6,7 +6,7 @@ import { entryWord } from "../../restore/plan/keys-plan.ts";
 import type { KeyVersions } from "../../restore/versions/find-key-versions.ts";
 import type { KeyHistory, KeyVersion } from "../../restore/versions/version-list.ts";
 import type { KeyVersionsJson } from "../../results/key-versions-json.ts";
-import { capitalized, formatBytes, timeText } from "../../text/text.ts";
+import { formatBytes, timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { printJson, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
@@ -58,7 +58,7 @@ function historyLines(name: string, kind: BucketKind, { key, current, earlier, i
   const describe = ({ revision, writtenAt, bytes }: KeyVersion, isDeleted = false): string =>
     `revision ${revision}, ${timeText(writtenAt)}, ${isDeleted ? "deleted" : formatBytes(bytes)}`;
   const lines = [
-    `${capitalized(entryWord(kind))} "${visibleText(key)}" was not changed.`,
+    `Relight did not revert ${entryWord(kind)} "${visibleText(key)}".`,
     `  Current: ${current ? describe(current, current.isDeleted) : "none"}`,
   ];
   for (const version of earlier)
