@@ -1,16 +1,15 @@
 // Determines which sequences a stream contains. The API reports a first and a last sequence, and lists the deleted ones
 // in between only on request. That list can be too long to fetch.
 
-import { RelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
+import { refuseCorruptMirror } from "../../jetstream/copies/corrupt-mirror.ts";
 import { retryUntilLeader } from "../../jetstream/retry-until-leader.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import { timings } from "../../jetstream/timings.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Context } from "../../system/context.ts";
-import { countText } from "../../text/text.ts";
 import { readBlocks, suitsBlocks } from "./read-blocks.ts";
 import { type MessageSink, readFromSequence } from "./read-messages.ts";
 
@@ -101,13 +100,6 @@ export async function listedState(
   if (!info) return undefined;
   const live = messagesThere(info.state);
   return live.count === info.state.messages ? { info, takenAt, live } : undefined;
-}
-
-/** See `corruptsMirrorAhead`. Such a state has no valid range of sequences. */
-function refuseCorruptMirror({ config: { name, mirror }, state }: StreamInfo): void {
-  if (!mirror || state.messages === 0 || state.first_seq <= state.last_seq) return;
-  const text = `mirror "${name}" is corrupt: it counts ${countText(state.messages, "message")}, but ends at sequence ${state.last_seq}`;
-  throw new RelightError("MIRROR_CORRUPT", text, { context: { stream: name } });
 }
 
 /** The stream as its leader has it now. Throws STREAM_OFFLINE if it gets no leader, and what the API throws. */

@@ -47,7 +47,7 @@ function describeFailedAccount({ account, error }: FailedAccount): Unexpected {
 function describeFailedStream({ account, stream, error }: FailedStream): Unexpected {
   const isNotLoaded = error.code === "STREAM_NOT_LOADED";
   // A retry cannot help here, so the status has to repeat the remedy.
-  const remedy = error.code === "SNAPSHOT_UNSUPPORTED" && { hint: error.hint };
+  const remedy = (error.code === "SNAPSHOT_UNSUPPORTED" || error.code === "MIRROR_CORRUPT") && { hint: error.hint };
   return { account, stream, code: "failed", text: error.message, ...(isNotLoaded && { isNotLoaded }), ...remedy };
 }
 

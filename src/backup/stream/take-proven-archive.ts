@@ -2,6 +2,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { refuseCorruptMirror } from "../../jetstream/copies/corrupt-mirror.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -32,9 +33,9 @@ export interface TakeOptions extends Omit<ReceiveOptions, "expectedBytes"> {
 const retryableErrors = ["SNAPSHOT_STALLED", "SNAPSHOT_INCOMPLETE", "SOURCE_CHANGED", "CONNECTION_LOST"] as const;
 
 /** nats-server 2.15 leaves unreadable messages out of a snapshot, and reports success. */
-const unreadableHint =
-  "The stream did not change during the backup. If the error persists, the stream data on the server is damaged. " +
-  "Make another replica the leader and retry.";
+const unreadableHint = ({ config }: StreamInfo): string =>
+  "The stream did not change during the backup. If the error persists, the stream data on the server is damaged." +
+  ((config.num_replicas ?? 1) > 1 ? " Make another replica the leader and retry." : "");
 
 /** Errors of a server that is just restarting. They end a backup only at the first attempt. */
 const restartErrors = ["STREAM_OFFLINE", "TIMEOUT", "JETSTREAM_UNAVAILABLE"] as const;
@@ -127,11 +128,12 @@ async function verifyComplete(
     return { received, verdict, before, after, attempts: attempt, consumers };
 
   await discard(options, download);
+  if (after) refuseCorruptMirror(after);
   const isSameStream = after !== undefined && after.created === before.created;
   const code = isSameStream ? "SNAPSHOT_INCOMPLETE" : "SOURCE_CHANGED";
   throw new RelightError(code, `the backup of "${stream}" is incomplete: ${verdict.problems.join("; ")}`, {
     context: { stream, problems: verdict.problems },
-    hint: after && streamMovements(before, after).length === 0 ? unreadableHint : undefined,
+    hint: after && streamMovements(before, after).length === 0 ? unreadableHint(after) : undefined,
   });
 }
 

@@ -1,11 +1,12 @@
 import { Flag } from "../../hints/flag.ts";
+import { describeCorruptMirror, isCorruptMirror } from "../../jetstream/copies/corrupt-mirror.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { History } from "../../source/merge/history.ts";
 import type { Context } from "../../system/context.ts";
 import { nameList } from "../../text/text.ts";
 import { notesWithFaults } from "../plan/fault.ts";
-import { copiesNow, type LiveCopy } from "../plan/live-copies.ts";
+import { copiesNow, copyName, type LiveCopy } from "../plan/live-copies.ts";
 import { copyText, keepsCreated, planCopies } from "../plan/plan-copies.ts";
 import { staleReadFaults } from "../plan/receiving-streams.ts";
 import type { PlannedCopy, RestorePlan } from "../plan/restore-plan.ts";
@@ -33,11 +34,16 @@ export class MergedCopies {
     const last = renumbering
       ? merged.sequences.upTo(renumbering.last).last
       : Math.max(merged.sequences.last, live?.lastSequence ?? 0);
-    const texts = this.#copies.map((copy) => copyText(copy, plan.stream, last));
+    // A corrupt mirror has to be deleted, so neither its position nor a merge with its origin is of any use.
+    const corrupt = copies.filter(({ info }) => isCorruptMirror(info));
+    const intact = this.#copies.filter(({ stream }) => !corrupt.some((copy) => copyName(copy) === stream));
+    const texts = intact.map((copy) => copyText(copy, plan.stream, last));
+    const faults = corrupt.map((copy) => describeCorruptMirror(copy.info.config.name, copyName(copy)));
+    texts.push(...notesWithFaults({ faults }));
     // The check afterwards looks only at a stream that was there.
     const infos = live ? [] : copies.map(({ info }) => info);
     texts.push(...notesWithFaults({ faults: staleReadFaults(plan.stream, infos, last) }));
-    texts.push(...this.#duplicateWarnings());
+    texts.push(...this.#duplicateWarnings(intact));
     return texts.length === 0 ? plan : { ...plan, copies: this.#copies, warnings: [...plan.warnings, ...texts] };
   }
 
@@ -46,11 +52,11 @@ export class MergedCopies {
    * prevents that only if the run swaps it. A mirror is always swapped, but a stream with sources only if it has a loss of
    * its own. That shows only in its own plan, so this one makes no promise for it.
    */
-  #duplicateWarnings(): string[] {
+  #duplicateWarnings(plannedCopies: readonly PlannedCopy[]): string[] {
     const { prepared, renumbering, live, copiesInRun } = this.#planned;
     const origin = prepared.plan.stream;
     const names = (copies: readonly PlannedCopy[]): string[] => [...new Set(copies.map(({ stream }) => stream))];
-    const mergeable = this.#copies.filter(({ getsAgain, stream }) => getsAgain && !copiesInRun.includes(stream));
+    const mergeable = plannedCopies.filter(({ getsAgain, stream }) => getsAgain && !copiesInRun.includes(stream));
     const mirrors = names(mergeable.filter(({ kind }) => kind === "mirror"));
     const aggregates = names(mergeable.filter(({ kind }) => kind === "source"));
     const warnings: string[] = [];
@@ -66,7 +72,7 @@ export class MergedCopies {
     }
     // On 2.15, a source gets a start sequence that skips whatever it has copied by then.
     const { remembersOrigins } = versionRules(prepared.target.version);
-    const exposed = this.#copies.filter(
+    const exposed = plannedCopies.filter(
       ({ getsAgain, kind }) => !getsAgain && (kind === "mirror" || !remembersOrigins),
     );
     const isStillCopying = live !== undefined && this.#whenGone === undefined;

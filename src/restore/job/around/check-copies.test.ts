@@ -18,8 +18,8 @@ it("MG-47: a mirror that is corrupt is named, although it has no lag", async () 
       streamInfo: async () => origin,
     };
     const { faults } = await checkCopies({}, api as unknown as JetStreamApi, origin, [mirror], { leftMs: 0 });
-    return faults.map(({ text }) => text);
+    return faults.map(({ text, hint }) => `${text}. ${hint}`);
   };
   assert.deepEqual(await faultsWith(161), []);
-  assert.match(String(await faultsWith(201)), /"KM" is corrupt/);
+  assert.match(String(await faultsWith(201)), /"KM" is corrupt.*nats stream rm KM.*relight undo KM/);
 });

@@ -2,6 +2,7 @@ import { ignoring } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { type FoundMessage, findMessage } from "../../../jetstream/capture/find-message.ts";
+import { describeCorruptMirror, isCorruptMirror } from "../../../jetstream/copies/corrupt-mirror.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { versionRules } from "../../../jetstream/version-rules.ts";
 import { type Context, clockOf, uncancelled } from "../../../system/context.ts";
@@ -110,19 +111,13 @@ interface Mirror {
 async function whyStuck(api: JetStreamApi, earlier: StreamInfo, mirror: Mirror): Promise<Fault | undefined> {
   const { config, state } = mirror.info;
   const origin = await api.streamInfo(earlier.config.name);
-  const hint = createAgainHint(config.name);
+  if (isCorruptMirror(mirror.info)) return describeCorruptMirror(config.name, mirror.name);
   if (state.last_seq > origin.state.last_seq) {
     return {
       text: `mirror "${mirror.name}" is ahead of its origin and will skip messages up to sequence ${state.last_seq}`,
-      hint,
+      hint: createAgainHint(config.name),
     };
   }
-  // Seen on 2.10.26, where a mirror goes back when it meets an origin that was created again.
-  if (state.messages > 0 && state.messages > state.last_seq - state.first_seq + 1)
-    return {
-      text: `mirror "${mirror.name}" is corrupt: its message count exceeds its sequence range`,
-      hint,
-    };
   if (!versionRules(mirror.api.hostVersion).mirrorTestsExpectations) return undefined;
   const transforms = (config.mirror?.subject_transforms ?? []) as readonly { readonly src?: string }[];
   const filters = transforms.length > 0 ? transforms.map(({ src }) => src) : [config.mirror?.filter_subject];

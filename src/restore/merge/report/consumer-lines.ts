@@ -50,7 +50,13 @@ function shown(consumers: readonly MergedConsumer[], linesOf: (one: MergedConsum
   ];
 }
 
-function planLines(consumer: MergedConsumer, isDone: boolean): string[] {
+interface LineOptions {
+  readonly isDone?: boolean;
+  /** The stream will copy from its origins what it had lost since the backup. No bound includes those messages. */
+  readonly copiesAgain?: boolean;
+}
+
+function planLines(consumer: MergedConsumer, { isDone, copiesAgain }: LineOptions): string[] {
   const { name, from, gets, redelivered, goesBack, liveRepeats } = consumer;
   const be = isDone ? "was" : "will be";
   const who = `Consumer "${name}"${from === "backup" ? ` ${be} recreated and` : ""}`;
@@ -60,7 +66,8 @@ function planLines(consumer: MergedConsumer, isDone: boolean): string[] {
   if (goesBack) details.push(...goBackLines(`The consumer ${be} rewound`, goesBack));
   if (duplicates > 0)
     details.push(`Up to ${countText(duplicates, goesBack ? "other message" : "message")} may be delivered twice.`);
-  else if (!goesBack) details.push("No messages will be delivered twice.");
+  else if (!goesBack && !copiesAgain) details.push("No messages will be delivered twice.");
+  if (copiesAgain) details.push("Messages that the stream copies from its origin again may be delivered twice.");
   if (liveRepeats)
     details.push("Acknowledged messages may be redelivered because the consumer was rolled back or recreated.");
   if (goesBack && mayBeReordered(consumer))
@@ -72,8 +79,8 @@ function planLines(consumer: MergedConsumer, isDone: boolean): string[] {
 }
 
 /** Describes the effect of a merge on the consumers of one stream. Pure. */
-export const consumerLines = (consumers: readonly MergedConsumer[], isDone = false): string[] => [
-  ...shown(consumers, (consumer) => planLines(consumer, isDone)),
+export const consumerLines = (consumers: readonly MergedConsumer[], options: LineOptions): string[] => [
+  ...shown(consumers, (consumer) => planLines(consumer, options)),
   ...(consumers.some(mayBeReordered) ? [orderOffer] : []),
 ];
 

@@ -42,7 +42,7 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
         `The skipped messages will not be restored, but the data loss will be marked as resolved. To restore them, raise ${limit} first.`,
     ),
     ...moves.flatMap((move) => [`${moveText(move)}.`, ...deliveryLines(move)]),
-    ...consumerLines(unmoved(merge)),
+    ...consumerLines(unmoved(merge), { copiesAgain: copiesAgain(plan, merge) }),
     ...(isAppend ? appendLines : []),
     ...(isAppend || found === "missing" ? [] : swapLines(merge)),
     ...roomLines(plan, merge),
@@ -60,6 +60,10 @@ export const consumerResultLines = (merge: MergePlan): string[] => [
   ...(merge.moved?.moves ?? []).map((move) => [`${moveText(move, true)}.`, ...deliveryLines(move)].join(" ")),
   ...duplicateLines(unmoved(merge)),
 ];
+
+/** A copy that has lost its position gets the messages after its backup from its origins a second time. */
+const copiesAgain = ({ config }: RestorePlan, { found }: MergePlan): boolean =>
+  found !== "continued" && Boolean(config.mirror ?? config.sources?.length);
 
 const unmoved = ({ consumers, moved }: MergePlan): MergePlan["consumers"] =>
   consumers.filter(({ name }) => !moved?.moves.some((move) => move.name === name));
@@ -173,7 +177,10 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
     // Workers go on after the plan, so the swap may have had to choose another way.
     ...(isPlanShown
       ? orderResultLines(merge.consumers)
-      : [...leftOutLines(merge), ...consumerLines(unmoved(merge), true)]),
+      : [
+          ...leftOutLines(merge),
+          ...consumerLines(unmoved(merge), { isDone: true, copiesAgain: copiesAgain(plan, merge) }),
+        ]),
     ...(refusedSeconds === undefined || isAppend
       ? []
       : [`Publishes were rejected for ${formatSeconds(refusedSeconds)}.`]),
