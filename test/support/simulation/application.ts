@@ -4,9 +4,10 @@ import { awaitInterest } from "../await-interest.ts";
 import { eventually } from "../eventually.ts";
 import { JsApiError, jsRequest } from "../js-request.ts";
 import { type Outgoing, publishAll } from "../publish.ts";
-import { answer, fetchAvailable } from "../pull.ts";
+import { answer, type Delivery, fetchAvailable } from "../pull.ts";
 import { settingUp } from "../stream-setup.ts";
 import {
+  type Attempt,
   type ConsumerSpec,
   isCopy,
   type Place,
@@ -20,6 +21,13 @@ import { payloadOf, readStreamView, streamNames } from "./read-streams.ts";
 import { type Servers, userOf } from "./servers.ts";
 
 const keyCount = 12;
+
+interface Work {
+  readonly count: number;
+  readonly isStuck?: boolean;
+  /** Runs before each acknowledgement. */
+  readonly process?: (id: number, sequence: number) => Promise<void>;
+}
 
 /** Publishers and workers, which use only the NATS client. */
 export class Application implements AsyncDisposable {
@@ -80,6 +88,16 @@ export class Application implements AsyncDisposable {
     return new Map(ids.map((id, index) => [id, messages[index]?.[0]?.subject as string]));
   }
 
+  /** A stream that is being restored may refuse the message, or not answer. */
+  async tryPublish(stream: StreamSpec): Promise<Attempt> {
+    const id = ++this.#lastId;
+    const { subject, payload } = this.#messagesOf(stream, id)[0] as Outgoing;
+    const reply = await this.#nc(stream)
+      .request(subject, payload, { timeout: 3_000 })
+      .catch(() => undefined);
+    return { id, subject, isAcknowledged: reply !== undefined && !reply.json<{ error?: object }>().error };
+  }
+
   overwriteKeys(bucket: StreamSpec): Promise<Map<number, string>> {
     return this.publish(bucket, keyCount);
   }
@@ -110,12 +128,16 @@ export class Application implements AsyncDisposable {
   }
 
   /** Returns the ids that the worker has acknowledged. */
-  async work(stream: StreamSpec, consumer: string, count: number, isStuck: boolean): Promise<number[]> {
+  async work(stream: StreamSpec, consumer: string, { count, isStuck, process }: Work): Promise<number[]> {
     const nc = this.#nc(stream);
     const deliveries = await eventually(() => fetchAvailable(nc, stream.name, consumer, count));
     const finished = deliveries.slice(isStuck ? 1 : 0);
-    await answer(nc, finished);
-    return finished.map(({ payload }) => Number.parseInt(Buffer.from(payload).toString().slice(1), 10));
+    const idOf = ({ payload }: Delivery): number => Number.parseInt(Buffer.from(payload).toString().slice(1), 10);
+    for (const delivery of finished) {
+      await process?.(idOf(delivery), delivery.sequence);
+      await answer(nc, [delivery]);
+    }
+    return finished.map(idOf);
   }
 
   async request(stream: StreamSpec, verb: "PURGE" | "DELETE" | "INFO" | "UPDATE", body?: object): Promise<void> {

@@ -32,7 +32,7 @@ export async function playApplicationStep(installation: Installation, step: Appl
   if (step.do === "work") {
     const consumer = spec.consumers[step.pick % spec.consumers.length]?.name;
     if (consumer && ledger.view?.consumers[consumer])
-      ledger.acknowledged(consumer, await application.work(spec, consumer, step.count, step.isStuck ?? false));
+      ledger.acknowledged(consumer, await application.work(spec, consumer, step));
   }
   if (step.do === "tidy-bucket") await tidyBucket(installation, ledger);
   if (step.do === "tenant-leaves") {

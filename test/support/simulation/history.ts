@@ -59,7 +59,7 @@ export interface Setup {
 }
 
 /** `stream` is "PLACE/NAME". `pick` selects one of the candidates that exist when the step runs. */
-export type Step = ApplicationStep | RoutineStep | Accident | RelightStep | OperatorStep;
+export type Step = ApplicationStep | RoutineStep | Accident | RelightStep | OperatorStep | PipelineStep;
 
 export type ApplicationStep =
   | { readonly do: "publish"; readonly stream: string; readonly count: number }
@@ -119,10 +119,23 @@ export type OperatorStep =
       readonly do: "recover";
       readonly via: "alarms" | "undo" | "merge" | "partial-merge" | "cluster-apply";
       readonly hasDryRun?: boolean;
+      /** Publishers continue while the commands run. */
+      readonly hasTraffic?: boolean;
     }
   | { readonly do: "release" }
   /** Returns a stream to one of its backups: a bucket with `undo --at`, and others by replacement. */
   | { readonly do: "revert"; readonly stream: string; readonly pick: number };
+
+/**
+ * During a backup, a worker publishes a result to each of `outputs` in turn, and then acknowledges its input. The last
+ * result refers to the ones before it. All these streams are then deleted, and restored from that backup.
+ */
+export interface PipelineStep {
+  readonly do: "lose-pipeline";
+  readonly stream: string;
+  readonly consumer: string;
+  readonly outputs: readonly string[];
+}
 
 export interface History {
   /** "SEED/NUMBER" of the history that it was planned as. */
@@ -140,6 +153,10 @@ export const isBucket = ({ kind }: StreamSpec): boolean => kind === "kv" || kind
 /** A `max_age` that "expire" waits for. Messages of such a stream can vanish during any step. */
 export const shortMaxAgeSeconds = 3;
 export const expiresQuickly = ({ maxAgeSeconds }: StreamSpec): boolean => maxAgeSeconds === shortMaxAgeSeconds;
+
+/** Any amount of traffic fits, and no limit removes it. */
+export const keepsEveryMessage = (stream: StreamSpec): boolean =>
+  !stream.maxMessages && !expiresQuickly(stream) && !stream.isLarge && !stream.isTenant;
 
 /** "publish stream=APP/S1 count=5". */
 export const describeStep = ({ do: action, ...fields }: Step): string =>
@@ -175,6 +192,13 @@ export interface ConsumerView {
   readonly backlog: readonly number[];
   /** The ids between its ack floor and its position, if any of them is unacknowledged. */
   readonly inFlight: readonly number[];
+}
+
+/** A publish during a command. One without an acknowledgement may have been stored too. */
+export interface Attempt {
+  readonly id: number;
+  readonly subject: string;
+  readonly isAcknowledged: boolean;
 }
 
 /** By stream key. A stream that does not exist has no entry. */

@@ -8,9 +8,11 @@ import { announcementsOf, printedCommands } from "./read-output.ts";
 import type { Ran } from "./relight.ts";
 import { listBackups } from "./repository-steps.ts";
 import { checkUnrecoverable } from "./unrecoverable.ts";
+import { whilePublishing } from "./traffic.ts";
 
 type Of<Action> = Extract<OperatorStep, { readonly do: Action }>;
 type Command = readonly string[];
+type Manner = Pick<Of<"recover">, "hasDryRun" | "hasTraffic">;
 
 /** Each round ends with a backup, which can show a loss that the last one did not. */
 const maxRounds = 3;
@@ -25,7 +27,7 @@ async function openAlarms(installation: Installation): Promise<Alarm[]> {
   );
 }
 
-export async function recover(installation: Installation, { via, hasDryRun = false }: Of<"recover">): Promise<void> {
+export async function recover(installation: Installation, { via, ...manner }: Of<"recover">): Promise<void> {
   let firstCommands = await guideCommands(installation, via);
   const attempts = new Map<string, number>();
   for (let round = 0; round < maxRounds; round++) {
@@ -37,7 +39,7 @@ export async function recover(installation: Installation, { via, hasDryRun = fal
     if (firstCommands.length === 0) for (const { id } of alarms) attempts.set(id, 1);
     if (commands.length === 0) break;
     firstCommands = [];
-    await follow(installation, commands, hasDryRun);
+    await follow(installation, commands, manner);
     await installation.startApplication();
     await backUp(installation);
     // The operator takes a part first, and comes back for the rest in a later step.
@@ -90,11 +92,11 @@ async function guideCommands(installation: Installation, via: Of<"recover">["via
 }
 
 /** Runs the commands, and then those that an unsuccessful one prints. */
-async function follow(installation: Installation, commands: readonly Command[], hasDryRun: boolean): Promise<void> {
+async function follow(installation: Installation, commands: readonly Command[], manner: Manner): Promise<void> {
   const queue = [...new Map(commands.map((command) => [command.join(" "), command])).values()];
   for (let index = 0; index < Math.min(queue.length, maxCommandsPerRound); index++) {
-    const ran = await changeUntilDone(installation, queue[index] as Command, hasDryRun);
-    await undoWithRaisedLimits(installation, ran, hasDryRun);
+    const ran = await changeUntilDone(installation, queue[index] as Command, manner);
+    await undoWithRaisedLimits(installation, ran, manner);
     if (ran.code === 0) continue;
     // The way back to the state before a command, and a copy under another name, are offers and not advice.
     const advice = printedCommands(ran.summary).filter(
@@ -107,6 +109,11 @@ async function follow(installation: Installation, commands: readonly Command[], 
     for (const command of advice)
       if (!queue.some((known) => known.join(" ") === command.join(" "))) queue.push(command);
   }
+  await checkConsumers(installation);
+}
+
+/** Call this when a recovery is complete. */
+export async function checkConsumers(installation: Installation): Promise<void> {
   for (const [key, ledger] of installation.ledgers) {
     // The counters of a `last_per_subject` consumer do not show what it leaves out, so only its deliveries can.
     for (const [pick, { name, policy }] of ledger.spec.consumers.entries())
@@ -131,7 +138,7 @@ const leftForUndo = ({ summary }: Ran): NotRestored[] =>
   );
 
 /** An undo deletes no live message to make room. Its summary tells the operator to raise the limit and run it again. */
-async function undoWithRaisedLimits(installation: Installation, ran: Ran, hasDryRun: boolean): Promise<void> {
+async function undoWithRaisedLimits(installation: Installation, ran: Ran, manner: Manner): Promise<void> {
   const plannedStreams = (ran.summary as { streams?: { plan?: { target?: { account: string } } }[] }).streams;
   const withoutRoom = leftForUndo(ran).filter(({ reason }) => reason === "limits");
   for (const { account = plannedStreams?.[0]?.plan?.target?.account, stream, command } of withoutRoom) {
@@ -139,14 +146,14 @@ async function undoWithRaisedLimits(installation: Installation, ran: Ran, hasDry
     if (!ledger) continue;
     await installation.parts.application.removeLimit(ledger.spec);
     await installation.observe();
-    await changeUntilDone(installation, printedCommands(command)[0] as Command, hasDryRun);
+    await changeUntilDone(installation, printedCommands(command)[0] as Command, manner);
   }
 }
 
 /** An undo takes back one loss, and tells the operator to run it again. Each run must leave fewer losses open. */
-async function changeUntilDone(installation: Installation, command: Command, hasDryRun: boolean): Promise<Ran> {
+async function changeUntilDone(installation: Installation, command: Command, manner: Manner): Promise<Ran> {
   for (let openBefore = Number.POSITIVE_INFINITY; ; ) {
-    const ran = await change(installation, command, { hasDryRun });
+    const ran = await change(installation, command, manner);
     const openCount = leftForUndo(ran).filter(({ open, reason }) => open && reason !== "limits").length;
     if (command[0] !== "undo" || ran.code !== 0 || openCount === 0 || openCount >= openBefore) return ran;
     openBefore = openCount;
@@ -154,7 +161,11 @@ async function changeUntilDone(installation: Installation, command: Command, has
 }
 
 /** Runs a command that may change streams, and compares its effect with its plan. */
-async function change(installation: Installation, command: Command, { hasDryRun = false } = {}): Promise<Ran> {
+export async function change(
+  installation: Installation,
+  command: Command,
+  { hasDryRun, hasTraffic }: Manner = {},
+): Promise<Ran> {
   const { relight } = installation.parts;
   const words = command.filter((word) => word !== "--dry-run" && word !== "--yes");
   const isVerification = words[0] === "verify";
@@ -162,9 +173,11 @@ async function change(installation: Installation, command: Command, { hasDryRun 
   const preview =
     hasDryRun && !isVerification && words[0] !== "cluster" ? await relight.run([...words, "--dry-run"]) : undefined;
   if (preview) await installation.observeCommand();
-  const ran = await relight.run(isVerification ? words : [...words, "--yes"]);
+  const running = relight.run(isVerification ? words : [...words, "--yes"]);
+  const ran = await (hasTraffic ? whilePublishing(installation, running) : running);
   installation.note("recovery");
   if (JSON.stringify(ran.summary).includes('"maxPayload"')) installation.note("too-large-for-link");
+  if (JSON.stringify(ran.summary).includes('"mirror-ahead"')) installation.note("mirror-ahead");
   await installation.observeCommand(read(ran));
   checkUnrecoverable(installation, ran, read(ran).keys());
   if (ran.code === 2 || ran.summary.error?.code === "INTERNAL")

@@ -5,6 +5,7 @@ import {
   type History,
   isCopy,
   isQueue,
+  keepsEveryMessage,
   type Place,
   type Policy,
   type Rules,
@@ -22,6 +23,8 @@ export interface PlanOptions {
   readonly hasAgent?: boolean | undefined;
   /** Plans no accident. */
   readonly isRoutine?: boolean | undefined;
+  /** Plans no traffic during commands. */
+  readonly isQuiet?: boolean | undefined;
 }
 
 /**
@@ -31,7 +34,41 @@ export interface PlanOptions {
 export function planHistory(seed: number, number: number, options: PlanOptions = {}): History {
   const dice = new Dice(`simulate ${seed} ${number}`);
   const setup = planSetup(dice, options);
-  return { origin: `${seed}/${number}`, setup, steps: planSteps(dice, setup, options) };
+  const steps = planSteps(dice, setup, options);
+  const isQuiet = options.isQuiet || options.isRoutine;
+  return { origin: `${seed}/${number}`, setup, steps: isQuiet ? steps : withTraffic(dice, setup, steps) };
+}
+
+/** Lets publishers continue during some recoveries, and turns some backups into the loss of a running pipeline. */
+function withTraffic(dice: Dice, { streams }: Setup, steps: readonly Step[]): Step[] {
+  const roomy = streams.filter(keepsEveryMessage);
+  const pipelines = roomy.flatMap((input) => {
+    const others = roomy.filter((stream) => stream !== input);
+    const objects = others.filter(({ kind }) => kind === "objects").slice(0, 1);
+    // The oracle cannot always tell what the other consumers will receive after a restore.
+    const workers = input.consumers.filter(({ policy, isInMemory }) => policy !== "last_per_subject" && !isInMemory);
+    return workers.flatMap(({ name: consumer }) =>
+      others
+        .filter(({ kind }) => kind === "limits")
+        .map(
+          (output): Step => ({
+            do: "lose-pipeline",
+            stream: streamKey(input),
+            consumer,
+            outputs: [...objects, output].map(streamKey),
+          }),
+        ),
+    );
+  });
+  const hasTraffic = swarmFeature(dice);
+  const hasPipeline = swarmFeature(dice, pipelines.length > 0 ? 50 : 0);
+  const firstBackup = steps.findIndex((step) => step.do === "backup");
+  return steps.map((step, index) => {
+    // New messages could change the plan between a dry run and the real run.
+    if (step.do === "recover" && !step.hasDryRun && hasTraffic()) return { ...step, hasTraffic: true };
+    const isCandidate = step.do === "backup" && index > firstBackup;
+    return isCandidate && hasPipeline() && dice.chance(40) ? dice.pick(pipelines) : step;
+  });
 }
 
 /** A feature that is on in some histories, and then applies to half of its candidates. */

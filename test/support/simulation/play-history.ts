@@ -9,6 +9,7 @@ import { playAccident, playApplicationStep, playRoutineStep } from "./event-step
 import { describeStep, type History, type Step, type Violation } from "./history.ts";
 import { Installation } from "./installation.ts";
 import { recover, release, revert } from "./operator-steps.ts";
+import { losePipeline } from "./pipeline-steps.ts";
 import { RelightHost } from "./relight.ts";
 import { audit, copy, forget } from "./repository-steps.ts";
 import { Servers } from "./servers.ts";
@@ -112,6 +113,8 @@ function playStep(installation: Installation, step: Step): Promise<void> {
       return release(installation);
     case "revert":
       return revert(installation, step);
+    case "lose-pipeline":
+      return losePipeline(installation, step);
     default:
       return playAccident(installation, step);
   }

@@ -30,13 +30,15 @@ const isRepeatable = ({ setup }: History): boolean =>
   !setup.hasAgent &&
   !setup.streams.some((stream) => isCopy(stream) || expiresQuickly(stream));
 
-const planned = Array.from({ length: 200 }, (_, index) => planHistory(1, index + 1));
+/** Traffic during a command also depends on timing. */
+const quiet = { isQuiet: true };
+const planned = Array.from({ length: 200 }, (_, index) => planHistory(1, index + 1, quiet));
 for (const history of planned.filter(isRepeatable).slice(0, plannedCount))
   it(`planned history ${history.origin}`, () => assertPasses(history));
 
 it("a seed always plans the same histories, of 20 to 100 steps", () => {
-  assert.deepEqual(planHistory(1, 7), planned[6]);
-  assert.notDeepEqual(planHistory(2, 7).steps, planned[6]?.steps);
+  assert.deepEqual(planHistory(1, 7, quiet), planned[6]);
+  assert.notDeepEqual(planHistory(2, 7, quiet).steps, planned[6]?.steps);
   assert.ok(planned.every(({ steps }) => steps.length >= 20 && steps.length <= 100));
 });
 

@@ -1,4 +1,4 @@
-import { expiresQuickly, isCopy, isQueue, type StreamSpec, type StreamView } from "../history.ts";
+import { type Attempt, expiresQuickly, isCopy, isQueue, type StreamSpec, type StreamView } from "../history.ts";
 
 /** What is wrong, before the simulation adds the circumstances. */
 export interface Finding {
@@ -48,6 +48,8 @@ export class StreamLedger {
   /** By consumer: the finished messages that a recovery has queued again, and that the consumer has not received since. */
   readonly #queuedRepeats = new Map<string, Set<number>>();
   #unsavedLosses: number[] = [];
+  /** The publishes during the current command. */
+  #attempts: Attempt[] = [];
   #declaredConfig: string | undefined;
 
   constructor(spec: StreamSpec) {
@@ -68,6 +70,17 @@ export class StreamLedger {
     for (const [id, subject] of subjects) this.#subjects.set(id, subject);
     const written = new Set(subjects.values());
     if (this.spec.kind === "kv") this.excuse((id) => written.has(this.#subjects.get(id) as string));
+  }
+
+  publishedDuringCommand(attempt: Attempt): void {
+    this.#subjects.set(attempt.id, attempt.subject);
+    this.#attempts.push(attempt);
+    if (!attempt.isAcknowledged) return;
+    for (const { name, policy, isFiltered } of this.spec.consumers) {
+      const mayLeaveOut = policy === "last_per_subject" || policy === "by_start_sequence";
+      const isMatch = !isFiltered || attempt.subject.includes(".even.");
+      if (this.view?.consumers[name] && isMatch && !mayLeaveOut) setOf(this.#owed, name).add(attempt.id);
+    }
   }
 
   acknowledged(consumer: string, ids: readonly number[]): void {
@@ -123,6 +136,8 @@ export class StreamLedger {
       if (!isAccident && hasLimits && unreceived.has(id) && view?.created === this.view?.created)
         this.#absent.set(id, "expired");
     }
+    // An old disk returns messages that were removed on purpose. Only the next backup protects them again.
+    for (const id of without(idsOf(view), [...idsOf(this.view), ...this.#absent.keys()])) this.#backedUp.delete(id);
     this.#declaredConfig ??= view?.config;
     this.#accept(view);
   }
@@ -151,6 +166,7 @@ export class StreamLedger {
     const findings = [...this.#judgeMessages(view, announcement), ...this.#judgeSettings(view, announcement)];
     if (announcement) findings.push(...this.#judgeConsumers(view, announcement));
     if (announcement?.removesMessages) this.excuse();
+    this.#attempts = [];
     this.#accept(view);
     return findings;
   }
@@ -169,7 +185,13 @@ export class StreamLedger {
     if (removed.length > 0 && !announcement?.removesMessages)
       yield { invariant: 1, code: "removed-messages", text: `live messages were removed: ${listIds(removed)}` };
     if (isCopy(spec)) return;
-    const added = without(after, before);
+    const dropped = without(
+      this.#attempts.flatMap(({ id, isAcknowledged }) => (isAcknowledged ? id : [])),
+      after,
+    );
+    if (dropped.length > 0)
+      yield { invariant: 1, code: "lost-publish", text: `acknowledged publishes are missing: ${listIds(dropped)}` };
+    const added = without(after, [...before, ...this.#attempts.map(({ id }) => id)]);
     if (added.length > 0 && !announcement)
       yield { invariant: 1, code: "unplanned-change", text: `messages appeared without a plan: ${listIds(added)}` };
     const duplicates = (ids: readonly number[]): number => ids.length - new Set(ids).size;
@@ -213,7 +235,7 @@ export class StreamLedger {
     const removed = Object.keys(before?.consumers ?? {}).filter((name) => !view.consumers[name]);
     if (removed.length > 0 && !announcement?.removesMessages)
       yield { invariant: 1, code: "removed-consumer", text: `consumers were deleted: ${removed.join(", ")}` };
-    if (announcement || expiresQuickly(this.spec)) return;
+    if (announcement || expiresQuickly(this.spec) || this.#attempts.length > 0) return;
     const fingerprint = (of: StreamView | undefined): string =>
       JSON.stringify([of?.created, of?.lastSequence, of?.consumers]);
     if (fingerprint(before) !== fingerprint(view))
