@@ -3,9 +3,6 @@
 // writers that never pause. Every backup is restored and compared with what the stream's leader had. With --follow a
 // follower runs, under the conditions of plan-conditions.ts. A failed history prints its steps and the command that
 // repeats it. The last line is "N of N histories passed".
-// With --pipelines it plays applications of several streams instead, and no restore may skip their work. --build
-// <directory> then runs the Relight that was built in another checkout.
-import { resolve } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { nameSetting } from "../../test/support/histories/history.ts";
@@ -15,7 +12,6 @@ import type { Played } from "../../test/support/histories/play-history.ts";
 import { NatsCli } from "../../test/support/nats-cli.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
-import { soakPipelines } from "./pipelines.ts";
 import { requireServers } from "./require-servers.ts";
 
 const { values } = parseArgs({
@@ -26,8 +22,6 @@ const { values } = parseArgs({
     "server-version": { type: "string" },
     servers: { type: "string" },
     follow: { type: "boolean", default: false },
-    pipelines: { type: "boolean", default: false },
-    build: { type: "string" },
     verbose: { type: "boolean", default: false },
   },
 });
@@ -40,19 +34,9 @@ if (!Number.isSafeInteger(seed) || ![count, ...numbers].every(isCount) || (value
   console.error("--seed, --count and --only take whole numbers, and --servers takes 1 or 3");
   process.exit(2);
 }
-if (values.build && !values.pipelines) {
-  console.error("--build needs --pipelines");
-  process.exit(2);
-}
 // The client makes two errors in advance for each request, and their stack traces take a fifth of the processor time.
 Error.stackTraceLimit = 0;
 const options = { version: values["server-version"], servers };
-if (values.pipelines) {
-  const { follow, verbose } = values;
-  const build = values.build && resolve(values.build);
-  const passed = await soakPipelines({ ...options, seed, numbers: [...new Set(numbers)], build, follow, verbose });
-  process.exit(passed ? 0 : 1);
-}
 const histories = [...new Set(numbers)].map((number) => planHistory(seed, number, options));
 await requireServers([...new Set(histories.map(({ setting }) => setting.version))]);
 buildIfStale();

@@ -5,7 +5,7 @@ import type { Backup, Change, History, Kind, Route, Setting, Step } from "./hist
 export const historyVersions: readonly string[] = ["2.15", "2.10", "2.14", "2.11", "2.12"];
 
 /** What replaces the choices that a history's number and seed make. */
-export interface HistoryOptions {
+interface HistoryOptions {
   readonly version?: string | undefined;
   readonly servers?: 1 | 3 | undefined;
   /** Default: true. Without the `nats` CLI, Relight does its restores. */
@@ -21,7 +21,7 @@ const configs: Readonly<Record<Kind, readonly History["config"][]>> = {
 };
 
 /** Of 25 numbers in a row, 10 are on clusters, and each version has 5. Pure. */
-export function planSetting(number: number, options: HistoryOptions): Setting {
+function planSetting(number: number, options: HistoryOptions): Setting {
   return {
     version: options.version ?? (historyVersions[(number - 1) % historyVersions.length] as string),
     servers: options.servers ?? ([1, 3, 1, 3, 1] as const)[Math.floor((number - 1) / historyVersions.length) % 5] ?? 1,
