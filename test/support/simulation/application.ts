@@ -14,6 +14,7 @@ import {
   type Setup,
   type StreamSpec,
   type StreamView,
+  startSequence,
   streamKey,
   type World,
 } from "./history.ts";
@@ -207,7 +208,7 @@ function consumerConfig(stream: StreamSpec, { name, policy, isFiltered, isInMemo
     ack_wait: 3_600e9,
     deliver_policy: policy,
     filter_subject: isFiltered ? `${stream.name}.even.>` : `${stream.name}.>`,
-    ...(policy === "by_start_sequence" && { opt_start_seq: 3 }),
+    ...(policy === "by_start_sequence" && { opt_start_seq: startSequence }),
     ...(policy === "by_start_time" && { opt_start_time: "2020-01-01T00:00:00Z" }),
     ...(isInMemory && { mem_storage: true }),
   };

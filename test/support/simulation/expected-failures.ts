@@ -50,6 +50,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["too-large-for-link"],
   },
   {
+    cause: "before 2.12.9, a merge can refuse a mirror, and its hint does not name the account",
+    codes: ["command-unusable", "alarm-stays"],
+    after: ["mirror-ahead"],
+  },
+  {
     cause: "`site move` sets backed-up messages aside without a warning",
     codes: ["missing-silently"],
     after: ["site-move"],

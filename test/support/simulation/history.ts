@@ -150,6 +150,9 @@ export const isCopy = ({ kind }: StreamSpec): boolean => kind === "mirror" || ki
 export const isQueue = ({ kind }: StreamSpec): boolean => kind === "workqueue" || kind === "interest";
 export const isBucket = ({ kind }: StreamSpec): boolean => kind === "kv" || kind === "objects";
 
+/** The start of a `by_start_sequence` consumer. */
+export const startSequence = 3;
+
 /** A `max_age` that "expire" waits for. Messages of such a stream can vanish during any step. */
 export const shortMaxAgeSeconds = 3;
 export const expiresQuickly = ({ maxAgeSeconds }: StreamSpec): boolean => maxAgeSeconds === shortMaxAgeSeconds;

@@ -7,8 +7,8 @@ import { type Announcement, idsOf, listIds } from "./oracle/stream-ledger.ts";
 import { announcementsOf, printedCommands } from "./read-output.ts";
 import type { Ran } from "./relight.ts";
 import { listBackups } from "./repository-steps.ts";
-import { checkUnrecoverable } from "./unrecoverable.ts";
 import { whilePublishing } from "./traffic.ts";
+import { checkUnrecoverable } from "./unrecoverable.ts";
 
 type Of<Action> = Extract<OperatorStep, { readonly do: Action }>;
 type Command = readonly string[];

@@ -1,4 +1,12 @@
-import { type Attempt, expiresQuickly, isCopy, isQueue, type StreamSpec, type StreamView } from "../history.ts";
+import {
+  type Attempt,
+  expiresQuickly,
+  isCopy,
+  isQueue,
+  type StreamSpec,
+  type StreamView,
+  startSequence,
+} from "../history.ts";
 
 /** What is wrong, before the simulation adds the circumstances. */
 export interface Finding {
@@ -216,9 +224,21 @@ export class StreamLedger {
     const hasAcknowledged = (name: string): boolean => setOf(this.#acknowledged, name).has(id);
     const isNeeded = consumers.some(
       ([name, { backlog, inFlight }]) =>
-        backlog.includes(id) || (!hasAcknowledged(name) && (inFlight.includes(id) || setOf(this.#owed, name).has(id))),
+        backlog.includes(id) ||
+        (!hasAcknowledged(name) &&
+          ((inFlight.includes(id) && !this.#isBeforeStart(name, id)) || setOf(this.#owed, name).has(id))),
     );
     return !isNeeded && (this.spec.kind === "interest" || consumers.some(([name]) => hasAcknowledged(name)));
+  }
+
+  /** Such a message lies between the consumer's ack floor and its position without having been delivered. */
+  #isBeforeStart(consumer: string, id: number): boolean {
+    const hasStart = this.spec.consumers.some(
+      ({ name, policy }) => name === consumer && policy === "by_start_sequence",
+    );
+    return (
+      hasStart && (this.view?.messages ?? []).some((message) => message.id === id && message.sequence < startSequence)
+    );
   }
 
   *#judgeSettings(view: StreamView | undefined, announcement: Announcement | undefined): Generator<Finding> {
