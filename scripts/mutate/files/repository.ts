@@ -2,6 +2,7 @@
 export const repositoryFiles: readonly string[] = [
   "src/repository/retention/forget.ts",
   "src/repository/retention/prune.ts",
+  "src/repository/retention/split-packs.ts",
   "src/repository/retention/unreleased-losses.ts",
   "src/repository/retention/policy.ts",
   "src/repository/retention/holds.ts",

@@ -1,7 +1,7 @@
 import { type LogExtent, logExtent } from "../../repository/log/log-names.ts";
 import { byPlace, type PiecePlace, pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { splitPacks } from "../../repository/retention/prune.ts";
+import { splitPacks } from "../../repository/retention/split-packs.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { withSegments } from "../../repository/snapshots/record-index.ts";
 import { decodeRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
