@@ -6,6 +6,7 @@ import { resolveAccountNames } from "../maintenance/retention/resolve-names.ts";
 import { rememberLocation } from "../repository/known-locations.ts";
 import { ifWritable } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
+import { BackupHistories } from "../repository/retention/backup-histories.ts";
 import { readSites } from "../repository/sites/site-list.ts";
 import { retryIfForgotten } from "../repository/snapshots/find-snapshot.ts";
 import { ageOf } from "../repository/snapshots/times.ts";
@@ -32,6 +33,8 @@ export class Copies {
   readonly #rulesReadAt = new Map<string, string>();
   /** The names of the copies in which this process has recorded the retention policy. */
   readonly #recorded = new Set<string>();
+  /** By name, because copies can run at the same time. */
+  readonly #histories = new Map<string, BackupHistories>();
 
   constructor(context: CopyContext) {
     this.#context = context;
@@ -51,7 +54,10 @@ export class Copies {
       const policy = configured && (await resolveAccountNames(repository, configured));
       lifecycle = await this.#lifecycleOf(name, whole.store, lifecycle);
       // The repository's own retention goes on meanwhile.
-      const { results, target } = await retryIfForgotten(() => copySite(repository, whole, { policy, tool, signal }));
+      const histories = this.#histories.get(name) ?? new BackupHistories();
+      this.#histories.set(name, histories);
+      const options = { policy, histories, tool, signal };
+      const { results, target } = await retryIfForgotten(() => copySite(repository, whole, options));
       if (!this.#recorded.has(name)) await this.#record(name, target, configured);
       const otherName = otherNameText(repository, target);
       if (otherName && results.length > 0) report("warning", otherName);

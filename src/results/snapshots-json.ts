@@ -10,6 +10,8 @@ export interface ListedSnapshotJson extends Pick<ListedSnapshot, "id" | "finishe
   readonly shard?: string | undefined;
   /** If streams were named, how many of them it has a backup of. With 0, it is listed only for `unexpected`. */
   readonly streams: number;
+  /** How many of `streams` the run did not back up. It repeats their previous backup, which retention counts once. */
+  readonly repeated_streams?: number;
   /** How many more streams it had, whose backups have expired. */
   readonly expired_streams?: number;
   /** The run could not back up some streams or accounts. `unexpected` names them. */
@@ -29,6 +31,7 @@ export function listedSnapshotJson(snapshot: ListedSnapshot): ListedSnapshotJson
     ...(shard && { shard: shardText(shard) }),
     finished,
     streams,
+    repeated_streams: snapshot.repeatedStreams,
     expired_streams: snapshot.expiredStreams,
     failed: unexpected.some(({ code }) => code === "failed"),
     held: snapshot.hold !== undefined,

@@ -3,7 +3,7 @@ import { hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
 import { streamMatcher } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
-import { lastBackups } from "../repository/retention/retention-facts.ts";
+import { lastBackups } from "../repository/retention/backup-histories.ts";
 import { withAccountKeys } from "../repository/sites/site-records.ts";
 import type { ExpiredEntry, StreamName } from "../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";

@@ -1,3 +1,4 @@
+import { SequenceRanges } from "../../src/formats/sequence-ranges.ts";
 import type { RetentionFacts } from "../../src/repository/retention/plan-retention.ts";
 import type { SnapshotName } from "../../src/repository/snapshots/catalogue.ts";
 
@@ -10,6 +11,7 @@ export const retentionFacts = (
   streams: [],
   holds: [],
   damaged: new Set(),
+  failedRuns: new SequenceRanges(),
   beforeClaims: [],
   followed: new Map(),
   ...facts,

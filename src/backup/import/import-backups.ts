@@ -1,7 +1,7 @@
 import { asRelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { lastBackups } from "../../repository/retention/backup-histories.ts";
 import { keepLatest, publishEarlier } from "../../repository/retention/keep-latest.ts";
-import { lastBackups } from "../../repository/retention/retention-facts.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";

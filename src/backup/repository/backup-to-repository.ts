@@ -164,7 +164,7 @@ async function storeAndCommit(
   if (visited.done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
   const postponed = [...restores.postponed.values()];
   const notFound = reportStreamsNotFound(context, visited, options);
-  await releaseDeletedStreams(context, missing);
+  await releaseDeletedStreams(context);
 
   const resultsBeforeRepack = [...visited.done.flatMap((account) => account.results), ...notFound];
   const {

@@ -84,6 +84,30 @@ describe("expected deletions", () => {
     assert.deepEqual(await keptStreams(story), ["ORDERS"]);
   });
 
+  it("RT-05: each lifetime of a reused name keeps its last backup for its period", async () => {
+    await using story = await startWithTenants("ORDERS", "T1");
+    const { repository, server } = story;
+    for (const [messages, isSeenMissing] of [
+      [5, false],
+      [7, true],
+      [9, false],
+    ] as const) {
+      await story.publish("T1", 1);
+      await backUp(story);
+      await server.session.api.deleteStream("T1");
+      if (isSeenMissing) await backUp(story);
+      await createTenant(story, "T1", messages);
+      await backUp(story);
+    }
+    await forgetBackups(repository, { last: 1, perStream: [{ match: "T1", yearly: 2 }] });
+    const snapshots = await Array.fromAsync(readableSnapshots(repository, await repository.snapshots()));
+    const entries = snapshots.flatMap(({ streams }) => streams).filter(({ stream }) => stream === "T1");
+    assert.deepEqual(
+      entries.map(({ messages }) => messages),
+      [4, 6, 8, 9],
+    );
+  });
+
   it("RT-51: a lost disk is a loss of every tenant, whatever the application does afterwards", async () => {
     await using story = await startWithTenants("T1", "T2");
     await restart(story, { wipe: true });

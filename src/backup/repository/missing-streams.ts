@@ -58,7 +58,7 @@ export async function classifyMissingStreams(
   const maybeNotLoaded = await possibleLoadFailures(repository, withoutHealthCheck(visited), servers.find);
   const newLosses = vanishedSince(vanished, maybeNotLoaded).map((loss) => deletions.explain(loss, loss));
 
-  // A stream that was deleted and recreated is confirmed too, but gets a new entry instead of a release.
+  // A stream that was deleted and recreated is confirmed too, but stays in the snapshot with a new entry.
   const missingKeys = new Set(missing.map(keyOf));
   const deletedAsExpected = deletions.confirmed.filter((entry) => missingKeys.has(keyOf(entry)));
   return { vanished, newLosses, restartWarnings, released: [...restores.deletedCopies, ...deletedAsExpected] };
@@ -70,11 +70,12 @@ function withoutHealthCheck({ done, vanished }: Visited<AccountInRun>): readonly
   return [...unchecked, ...vanished].filter(({ vanishedAt }) => vanishedAt === null);
 }
 
-/** Each release ends at the stream's last backup, so it never covers a later stream of that name. */
-export async function releaseDeletedStreams(
-  { repository, restores }: RunContext,
-  { released }: MissingStreams,
-): Promise<void> {
+/**
+ * Each release ends at the stream's last backup, so it never covers a later stream of that name. A recreated stream gets
+ * one too, by which retention knows where a lifetime has ended.
+ */
+export async function releaseDeletedStreams({ repository, restores, deletions }: RunContext): Promise<void> {
+  const released = [...new Set([...restores.deletedCopies, ...deletions.confirmed])];
   await inParallel(released, releaseConcurrency, (entry) => {
     const { account, stream, takenAt: until } = entry;
     const isExpectedDeletion = restores.deletedCopies.includes(entry) ? undefined : true;

@@ -9,6 +9,7 @@ const plain: ListedSnapshot = {
   streams: 1_200,
   addedBytes: 512_000_000,
   expiredStreams: 0,
+  repeatedStreams: 0,
   unexpected: [],
   differing: [],
   isSetAside: false,
@@ -31,4 +32,11 @@ it("tells a named stream without a backup from an empty one", () => {
   const render = (streams: number): string => renderSnapshots([{ ...plain, streams, messages: 0 }], 0, 80);
   assert.match(render(0), / no backup\b/);
   assert.doesNotMatch(render(1), /no backup/);
+});
+
+it("marks the streams that a run did not back up", () => {
+  const render = (repeatedStreams: number): string => renderSnapshots([{ ...plain, repeatedStreams }], 0, 80);
+  assert.match(render(1_200), / repeat$/m);
+  assert.match(render(3), / 3 repeated$/m);
+  assert.doesNotMatch(render(0), /repeat/);
 });

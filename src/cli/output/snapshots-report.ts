@@ -106,7 +106,8 @@ export function renderSnapshots(snapshots: readonly ListedSnapshot[], now: numbe
   return renderTable([...columns, "Notes"], rows, width);
 }
 
-function renderNotes({ hold, expiredStreams, unexpected, differing, isSetAside }: ListedSnapshot): string {
+function renderNotes(snapshot: ListedSnapshot): string {
+  const { hold, streams, repeatedStreams, expiredStreams, unexpected, differing, isSetAside } = snapshot;
   if (isSetAside) return "set aside";
   const listNames = (notes: ListedSnapshot["unexpected"]): string =>
     shortCommaList([...new Set(notes.map(({ account, stream }) => (stream === "*" ? account : stream)))], 3);
@@ -117,6 +118,7 @@ function renderNotes({ hold, expiredStreams, unexpected, differing, isSetAside }
     other && `unexpected: ${listNames(other)}`,
     shortCommaList(differences, 3),
     hold && (hold.streams ? "safety hold" : "held"),
+    repeatedStreams > 0 && (repeatedStreams === streams ? "repeat" : `${groupDigits(repeatedStreams)} repeated`),
     expiredStreams > 0 && `${groupDigits(expiredStreams)} expired`,
   ];
   return notes.filter(Boolean).join("; ");

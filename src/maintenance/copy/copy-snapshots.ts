@@ -2,6 +2,7 @@ import { defaultCompareWithinMs } from "../../backup/repository/comparison-slice
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { BackupHistories } from "../../repository/retention/backup-histories.ts";
 import { keepLatest, publishEarlier } from "../../repository/retention/keep-latest.ts";
 import type { ForgetPolicy } from "../../repository/retention/policy.ts";
 import { Run } from "../../repository/runs/run.ts";
@@ -27,6 +28,8 @@ export interface CopyOptions extends Context {
   readonly snapshots?: readonly string[] | undefined;
   /** Skip the backups that this policy would remove at once. */
   readonly policy?: ForgetPolicy | undefined;
+  /** Kept by a caller that copies often with a policy, so that each copy reads only the new snapshots. */
+  readonly histories?: BackupHistories | undefined;
   /** The snapshots are no part of the site's history, so `latest` stays as it is. */
   readonly areSetAside?: boolean | undefined;
   readonly tool: string;
@@ -68,7 +71,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   }
   if (!options.dryRun) await copyCorrections(source, target);
   await using run = options.dryRun ? undefined : await Run.begin(target);
-  const wanted = options.policy && (await findWantedBackups(options, source, options.policy));
+  const wanted = options.policy && (await findWantedBackups(source, options.policy, options.histories));
   const { missing, there, near, leftOut } = await chooseSnapshots(source, target, options.snapshots, wanted?.snapshots);
   const readWanted = async (name: SnapshotName): Promise<Snapshot> => {
     const snapshot = await source.readSnapshot(name);

@@ -1,9 +1,15 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { entryOf, hoursAgo } from "../../../test/support/plain-catalogue.ts";
+import { RepositoryScene } from "../../../test/support/repository-scene.ts";
 import { oldLogLine, packBytes, pruneTwice, SharedPacksStory } from "../../../test/support/shared-packs-story.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { forgetBackups } from "../../repository/retention/forget.ts";
+import { holdSnapshot } from "../../repository/retention/holds.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { writeRelease } from "../../repository/snapshots/releases.ts";
 import { copySnapshots } from "./copy-snapshots.ts";
+import { findWantedBackups } from "./wanted-backups.ts";
 
 const tool = "relight test";
 const policy = { last: 9, perStream: [{ match: "LOGS", last: 1 }] };
@@ -40,4 +46,28 @@ it("RT-17: a copy takes no backup that has expired or that its policy removes, a
     assert.equal(await erasure.holds(oldLogLine, copy), false);
     await story.assertRestores(copy);
   }
+});
+
+it("RT-17: a copy wants what `forget` keeps, except for holds", async (context) => {
+  const scene = await RepositoryScene.start(context);
+  const { repository } = scene;
+  const ids = await Array.fromAsync([9, 8, 7, 6, 5], (age) =>
+    scene.snapshot(age, [entryOf("ORDERS", age), ...(age >= 7 ? [entryOf("TENANT", age)] : [])]),
+  );
+  for (const age of [4, 3])
+    ids.push(await scene.snapshot(age, [entryOf("ORDERS", 5, { beforeLosses: [hoursAgo(9)] })]));
+  await writeRelease(repository, { account: "APP", stream: "TENANT", until: hoursAgo(7), isExpectedDeletion: true });
+  await holdSnapshot(repository, ids[1] ?? "");
+
+  const wanted = await findWantedBackups(repository, { last: 2, perStream: [{ match: "TENANT", daily: 1 }] });
+  const wantedStreams = await Array.fromAsync(await repository.snapshots(), async (name) =>
+    wanted.snapshots.has(name.id)
+      ? wanted
+          .filter(await repository.readSnapshot(name))
+          .streams.map(keyOf)
+          .join()
+      : "",
+  );
+  const [orders, tenant] = ["APP/ORDERS", "APP/TENANT"];
+  assert.deepEqual(wantedStreams, [orders, "", tenant, orders, orders, "", orders]);
 });

@@ -11,11 +11,13 @@ import { lateShards } from "../../repository/runs/late-shards.ts";
 import { readSites } from "../../repository/sites/site-list.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
-import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { isRepeat, type Snapshot, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { matchesStreamName } from "../../source/select-streams.ts";
 
 export interface ListedSnapshot extends Pick<Snapshot, "id" | "shard" | "finished" | "addedBytes" | "unexpected"> {
   readonly streams: number;
+  /** How many of them the run did not back up. It repeats their previous backup. */
+  readonly repeatedStreams: number;
   /** How many more streams it had, whose backups have expired. */
   readonly expiredStreams: number;
   readonly hold?: Hold | undefined;
@@ -78,6 +80,7 @@ export async function listSnapshots(
       ...(shard && { shard }),
       finished,
       streams: streams.length,
+      repeatedStreams: streams.filter((entry) => isRepeat(entry, whole)).length,
       expiredStreams: whole.expired?.filter(isMeant).length ?? 0,
       hold: holdsById.get(id),
       messages: names.length > 0 ? streams.reduce((sum, one) => sum + one.messages, 0) : undefined,

@@ -6,7 +6,7 @@ import { readExcluded } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { openLosses } from "../../repository/restores/open-losses.ts";
 import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
-import { lastBackups } from "../../repository/retention/retention-facts.ts";
+import { lastBackups } from "../../repository/retention/backup-histories.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";

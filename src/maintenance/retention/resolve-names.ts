@@ -2,7 +2,7 @@ import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { shellCommand, suggested } from "../../hints/shell-command.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { lastBackups } from "../../repository/retention/retention-facts.ts";
+import { lastBackups } from "../../repository/retention/backup-histories.ts";
 import { readSiteRecord, withAccountKeys } from "../../repository/sites/site-records.ts";
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { matchesStreamName } from "../../source/select-streams.ts";

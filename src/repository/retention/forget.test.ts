@@ -9,10 +9,11 @@ import type { SnapshotName } from "../snapshots/catalogue.ts";
 import { writeRelease } from "../snapshots/releases.ts";
 import { parseShard } from "../snapshots/shard.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
+import { lastBackups } from "./backup-histories.ts";
 import { type ForgetPolicy, forgetSnapshots } from "./forget.ts";
 import { planRetention } from "./plan-retention.ts";
 import { policyFault } from "./policy.ts";
-import { earlierClock, lastBackups, readRetentionState } from "./retention-facts.ts";
+import { earlierClock, readRetentionState } from "./retention-facts.ts";
 import { readUnwanted } from "./unwanted.ts";
 
 /** A policy that keeps none of the snapshots in these tests. */

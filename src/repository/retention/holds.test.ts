@@ -75,8 +75,15 @@ describe("safety holds", () => {
 
 it("RT-57: the release of an expected deletion is deleted after the stream's last backup", async (context) => {
   const { repository } = await withSafetyHold(1);
-  context.mock.timers.enable({ apis: ["Date"], now: Date.now() - 2 * dayMs });
   const release = { account: "APP", until: new Date().toISOString() };
+  context.mock.timers.enable({ apis: ["Date"], now: Date.now() - 2 * dayMs });
+  // The backups of A are all of a later lifetime.
+  await writeRelease(repository, {
+    ...release,
+    stream: "A",
+    until: new Date().toISOString(),
+    isExpectedDeletion: true,
+  });
   for (const stream of ["B", "GONE"]) await writeRelease(repository, { ...release, stream, isExpectedDeletion: true });
   await writeRelease(repository, { ...release, stream: "MANUAL" });
   context.mock.timers.reset();

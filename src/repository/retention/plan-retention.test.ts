@@ -20,7 +20,8 @@ const listOf = (set: SequenceRanges): readonly number[] => [1, 2, 3, 4, 5, 6].fi
 function backupsOf(key: string, fields: Partial<StreamBackups> = {}): StreamBackups {
   const [stream = "", account = "APP"] = key.split("/").reverse();
   const stored = positions(1, 2, 3, 4, 5, 6);
-  return { account, stream, stored, expired: positions(), lastBackups: ["6"], beforeLosses: [], ...fields };
+  const none = { expired: positions(), uncounted: positions(), beforeLosses: [], beforeDeletions: [] };
+  return { account, stream, stored, lastBackups: ["6"], ...none, ...fields };
 }
 
 /** The backups that each stream keeps, and last the snapshots that stay. */
@@ -123,10 +124,36 @@ describe("the plan of retention", () => {
   });
 
   it("RT-05: lets the last backup before an expected deletion stand for its period, as long as that is kept", () => {
-    const tenant = backupsOf("TENANT", { stored: positions(1, 2), lastBackups: [], beforeDeletion: "2" });
+    const tenant = backupsOf("TENANT", { stored: positions(1, 2), lastBackups: [], beforeDeletions: ["2"] });
     const keptWith = (rules: object) => kept([tenant], { last: 1, perStream: [{ match: "TENANT", ...rules }] })[0];
     const rules = [{ monthly: 2 }, { monthly: 1 }, { daily: 4 }, { last: 4 }];
     assert.deepEqual(rules.map(keptWith), [[2], [], [], []]);
+  });
+
+  it("RT-05: keeps the end of each lifetime of a name for its period", () => {
+    const tenant = backupsOf("TENANT", { stored: positions(1, 2, 4, 6), beforeDeletions: ["1", "2", "4"] });
+    const keptWith = (rules: object) => kept([tenant], { last: 1, perStream: [{ match: "TENANT", ...rules }] })[0];
+    assert.deepEqual([{ monthly: 2 }, { monthly: 1 }, { daily: 1 }].map(keptWith), [[1, 2, 4, 6], [4, 6], [6]]);
+  });
+
+  it("RT-23: counts only the runs that backed up a stream, with whole snapshots too", () => {
+    const skipped = backupsOf("LEDGER", { uncounted: positions(4, 5, 6) });
+    for (const rules of [{ last: 2 }, { daily: 2 }]) {
+      assert.deepEqual(kept([skipped, other], { ...rules, streams: ["*"] }), [
+        [2, 3, 6],
+        [5, 6],
+        [2, 3, 5, 6],
+      ]);
+      assert.deepEqual(kept([skipped, other], rules).at(-1), [2, 3, 5, 6]);
+    }
+    assert.deepEqual(kept([skipped], { last: 1, withinMs: 1.5 * dayMs, streams: ["*"] })[0], [3, 5, 6]);
+  });
+
+  it("RT-23: does not age a stream that is gone by runs that backed up nothing", () => {
+    const failedRuns = positions(4, 5, 6);
+    const tenant = backupsOf("TENANT", { stored: positions(1, 2), lastBackups: [] });
+    const streams = [tenant, backupsOf("LEDGER", { uncounted: failedRuns })];
+    assert.deepEqual(kept(streams, { last: 2, streams: ["*"] }, { failedRuns }), [[2], [2, 3, 6], [2, 3, 6]]);
   });
 
   it("RT-05: does not count a snapshot from which the stream has expired", () => {

@@ -19,12 +19,17 @@ export interface StreamBackups {
   readonly stream: string;
   readonly stored: Positions;
   readonly expired: Positions;
+  /**
+   * The part of `stored` that rules do not count: repeats of an earlier backup, and the state that a restore has saved.
+   * Otherwise an outage would replace the history under `last` with copies of one state.
+   */
+  readonly uncounted: Positions;
   /** Ids of snapshots. Empty if the stream was released. Two if a restore has saved the stream since its last backup. */
   readonly lastBackups: readonly string[];
   /** Ids of the snapshots with the last backup before each open loss. */
   readonly beforeLosses: readonly string[];
-  /** Set if the stream was deleted as expected: the id of the snapshot with its last backup. */
-  readonly beforeDeletion?: string | undefined;
+  /** Ids of the snapshots with the last backup before each expected deletion. A name can have many lifetimes. */
+  readonly beforeDeletions: readonly string[];
 }
 
 export interface RetentionFacts {
@@ -36,6 +41,8 @@ export interface RetentionFacts {
   readonly holds: readonly Hold[];
   /** Ids of the snapshots that cannot be read. */
   readonly damaged: ReadonlySet<string>;
+  /** The runs that backed up no stream. They age no backup, not even of a stream that is gone. */
+  readonly failedRuns: Positions;
   /** Ids of the last snapshots of servers that claim the site back. */
   readonly beforeClaims: readonly string[];
   /** For each `momentsMs` of the policy, the ids of the snapshots that the log of that time builds on. */
@@ -151,10 +158,12 @@ class Planner {
     const { stored, stream, lastBackups, beforeLosses } = backups;
     const held = this.#positionsOf((this.#safetyHolds.get(keyOf(backups)) ?? []).map(({ snapshot }) => snapshot));
     const selected = this.#selectedBackups(backups);
+    // A slow run can repeat an older backup after the last one. `latest` would take its removal for an expired backup.
+    const newestId = lastBackups.length > 0 ? this.#facts.snapshots[stored.last - 1]?.id : undefined;
     return {
-      rules: within(stored, selected, this.#finalBackup(backups, selected), [["held", held]]),
+      rules: within(stored, selected, this.#finalBackups(backups, selected), [["held", held]]),
       needs: within(stored, this.#followedFor(this.#policies.momentsMsOf(backups)), [
-        ["last backup of a stream", this.#positionsOf(lastBackups)],
+        ["last backup of a stream", this.#positionsOf([...lastBackups, newestId ?? []].flat())],
         [`before a loss of ${stream}`, this.#positionsOf(beforeLosses)],
       ]),
     };
@@ -163,39 +172,41 @@ class Planner {
   #selectedBackups(backups: StreamBackups): Reasons {
     if (!this.#policies.appliesTo(backups)) return [["not named", backups.stored]];
     if (this.#policy.only) return [["not named", this.#unnamed]];
-    const { expired } = backups;
+    const skipped = backups.expired.union(backups.uncounted).difference(this.#facts.failedRuns);
     return this.#policies.rulesOf(backups).flatMap((rules) => {
       const shared = this.#selection(rules);
-      if (within(expired, shared).length === 0) return shared;
-      // The stream has no backup in a selected snapshot, so another one of that period takes its place.
-      return this.#selection(rules, expired);
+      const counted = shared.filter(([reason]) => reason !== "within");
+      if (within(skipped, counted).length === 0) return shared;
+      // A selected snapshot has no new backup of the stream, so another one of that period takes its place.
+      return this.#selection(rules, skipped);
     });
   }
 
   /** The last snapshot of the day on which a stream was deleted lacks it. So its last backup stands for that period. */
-  #finalBackup({ beforeDeletion = "" }: StreamBackups, selected: Reasons): Reasons {
+  #finalBackups({ beforeDeletions }: StreamBackups, selected: Reasons): Reasons {
     const { snapshots } = this.#facts;
-    const position = this.#positions.get(beforeDeletion);
-    if (position === undefined) return [];
-    const { time } = snapshots[position - 1] as SnapshotName;
-    return selected.flatMap(([rule, positions]) => {
-      const next = snapshots[positions.above(position).first - 1];
-      return next && isSamePeriod(rule, time, next.time) ? [[rule, this.#positionsOf([beforeDeletion])] as const] : [];
+    return beforeDeletions.flatMap((id) => {
+      const position = this.#positions.get(id) as number;
+      const { time } = snapshots[position - 1] as SnapshotName;
+      return selected.flatMap(([rule, positions]) => {
+        const next = snapshots[positions.above(position).first - 1];
+        return next && isSamePeriod(rule, time, next.time) ? [[rule, this.#positionsOf([id])] as const] : [];
+      });
     });
   }
 
-  /** Most streams share their rules and their expired snapshots, so selections are cached. */
+  /** Most streams share their rules and their skipped snapshots, so selections are cached. */
   #selection(rules: KeepRules, skipped: Positions = new SequenceRanges()): Reasons {
     const cache = this.#selections.get(rules) ?? new Map<string, Reasons>();
     const key = [...skipped].join();
-    const isCandidate = ({ id }: SnapshotName): boolean => !skipped.has(this.#positions.get(id) as number);
-    const selection = cache.get(key) ?? this.#select(this.#readable.filter(isCandidate), rules);
+    const selection = cache.get(key) ?? this.#select(rules, skipped.union(this.#facts.failedRuns));
     this.#selections.set(rules, cache.set(key, selection));
     return selection;
   }
 
-  #select(candidates: readonly SnapshotName[], rules: KeepRules): Reasons {
-    const selected = [...selectSnapshots(candidates, rules, this.#facts.now)];
+  #select(rules: KeepRules, skipped: Positions): Reasons {
+    const isCounted = ({ id }: SnapshotName): boolean => !skipped.has(this.#positions.get(id) as number);
+    const selected = [...selectSnapshots(this.#readable, rules, this.#facts.now, isCounted)];
     const pairs = selected.flatMap(([{ id }, reasons]) => reasons.map((reason) => ({ id, reason })));
     return [...Map.groupBy(pairs, ({ reason }) => reason)].map(([reason, own]) => [
       reason,

@@ -1,24 +1,24 @@
-import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { systemClock } from "../../system/clock.ts";
 import { currentDate } from "../../system/context.ts";
-import { readAhead } from "../../system/in-parallel.ts";
 import { type LogExpiry, planExpiry } from "../log/expire-log.ts";
 import type { Repository } from "../repository.ts";
 import { readSites } from "../sites/site-list.ts";
 import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
 import { ExpiredBackups } from "../snapshots/expired-backups.ts";
 import { readLastBackups } from "../snapshots/last-backups.ts";
-import { keyOf, readableSnapshots, readUndamaged } from "../snapshots/latest-entries.ts";
+import { keyOf, readableSnapshots } from "../snapshots/latest-entries.ts";
 import { isReleased, type Release, readReleases } from "../snapshots/releases.ts";
 import { newestCover } from "../snapshots/shard-cover.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { isInFuture } from "../snapshots/times.ts";
+import { BackupHistories, type StreamHistory } from "./backup-histories.ts";
 import { readHolds } from "./holds.ts";
-import type { Positions, RetentionFacts } from "./plan-retention.ts";
+import type { RetentionFacts, StreamBackups } from "./plan-retention.ts";
 import { type ForgetPolicy, isPerStream, StreamPolicies } from "./policy.ts";
 import { unreleasedLosses } from "./unreleased-losses.ts";
 
 export interface RetentionState extends RetentionFacts {
+  readonly streams: readonly (StreamBackups & Pick<StreamHistory, "firstTakenAt">)[];
   /** The objects of the log that no stream keeps. */
   readonly expiredLog: LogExpiry["expired"];
   /** The last backup of each stream that is not released, by "ACCOUNT/STREAM". */
@@ -33,14 +33,15 @@ export interface RetentionState extends RetentionFacts {
 export async function readRetentionState(
   catalogue: Catalogue | Repository,
   policy: ForgetPolicy,
+  histories = new BackupHistories(),
 ): Promise<RetentionState> {
   const snapshots = await catalogue.snapshots();
   const { notes: expiryNotes = [], backups: expiredBackups = new ExpiredBackups() } = catalogue.timeline?.expiry ?? {};
-  const { histories, damaged } = await readHistories(catalogue, snapshots);
+  const { damaged, failedRuns } = await histories.update(catalogue, snapshots);
   const now = await earlierClock(catalogue);
   const holds = await readHolds(catalogue, now);
   const releases = await readReleases(catalogue);
-  const unreleased = [...histories].flatMap(([key, { last }]) =>
+  const unreleased = [...histories.streams].flatMap(([key, { last }]) =>
     last && !isReleased(releases, last.entry) ? [[key, last] as const] : [],
   );
   const lastEntries = new Map(unreleased.map(([key, { entry }]) => [key, entry]));
@@ -48,19 +49,20 @@ export async function readRetentionState(
   // A safety snapshot does not take the place of the backup before it.
   const hasSafetyBackup = [...lastEntries.values()].some(({ isSafety }) => isSafety);
   const beforeSafety = hasSafetyBackup ? await readLastBackups(catalogue) : undefined;
-  const beforeLosses = await findBackupsBeforeLosses(catalogue, snapshots, [...lastEntries.values()]);
-  const expectedDeletions = Map.groupBy(
-    releases.filter(({ isExpectedDeletion }) => isExpectedDeletion),
-    keyOf,
-  );
-  const streams = [...histories].map(([key, { account, stream, stored, expired, last }]) => ({
-    account,
-    stream,
-    stored,
-    expired,
+  const losses = unreleasedLosses([...lastEntries.values()]);
+  const lossTimes = losses.flatMap((loss) => loss.backups.map((takenAt) => ({ ...loss, takenAt })));
+  const beforeLosses = await findHolders(catalogue, { snapshots, histories }, lossTimes);
+  const deletionTimes = releases.flatMap(({ account, stream, until, isExpectedDeletion }) => {
+    // A release can end at the checkpoint of a killed run, which no snapshot has.
+    const lastTakenAt = histories.streams.get(keyOf({ account, stream }))?.last?.entry.takenAt ?? until;
+    return isExpectedDeletion ? { account, stream, takenAt: lastTakenAt < until ? lastTakenAt : until } : [];
+  });
+  const beforeDeletions = await findHolders(catalogue, { snapshots, histories }, deletionTimes);
+  const streams = [...histories.streams].map(([key, { last: _last, ...history }]) => ({
+    ...history,
     lastBackups: [lastSnapshots.get(key) ?? [], beforeSafety?.saved.has(key) ? [...beforeSafety.holders] : []].flat(),
     beforeLosses: beforeLosses.get(key) ?? [],
-    beforeDeletion: last && isReleased(expectedDeletions.get(key) ?? [], last.entry) ? last.id : undefined,
+    beforeDeletions: beforeDeletions.get(key) ?? [],
   }));
   const policies = new StreamPolicies(policy);
   const windows = new Set(isPerStream(policy) ? streams.map((stream) => policies.momentsMsOf(stream)) : []);
@@ -81,6 +83,7 @@ export async function readRetentionState(
     streams,
     holds,
     damaged,
+    failedRuns,
     beforeClaims: policy.only ? [] : await findSnapshotsBeforeClaims(catalogue, readable),
     followed,
     expiredLog: log?.expired ?? [],
@@ -97,71 +100,29 @@ export async function earlierClock({ store }: Catalogue): Promise<Date> {
   return isInFuture(now, systemClock.now()) ? currentDate() : now;
 }
 
-/** A stream's last backup, and the newest snapshot that has it. */
-interface LastBackup {
-  readonly entry: StreamEntry;
-  readonly id: string;
-}
+/** One stream's backup, by its `takenAt`. */
+type BackupTime = Pick<StreamEntry, "account" | "stream" | "takenAt">;
 
-interface StreamHistory extends Pick<StreamEntry, "account" | "stream"> {
-  readonly stored: Positions;
-  readonly expired: Positions;
-  last?: LastBackup;
-}
-
-/** Reads every snapshot. `damaged`: the ids of those that cannot be read. */
-async function readHistories(
+/** By "ACCOUNT/STREAM", the ids of the first snapshots that have these backups. */
+async function findHolders(
   catalogue: Catalogue,
-  names: readonly SnapshotName[],
-): Promise<{ readonly histories: ReadonlyMap<string, StreamHistory>; readonly damaged: ReadonlySet<string> }> {
-  const histories = new Map<string, StreamHistory>();
-  const damaged = new Set<string>();
-  const historyOf = ({ account, stream }: Pick<StreamEntry, "account" | "stream">): StreamHistory => {
-    const key = keyOf({ account, stream });
-    if (!histories.has(key))
-      histories.set(key, { account, stream, stored: new SequenceRanges(), expired: new SequenceRanges() });
-    return histories.get(key) as StreamHistory;
-  };
-  let position = 0;
-  const reading = readAhead(names, 8, async (name) => [name.id, await readUndamaged(catalogue, name)] as const);
-  for await (const [id, snapshot] of reading) {
-    position++;
-    if (snapshot === undefined) damaged.add(id);
-    for (const name of snapshot?.expired ?? []) addPosition(historyOf(name).expired, position);
-    for (const entry of snapshot?.streams ?? []) {
-      const history = historyOf(entry);
-      addPosition(history.stored, position);
-      if (history.last === undefined || history.last.entry.takenAt <= entry.takenAt) history.last = { entry, id };
-    }
-  }
-  return { histories, damaged };
-}
-
-/** An imported snapshot can list a stream twice. */
-function addPosition(positions: Positions, position: number): void {
-  if (positions.last < position) positions.append(position);
-}
-
-/** The last backup of every stream, by "ACCOUNT/STREAM". It reads every snapshot. */
-export async function lastBackups(
-  catalogue: Catalogue,
-  names: readonly SnapshotName[],
-): Promise<ReadonlyMap<string, LastBackup>> {
-  const { histories } = await readHistories(catalogue, names);
-  return new Map([...histories].flatMap(([key, { last }]) => (last ? [[key, last] as const] : [])));
-}
-
-/** By "ACCOUNT/STREAM", the ids of the first snapshots that have the last backup before each open loss. */
-async function findBackupsBeforeLosses(
-  catalogue: Catalogue,
-  names: readonly SnapshotName[],
-  lastEntries: readonly StreamEntry[],
+  { snapshots, histories }: { readonly snapshots: readonly SnapshotName[]; readonly histories: BackupHistories },
+  backups: readonly BackupTime[],
 ): Promise<ReadonlyMap<string, readonly string[]>> {
-  const losses = unreleasedLosses(lastEntries);
-  const wanted = new Set(losses.flatMap((loss) => loss.backups.map((time) => `${keyOf(loss)} ${time}`)));
+  const mayBeStored = (backup: BackupTime): boolean => {
+    const firstTakenAt = histories.streams.get(keyOf(backup))?.firstTakenAt;
+    return firstTakenAt !== undefined && firstTakenAt <= backup.takenAt;
+  };
+  const times = backups.filter(mayBeStored);
+  const wanted = new Set(times.map((backup) => `${keyOf(backup)} ${backup.takenAt}`));
   const ids = new Map<string, readonly string[]>();
   if (wanted.size === 0) return ids;
-  for await (const { id, streams } of readableSnapshots(catalogue, names)) {
+  // Only a wrong clock dates a snapshot before its backups, so the earlier ones are read last.
+  const [earliest = ""] = times.map(({ takenAt }) => takenAt).sort();
+  const { later = [], earlier = [] } = Object.groupBy(snapshots, ({ time }) =>
+    time.toISOString() < earliest ? "earlier" : "later",
+  );
+  for await (const { id, streams } of readableSnapshots(catalogue, [...later, ...earlier])) {
     for (const entry of streams) {
       const key = keyOf(entry);
       if (wanted.delete(`${key} ${entry.takenAt}`)) ids.set(key, [...(ids.get(key) ?? []), id]);

@@ -14,11 +14,15 @@ const periods = {
   yearly: (time: Date) => time.toISOString().slice(0, 4),
 } as const;
 
-/** The snapshots that the rules select, each with the names of those rules. `snapshots`: oldest first. Pure. */
+/**
+ * The snapshots that the rules select, each with the names of those rules. `snapshots`: oldest first. One that is not
+ * counted can only be kept by its age. Pure.
+ */
 export function selectSnapshots(
   snapshots: readonly SnapshotName[],
   rules: KeepRules,
   now: Date,
+  isCounted: (snapshot: SnapshotName) => boolean = () => true,
 ): ReadonlyMap<SnapshotName, readonly string[]> {
   // A snapshot from the future must not take the place of another. The next backup corrects its time.
   const future = snapshots.filter(({ time }) => isInFuture(time, now));
@@ -29,7 +33,7 @@ export function selectSnapshots(
   };
   select(future, "dated in the future");
   for (const { shard } of new Map(newest.map((snapshot) => [shardKey(snapshot), snapshot])).values()) {
-    const related = newest.filter((snapshot) => overlaps(snapshot.shard, shard));
+    const related = newest.filter((snapshot) => overlaps(snapshot.shard, shard) && isCounted(snapshot));
     select(newestPerPeriod(related, shard, rules.last), "last");
     for (const [rule, periodOf] of Object.entries(periods))
       select(newestPerPeriod(related, shard, rules[rule as keyof typeof periods], periodOf), rule);

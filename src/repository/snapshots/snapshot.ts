@@ -236,6 +236,10 @@ function savedByOlderRelease({ site, blocked, beforeReplacing, started, streams 
   });
 }
 
+/** Whether the run did not back up the stream, so that its snapshot repeats an earlier backup. Pure. */
+export const isRepeat = ({ takenAt }: Pick<StreamEntry, "takenAt">, { started }: Pick<Snapshot, "started">): boolean =>
+  takenAt < started;
+
 /** Whether a restore made it. Later snapshots repeat its entries until they back up those streams. */
 export const isSafetySnapshot = ({ started, streams }: Snapshot): boolean =>
   streams.some(({ isSafety, takenAt }) => isSafety && takenAt >= started);

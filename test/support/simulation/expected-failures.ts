@@ -9,11 +9,6 @@ export interface ExpectedFailure {
 }
 
 export const expectedFailures: readonly ExpectedFailure[] = [
-  {
-    cause: "retention counts a repeated backup as a new one",
-    codes: ["removed-required", "kept-expired"],
-    after: ["repeated-backups"],
-  },
   { cause: "an outdated file overrides the agent's rule", codes: ["removed-required"], after: ["stale-file"] },
   { cause: "a rule that was removed from the file still applies", codes: ["kept-expired"], after: ["policy-edit"] },
   {
