@@ -54,8 +54,9 @@ export async function readRetentionState(
   const beforeLosses = await findHolders(catalogue, { snapshots, histories }, lossTimes);
   const deletionTimes = releases.flatMap(({ account, stream, until, isExpectedDeletion }) => {
     // A release can end at the checkpoint of a killed run, which no snapshot has.
-    const lastTakenAt = histories.streams.get(keyOf({ account, stream }))?.last?.entry.takenAt ?? until;
-    return isExpectedDeletion ? { account, stream, takenAt: lastTakenAt < until ? lastTakenAt : until } : [];
+    const last = histories.streams.get(keyOf({ account, stream }))?.last?.entry;
+    const takenAt = last && last.takenAt < until ? last.takenAt : until;
+    return isExpectedDeletion ? { account, stream, takenAt } : [];
   });
   const beforeDeletions = await findHolders(catalogue, { snapshots, histories }, deletionTimes);
   const streams = [...histories.streams].map(([key, { last: _last, ...history }]) => ({

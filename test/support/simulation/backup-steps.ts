@@ -48,8 +48,7 @@ export async function backUp(installation: Installation, only?: string): Promise
     if (!isComplete && !installation.isDisturbed)
       installation.report([{ invariant: 7, code: "backup-failed", text: ran.brief }]);
   }
-  await installation.registerRuns(only === undefined ? installation.keys : [only]);
-  if (only !== undefined) installation.note("repeated-backups");
+  await installation.registerRuns(installation.keys.filter((key) => agesBackups(installation, key, only)));
   await installation.observeCommand();
   const snapshot = (await installation.snapshotIds()).at(-1);
   if (snapshot === undefined || snapshotsBefore.includes(snapshot)) return await resolveSiteConflict(installation);
@@ -72,6 +71,15 @@ export async function backUp(installation: Installation, only?: string): Promise
   for (const [key, ledger] of installation.ledgers)
     installation.report(judgeStream(installation, { key, ledger, status, rows }), key);
   await judgeAlarms(installation, status);
+}
+
+/** A run counts for the streams that it backs up, and for those that may be gone for good. A lost one keeps its history. */
+function agesBackups(installation: Installation, key: string, only: string | undefined): boolean {
+  const { spec, view } = installation.ledgers.get(key) as StreamLedger;
+  const mayBeReleased = spec.isTenant === true || installation.has("release") || installation.has("rename-account");
+  if (view) return only === undefined || only === key;
+  // The agent may have read the stream just before the step that removed it.
+  return mayBeReleased || installation.parts.agent !== undefined;
 }
 
 /** An old disk that returns counts as a second set of servers. Only that set still runs, so the operator chooses it. */
@@ -121,6 +129,7 @@ function judgeStream(
       code: "expired-silently",
       text: `a limit removed backed-up messages before a consumer got them: ${listIds(expired)}`,
     });
+  installation.retention.settleDeletion(key, { isExpected: !isNamed });
   if (isNamed) ledger.reported();
   else ledger.excuse();
 

@@ -38,6 +38,11 @@ export async function playApplicationStep(installation: Installation, step: Appl
   if (step.do === "tenant-leaves") {
     await application.request(spec, "DELETE");
     installation.note("tenant-left", step.stream);
+    const last = installation.backups.findLast(({ world }) => world.has(step.stream));
+    const isOfThisLifetime = last?.world.get(step.stream)?.created === ledger.view?.created;
+    // An agent may have made a later backup. After an accident or a restart, the deletion may not be the first.
+    const isCertain = !installation.parts.agent && !installation.has("accident") && !spec.isInMemory;
+    if (last && isOfThisLifetime && isCertain) installation.retention.addDeletion(step.stream, last.snapshot);
     // Without evidence that the deletion was no lost disk, it is reported.
     if (!installation.parts.agent?.hearsPurges) installation.isDisturbed = true;
   }
@@ -134,7 +139,6 @@ async function playOutage(installation: Installation, step: RoutineStep & { do: 
     await rename(`${relight.repository}-away`, relight.repository);
     return await installation.observeCommand();
   }
-  installation.note("repeated-backups");
   await servers.whileDown("all", async () => {
     await attemptBackups(installation, attempts);
     if (isLong) await outlastRpo(installation, attempts);

@@ -176,6 +176,8 @@ export async function change(
   const running = relight.run(isVerification ? words : [...words, "--yes"]);
   const ran = await (hasTraffic ? whilePublishing(installation, running) : running);
   installation.note("recovery");
+  // The state that a restore saves is no backup.
+  if (!installation.parts.agent) await installation.registerRuns([]);
   if (JSON.stringify(ran.summary).includes('"maxPayload"')) installation.note("too-large-for-link");
   if (JSON.stringify(ran.summary).includes('"mirror-ahead"')) installation.note("mirror-ahead");
   await installation.observeCommand(read(ran));
@@ -209,6 +211,7 @@ export async function release(installation: Installation): Promise<void> {
   const command = printedCommands(alarm.cure).find(([verb]) => verb === "release") as Command;
   const before = await openAlarms(installation);
   const ran = await installation.parts.relight.run(command);
+  installation.note("release");
   await installation.observeCommand();
   const after = await openAlarms(installation);
   // The command of an incident releases all of its streams.

@@ -24,6 +24,20 @@ export class RetentionModel {
   /** By snapshot: the streams that its run backed up. It only repeats the last backup of the others. */
   readonly #runs = new Map<string, readonly string[]>();
   readonly #dispensable = new Map<string, Set<string>>();
+  /** By stream: the last backup before a deletion that no backup has seen yet, and those before expected deletions. */
+  readonly #unseenDeletions = new Map<string, string>();
+  readonly #finalBackups = new Map<string, string[]>();
+
+  addDeletion(stream: string, lastSnapshot: string): void {
+    this.#unseenDeletions.set(stream, lastSnapshot);
+  }
+
+  /** After a backup. `isExpected`: it has raised no alarm for the stream. */
+  settleDeletion(stream: string, { isExpected }: { readonly isExpected: boolean }): void {
+    const id = this.#unseenDeletions.get(stream);
+    if (id && isExpected) this.#finalBackups.set(stream, [...(this.#finalBackups.get(stream) ?? []), id]);
+    this.#unseenDeletions.delete(stream);
+  }
 
   addRun(snapshot: string, streams: readonly string[]): void {
     if (!this.#runs.has(snapshot)) this.#runs.set(snapshot, streams);
@@ -32,8 +46,11 @@ export class RetentionModel {
   selected(stream: string, { global, perStream }: Policy, nowMs: number): Set<string> {
     const gone = this.#dispensable.get(stream);
     const ids = [...this.#runs].flatMap(([id, streams]) => (streams.includes(stream) ? id : [])).sort();
-    const selected = selectSnapshots(ids, perStream[stream.split("/")[1] as string] ?? global, nowMs);
-    return new Set([...selected].filter((id) => !gone?.has(id)));
+    const rules = perStream[stream.split("/")[1] as string] ?? global;
+    // Each lifetime of a name keeps its last backup for that day.
+    const days = rules.keep_daily ? [...new Set(ids.map((id) => id.slice(0, 8)))].slice(-rules.keep_daily) : [];
+    const finals = this.#finalBackups.get(stream)?.filter((id) => days.includes(id.slice(0, 8))) ?? [];
+    return new Set([...selectSnapshots(ids, rules, nowMs), ...finals].filter((id) => !gone?.has(id)));
   }
 
   /** Retention may have run now. A backup that it was free to remove is never required again. */
