@@ -5,11 +5,13 @@ import { describe, it } from "node:test";
 import { assertSameStream } from "../../test/support/compare-streams.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
-import { isRelightError } from "../errors.ts";
+import { isRelightError, RelightError } from "../errors.ts";
+import { copySite } from "../maintenance/copy/copy-sites.ts";
 import { readRecordedPolicy } from "../maintenance/retention/recorded-policy.ts";
 import { newKeyPair } from "../repository/packs/keys.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
+import { changedStore } from "../repository/store/guarded-store.ts";
 import type { CopySettings } from "./configuration/settings.ts";
 import { Copies, openCopy } from "./copies.ts";
 import { RepositoryView } from "./repository-view.ts";
@@ -54,6 +56,26 @@ describe("copies to a further repository", () => {
     assert.equal(await copy(), "copied 1 snapshot to offsite");
     assert.equal((await target.snapshots()).length, 3);
     assert.deepEqual(await readRecordedPolicy(target), offsite.policy);
+  });
+
+  it("RT-80: get their retention even if they are too full for a new snapshot", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const store = new DiskStore(story.server.path("target"));
+    const target = await story.init(store);
+    await createStream(story.server.nc, { name: "ORDERS", subjects: ["ORDERS.>"] });
+    for (let run = 0; run < 4; run++) {
+      if (run === 3) await copySite(story.repository, target, { tool: "test" });
+      await story.publish("ORDERS", 3);
+      await story.backUp();
+    }
+    const full = changedStore(store, {
+      put: () => Promise.reject(new RelightError("FILE_SYSTEM", "the disk is full")),
+    });
+    await assert.rejects(
+      copyOnce(story, async () => target.through(full)),
+      { message: "the disk is full" },
+    );
+    assert.equal((await target.snapshots()).length, 2);
   });
 
   it("have all but what is damaged, and say so", async () => {

@@ -11,6 +11,7 @@ import { readSites } from "../repository/sites/site-list.ts";
 import { retryIfForgotten } from "../repository/snapshots/find-snapshot.ts";
 import { ageOf } from "../repository/snapshots/times.ts";
 import { hiddenRulesWords, type Lifecycle, readLifecycle } from "../repository/store/lifecycle.ts";
+import { stillDoing } from "../repository/store/refused-writes.ts";
 import type { Store } from "../repository/store/store.ts";
 import { countText } from "../text/text.ts";
 import { dayMs } from "../time/duration.ts";
@@ -53,18 +54,21 @@ export class Copies {
       const whole = await this.#open(name, settings);
       const policy = configured && (await resolveAccountNames(repository, configured));
       lifecycle = await this.#lifecycleOf(name, whole.store, lifecycle);
+      const isThin = ageOf(last.retainedAt ?? "", view.now) < upkeepEveryMs;
+      const thin = async (target: Repository | undefined) =>
+        target && policy && !isThin ? await thinOut(target, { policy, maxRewriteBytes }, signal) : undefined;
       // The repository's own retention goes on meanwhile.
       const histories = this.#histories.get(name) ?? new BackupHistories();
       this.#histories.set(name, histories);
-      const options = { policy, histories, tool, signal };
-      const { results, target } = await retryIfForgotten(() => copySite(repository, whole, options));
+      const copying = retryIfForgotten(() => copySite(repository, whole, { policy, histories, tool, signal }));
+      // A full copy takes no snapshot, but still needs its deletions and its locks.
+      const { results, target } = await copying.catch(stillDoing(async () => thin(await this.#siteIn(whole))));
       if (!this.#recorded.has(name)) await this.#record(name, target, configured);
       const otherName = otherNameText(repository, target);
       if (otherName && results.length > 0) report("warning", otherName);
       const damaged = results.flatMap(({ id, status }) => (status === "failed" ? [id] : []));
       const copied = results.length - damaged.length;
-      const isThin = ageOf(last.retainedAt ?? "", view.now) < upkeepEveryMs;
-      const thinned = policy && !isThin ? await thinOut(target, { policy, maxRewriteBytes }, signal) : undefined;
+      const thinned = await thin(target);
       const there = new Set((await target.snapshots()).map(({ id }) => id));
       const newest = (await repository.snapshots()).findLast(({ id }) => there.has(id));
       const now = view.now.toISOString();
@@ -107,16 +111,23 @@ export class Copies {
   /** Protects the streams with their own retention before the next copy, which may be a day away. Never throws. */
   async recordStreamRules({ name, repository: settings, policy }: CopySettings): Promise<void> {
     if (!hasStreamRules(policy)) return;
-    const { repository, report, signal } = this.#context;
+    const { report, signal } = this.#context;
     try {
-      const whole = await this.#open(name, settings);
-      const site = (await readSites(whole)).find(({ id }) => id === repository.site?.id);
+      const target = await this.#siteIn(await this.#open(name, settings));
       // The first copy creates the site, and records the policy.
-      if (site) await this.#record(name, whole.ofSite(site), policy);
+      if (target) await this.#record(name, target, policy);
     } catch (thrown) {
       const { message, hint } = asRelightError(thrown);
       if (!signal.aborted) report("warning", `failed to save the retention policy to copy ${name}: ${message}`, hint);
     }
+  }
+
+  /** Undefined before the first copy. */
+  async #siteIn(whole: Repository): Promise<Repository | undefined> {
+    const source = this.#context.repository.site;
+    if (source === undefined) return whole;
+    const site = (await readSites(whole)).find(({ id }) => id === source.id);
+    return site && whole.ofSite(site);
   }
 
   async #record(name: string, target: Repository, policy: CopySettings["policy"]): Promise<void> {

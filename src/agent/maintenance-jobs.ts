@@ -12,11 +12,12 @@ import type { Repository } from "../repository/repository.ts";
 import { type ForgetPolicy, forgetBackups } from "../repository/retention/forget.ts";
 import type { RetentionPlan } from "../repository/retention/plan-retention.ts";
 import { isPerStream } from "../repository/retention/policy.ts";
-import { pruneRepository } from "../repository/retention/prune.ts";
+import { type PruneResult, pruneRepository } from "../repository/retention/prune.ts";
 import type { TrimResult } from "../repository/retention/trim-result.ts";
 import { readSites } from "../repository/sites/site-list.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { deleteSpare } from "../repository/store/deletions.ts";
+import { stillDoing } from "../repository/store/refused-writes.ts";
 import { findingsText } from "../repository/verify/findings.ts";
 import { verifyAndReport } from "../repository/verify/verify-repository.ts";
 import { systemClock } from "../system/clock.ts";
@@ -58,7 +59,8 @@ export async function verify({ repository, settings, signal }: UpkeepContext): P
 export async function retain({ repository, settings, signal }: UpkeepContext): Promise<UpkeepResult> {
   const startedAt = systemClock.monotonic();
   const policy = await resolveAccountNames(repository, settings.retention.policy);
-  const { details, ...retention } = await thinOut(repository, { ...settings.retention, policy }, signal);
+  const thinning = thinOut(repository, { ...settings.retention, policy }, signal);
+  const { details, ...retention } = await thinning.catch(stillDoing(() => deleteOldReports(repository)));
   await deleteOldReports(repository);
   const { count = 0 } = settings.shard ?? {};
   for (let index = 0; index < count; index++) {
@@ -78,7 +80,10 @@ type ThinningResult = AgentReports["retention"] & {
   readonly details: string;
 };
 
-/** Deletes what the policy does not keep, and frees its space. Its patterns must name accounts by identity. */
+/**
+ * Deletes what the policy does not keep, and frees its space. Its patterns must name accounts by identity. If the store
+ * refuses a write, it still prunes, and then throws that error.
+ */
 export async function thinOut(
   repository: Repository,
   { policy, maxRewriteBytes }: { readonly policy: ForgetPolicy; readonly maxRewriteBytes?: number | undefined },
@@ -87,13 +92,18 @@ export async function thinOut(
   // The policy was written for the servers in the agent's file, and these may be others.
   const site = (await readSites(repository)).find(({ number }) => number === repository.site?.number);
   if (site?.question) return { forgotten: 0, kept: (await repository.snapshots()).length, freedBytes: 0, details: "" };
-  const { snapshots: decisions, streams, log } = await forgetBackups(repository, policy, { maxRewriteBytes });
+  const prune = (): Promise<PruneResult> => {
+    signal.throwIfAborted();
+    return pruneRepository(repository, { maxRewriteBytes });
+  };
+  const forgetting = forgetBackups(repository, policy, { maxRewriteBytes });
+  const { snapshots: decisions, streams, log } = await forgetting.catch(stillDoing(prune));
   // Recent changes are there on every ordinary day.
   const logRest = describeLogRest(
     withoutContradictions({ ...log, left: log.left.filter(({ reason }) => reason !== "recent") }),
   );
-  signal.throwIfAborted();
-  const { deleted, trimmed, lockFailure, lockWarning } = await pruneRepository(repository, { maxRewriteBytes });
+  const { deleted, trimmed, lockFailure, lockWarning, writeFailure } = await prune();
+  if (writeFailure) throw writeFailure;
   signal.throwIfAborted();
   const forgotten = decisions.filter(({ reasons }) => reasons.length === 0).length;
   return {

@@ -21,6 +21,7 @@ import type { OfSite } from "../repository/repository.ts";
 import { forgetBackups } from "../repository/retention/forget.ts";
 import { type ForgetPolicy, isPerStream, type KeepRules, policyFault } from "../repository/retention/policy.ts";
 import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
+import { RefusedWrites } from "../repository/store/refused-writes.ts";
 import { shortCommaList } from "../text/text.ts";
 import { formatDuration } from "../time/duration.ts";
 import { type FileRetention, isSiteOfFile } from "./options/file-retention.ts";
@@ -123,11 +124,15 @@ interface SitePlan {
   readonly previewed?: ConfiguredPolicy | undefined;
 }
 
+interface ForgottenSites {
+  readonly sites: readonly OfSite[];
+  readonly reports: readonly ForgetReport[];
+  /** The store's first error, which the caller must throw. A prune may still make room before that. */
+  readonly failure: RelightError | undefined;
+}
+
 /** Resolves the policy of every site first, so that an error there leaves all sites unchanged. */
-export async function forgetInSites(
-  snapshots: readonly string[],
-  flags: ForgetFlags,
-): Promise<{ readonly sites: readonly OfSite[]; readonly reports: readonly ForgetReport[] }> {
+export async function forgetInSites(snapshots: readonly string[], flags: ForgetFlags): Promise<ForgottenSites> {
   const opened = await openSites(flags);
   // A time, "latest" or a stream's name could mean something in each site.
   const needsOneSite = (snapshots.length > 0 || flags.stream !== undefined) && opened.sites.length > 1;
@@ -143,11 +148,14 @@ export async function forgetInSites(
     else if (sites.length > 1) printMessage(`Skipped site ${site.site.name}: no retention policy is configured.\n`);
   }
   if (plans.length === 0) throw noPolicy(", and no retention policy is configured");
-  const reports = await Array.fromAsync(plans, (plan) => {
+  const writes = new RefusedWrites();
+  const reports: ForgetReport[] = [];
+  const options = { namesSite: needsOneSite || opened.showsNames, writes };
+  for (const plan of plans) {
     if (opened.areMany) suggestSite(plan.site.site.name);
-    return forgetInSite(plan, flags, needsOneSite || opened.showsNames);
-  });
-  return { sites, reports };
+    await writes.attempt(async () => reports.push(await forgetInSite(plan, flags, options)));
+  }
+  return { sites, reports, failure: writes.first };
 }
 
 /** Undefined if the command needs a configured policy, and the site has none. */
@@ -205,11 +213,11 @@ function printConfiguredPolicy(policy: ConfiguredPolicy, file: FileRetention | u
 async function forgetInSite(
   { site, policy, overridden, filePolicy, previewed }: SitePlan,
   { dryRun = false }: ForgetFlags,
-  namesSite: boolean,
+  { namesSite, writes }: { readonly namesSite: boolean; readonly writes: RefusedWrites },
 ): Promise<ForgetReport> {
   const recordChangesFormat = await locksOutEarlierReleases(site, filePolicy);
   // First, so that other hosts respect the rules even if this run is killed.
-  if (filePolicy && !dryRun) await recordFileRules(site, filePolicy);
+  if (filePolicy && !dryRun) await writes.attempt(() => recordFileRules(site, filePolicy));
   const result = await forgetBackups(site, policy, { dryRun });
   const name = namesSite ? site.site.name : undefined;
   const report: ForgetReport = {

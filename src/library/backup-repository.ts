@@ -301,7 +301,8 @@ export class BackupRepository {
   /** Deletes data that no snapshot has needed for a day. Returns the number of bytes freed. Throws LOCKS_NOT_RENEWED. */
   async prune(options: DeletionOptions = {}): Promise<number> {
     checkOptions("prune() options", options, optionsOf.deletion);
-    const { deleted, trimmed, lockFailure } = await pruneSites(await this.#sites(), options);
+    const { deleted, trimmed, lockFailure, writeFailure } = await pruneSites(await this.#sites(), options);
+    if (writeFailure) throw writeFailure;
     if (lockFailure) throw lockFailure;
     return deleted.bytes + (trimmed?.freed.bytes ?? 0);
   }

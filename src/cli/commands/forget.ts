@@ -18,12 +18,19 @@ import type { Renderer } from "../output/renderer.ts";
 import { printSiteHeading } from "../output/site-notices.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import type { DryRunFlags } from "../run-command.ts";
-import { type PruneFlags, printPruneProblems, pruneFlagKeys, runPrune } from "./prune.ts";
+import {
+  type PartialPrune,
+  type PruneFlags,
+  printPartialPrune,
+  printPruneProblems,
+  pruneFlagKeys,
+  runPrune,
+} from "./prune.ts";
 
 type Flags = ForgetFlags & PruneFlags & { readonly prune?: boolean };
 
 /** The reports are an event, so that they are printed before a prune that takes long or fails. */
-type ForgetEvent = { readonly keepsMs: number } | { readonly reports: readonly ForgetReport[] };
+type ForgetEvent = { readonly keepsMs: number } | { readonly reports: readonly ForgetReport[] } | PartialPrune;
 
 interface ForgetOutcome {
   readonly reports: readonly ForgetReport[];
@@ -65,11 +72,14 @@ export function registerForget(parent: Command): void {
         checkForgetFlags(snapshots, flags);
         checkPruneFlags(command, flags);
         if (flags.keepWithin !== undefined) await explainKeepWithin(context, flags.keepWithin, flags);
-        const { sites, reports } = await forgetInSites(snapshots, flags);
+        const { sites, reports, failure } = await forgetInSites(snapshots, flags);
         await context.onEvent({ reports });
-        if (!flags.prune || flags.dryRun) return { reports };
+        const prunes = flags.prune && !flags.dryRun;
+        if (failure && !prunes) throw failure;
+        if (!prunes) return { reports };
         context.signal.throwIfAborted();
-        return { reports, pruned: await runPrune(context, sites, flags, { bothSteps: flags.grace === 0 }) };
+        const steps = { bothSteps: flags.grace === 0, earlierFailure: failure };
+        return { reports, pruned: await runPrune(context, sites, flags, steps) };
       },
       exitCode: ({ pruned }) => pruned?.lockFailure?.exitCode ?? ExitCode.ok,
       renderer: forgetRenderer(flags),
@@ -85,6 +95,7 @@ function checkPruneFlags(command: Command, { prune }: Flags): void {
 function forgetRenderer({ dryRun = false, prune }: Flags): Renderer<ForgetOutcome, ForgetEvent> {
   return {
     eventText: async (event) => {
+      if ("partialPrune" in event) return printPartialPrune(event);
       if ("keepsMs" in event)
         return printMessage(`Keeping all snapshots from the last ${durationWords(event.keepsMs)}.\n`);
       const { renderForgetReport } = await import("../output/forget-report.ts");

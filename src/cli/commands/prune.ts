@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { ExitCode } from "../../errors.ts";
+import { ExitCode, type RelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { PruneResult } from "../../repository/retention/prune.ts";
 import { sumOf } from "../../repository/retention/trim-result.ts";
@@ -38,10 +38,11 @@ export function registerPrune(parent: Command): void {
     .addOption(jsonOption())
     .addHelpText("after", examples("prune -r /backups/nats", "prune -r /backups/nats --dry-run"));
   command.action((flags: PruneFlags) =>
-    performCommand(command, {
+    performCommand<PruneResult, PartialPrune>(command, {
       call: async (context) => await runPrune(context, (await openSites(flags)).sites, flags),
       exitCode: ({ lockFailure }) => lockFailure?.exitCode ?? ExitCode.ok,
       renderer: {
+        eventText: printPartialPrune,
         text: (result) => printText(renderPruneResult(result, flags.dryRun)),
         json: (result, exitCode) =>
           printSummary("prune", exitCode, { dry_run: flags.dryRun ?? false, ...pruneJson(result) }),
@@ -51,12 +52,29 @@ export function registerPrune(parent: Command): void {
   );
 }
 
-/** `bothSteps`: prunes twice, to mark the data and then delete it. */
+/** What a prune has done before its command fails. */
+export interface PartialPrune {
+  readonly partialPrune: PruneResult;
+}
+
+export function printPartialPrune({ partialPrune }: PartialPrune): void {
+  printText(renderPruneResult(partialPrune));
+  printPruneProblems(partialPrune);
+}
+
+interface PruneSteps {
+  /** Prunes twice, to mark the data and then delete it. */
+  readonly bothSteps?: boolean;
+  /** The store's error that has ended the `forget` before this prune. */
+  readonly earlierFailure?: RelightError | undefined;
+}
+
+/** If the store has refused a write, this reports what the prune could still do, and throws that error. */
 export async function runPrune(
-  { command, showProgress }: Pick<CommandContext, "command" | "showProgress">,
+  { command, showProgress, onEvent }: Pick<CommandContext<PartialPrune>, "command" | "showProgress" | "onEvent">,
   sites: readonly Repository[],
   { grace, maxRepackSize, dryRun = false }: PruneFlags,
-  { bothSteps = false } = {},
+  { bothSteps = false, earlierFailure }: PruneSteps = {},
 ): Promise<PruneResult> {
   const { pruneSites } = await import("../../repository/retention/prune.ts");
   const progress = showProgress();
@@ -70,7 +88,11 @@ export async function runPrune(
       onProgress: (label, done, total) => progress.update({ label, phase: phases[label], done, total, counted: true }),
     });
   const first = await prune(maxRepackSize);
-  return bothSteps ? combineSteps(first, await prune(0)) : first;
+  const result = bothSteps ? combineSteps(first, await prune(0)) : first;
+  const failure = earlierFailure ?? first.writeFailure ?? result.writeFailure;
+  if (failure === undefined) return result;
+  await onEvent({ partialPrune: result });
+  throw failure;
 }
 
 function combineSteps(first: PruneResult, second: PruneResult): PruneResult {

@@ -5,6 +5,7 @@ import { shortNameList } from "../../text/text.ts";
 const explanations: Readonly<Record<LeftReason, string>> = {
   limit: "Cleanup is limited per run and will continue on the next run",
   locked: "The storage backend denied the deletion",
+  "old version": "It will be deleted after the bucket has removed the noncurrent versions that also contain it",
   "write-only key": "A write-only key cannot delete this data",
   recent: "It will be deleted after the next backup",
   unreadable: "An object in the continuous backup log is damaged",

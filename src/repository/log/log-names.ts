@@ -55,6 +55,9 @@ const randomPart = (): string => randomBytes(randomDigits / 2).toString("hex");
 const rangeName = ({ from, writer, first, last, until }: LogName): string =>
   `${logName(from, writer, first)}-${count(last)}-${stamp(until)}`;
 
+/** The names of an object's original and of all its generations begin with this. */
+export const generationPrefix = ({ from, writer, first }: LogName): string => logName(from, writer, first);
+
 /** The writer and the number of an object that is not merged. Pure. */
 export const parseLogPosition = (name: string): Pick<LogName, "writer" | "last"> =>
   parse({ name, bytes: 0, modified: new Date(0) });

@@ -8,6 +8,7 @@ import { removeTruncatedObjects } from "../runs/truncated-objects.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { retryIfForgotten } from "../snapshots/find-snapshot.ts";
 import { tryDelete } from "../store/deletions.ts";
+import { RefusedWrites } from "../store/refused-writes.ts";
 import { expireBackups } from "./expire-backups.ts";
 import { type ForgetDecision, planRetention, type RetentionPlan } from "./plan-retention.ts";
 import { checkPolicy, type ForgetPolicy, isPerStream } from "./policy.ts";
@@ -40,7 +41,7 @@ interface StateAndPlan {
  * Removes the backups that `planRetention` does not keep. A prune frees their space. Idempotent and crash-safe.
  *
  * A snapshot that the store refuses to delete is returned as kept. If reading the snapshots fails, it throws before it
- * deletes anything. Throws USAGE for a policy with an unknown key, a wrong value or no rule.
+ * deletes anything. If the store refuses a write, it deletes what it can, and then throws that error. Throws USAGE for a policy with an unknown key, a wrong value or no rule.
  */
 export async function forgetBackups(
   catalogue: Catalogue | Repository,
@@ -48,14 +49,16 @@ export async function forgetBackups(
   { dryRun = false, maxRewriteBytes }: ForgetOptions = {},
 ): Promise<ForgetResult> {
   checkPolicy(policy);
-  if (!dryRun) await removeTruncatedObjects(catalogue);
+  const writes = new RefusedWrites();
+  if (!dryRun) await writes.attempt(() => removeTruncatedObjects(catalogue));
 
   const requested = await readAndPlan(catalogue, policy);
   const logTrim = await LogTrim.prepare(catalogue, requested.state, { policy, maxRewriteBytes });
   const needsMarker = needsPerStreamFormat(requested.plan, policy) || logTrim.planned.rewritten > 0;
   const changesFormat = needsMarker && !catalogue.timeline?.expiry.isPerStream;
   if (dryRun) return { ...requested.plan, changesFormat, log: logTrim.planned };
-  if (needsMarker) await catalogue.enablePerStreamRetention();
+  // Whole snapshots and log objects can be deleted without the marker. Expiry notes and rewrites must wait for it.
+  const isFormatReady = !needsMarker || (await writes.attempt(() => catalogue.enablePerStreamRetention()));
 
   const lockedLogNames = await deleteExpiredLog(catalogue, requested.state.expiredLog);
   const isLogLocked = lockedLogNames.length > 0;
@@ -63,13 +66,18 @@ export async function forgetBackups(
   const feasible = isLogLocked ? await readAndPlan(catalogue, withWholeLog(policy)) : requested;
 
   const { deleted, locked } = await deleteSnapshots(catalogue, requested.plan, feasible.plan);
-  if (isPerStream(policy)) await expireBackups(catalogue, feasible.state, { plan: feasible.plan, deleted });
+  if (isPerStream(policy) && isFormatReady)
+    await writes.attempt(() => expireBackups(catalogue, feasible.state, { plan: feasible.plan, deleted }));
 
   // Without this note, prunes would keep renewing the locks of what could not be deleted.
   const isManual = Boolean(policy.only || policy.streams);
-  await noteUnwanted(catalogue, { names: [...lockedLogNames, ...locked], by: isManual ? "person" : "policy" });
+  const names = [...lockedLogNames, ...locked];
+  await writes.attempt(() => noteUnwanted(catalogue, { names, by: isManual ? "person" : "policy" }));
   await deleteSpentNotes(catalogue, feasible.state);
+  if (!isFormatReady) writes.throwFirst();
+  // It deletes replaced objects before it writes any.
   const log = await logTrim.apply({ isLocked: isLogLocked });
+  writes.throwFirst();
 
   const snapshots = requested.plan.snapshots.map((decision) =>
     locked.has(decision.snapshot.name) ? { ...decision, reasons: ["locked by the store"] } : decision,

@@ -11,10 +11,11 @@ import { perStreamMarker } from "../snapshots/expiry-notes.ts";
 import { NeededPieces } from "../snapshots/needed-pieces.ts";
 import { encodeRecord, type Segment, type StreamRecord } from "../snapshots/stream-record.ts";
 import { changedStore } from "../store/guarded-store.ts";
+import { RefusedWrites } from "../store/refused-writes.ts";
 import type { Store } from "../store/store.ts";
 import { readPackNeeds } from "./pack-needs.ts";
 import { type PruneOptions, pruneRepository } from "./prune.ts";
-import { trimPacks } from "./trim-packs.ts";
+import { startTrim } from "./trim-packs.ts";
 
 /** One pack with three segments, of which the only backup needs the middle one. */
 async function withSharedPack(context: TestContext) {
@@ -62,12 +63,14 @@ describe("trimming a pack", () => {
 
   it("stops renewing an object's lock only once a generation has replaced it", async (context) => {
     const { scene, original, unused, last } = await withSharedPack(context);
-    const trim = (graceMs: number) =>
-      trimPacks(scene.repository, { now: new Date(), graceMs, maxRewriteBytes: 1, dryRun: false });
+    const trim = async (graceMs: number) => {
+      const options = { now: new Date(), graceMs, maxRewriteBytes: 1, dryRun: false, writes: new RefusedWrites() };
+      const { superseded, repack } = await startTrim(scene.repository, options);
+      return { result: await repack(), superseded };
+    };
     const unusedPart = { packs: 1, bytes: unused.length + last.length };
-    scene.fail("put", trimmedPrefix, "STORE_FAILED");
-    await assert.rejects(trim(1), { code: "STORE_FAILED" });
     for (const [kind, code] of [
+      ["put", "STORE_FAILED"],
       ["put", "FILE_SYSTEM"],
       ["get", "OBJECT_ARCHIVED"],
     ] as const) {
@@ -78,7 +81,7 @@ describe("trimming a pack", () => {
     }
     scene.heal();
     const { result, superseded } = await trim(1);
-    assert.deepEqual([result.pending, superseded], [unusedPart, [original]]);
+    assert.deepEqual([result.pending, superseded], [unusedPart, []]);
     assert.deepEqual((await trim(1)).superseded, [original]);
     const freedBytes = (await scene.memory.get(original)).length - result.writtenBytes;
     const { freed, pending } = (await trim(0)).result;

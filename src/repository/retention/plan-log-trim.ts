@@ -48,17 +48,20 @@ export interface ClassifiedObject {
   readonly object: LogName;
   /** Undefined if the object cannot be read. */
   readonly streams: readonly StreamChanges[] | undefined;
+  /** The bucket still keeps an object that this generation has replaced. */
+  readonly hasOldVersion?: boolean | undefined;
 }
 
 /**
  * Why expired changes are still in the log:
  * - "limit": the run has reached its limit of bytes. The next run continues.
  * - "locked": the store refuses to delete log objects.
+ * - "old version": the bucket keeps the previous generation as a version, so another one would only add a copy.
  * - "write-only key": the key cannot copy the messages of the object's other streams.
  * - "recent": they are from the last seconds before the stream's last backup. They expire after its next backup.
  * - "unreadable": the object is damaged, so it may have changes of any stream.
  */
-export type LeftReason = "limit" | "locked" | "write-only key" | "recent" | "unreadable";
+export type LeftReason = "limit" | "locked" | "old version" | "write-only key" | "recent" | "unreadable";
 
 export interface ObjectTrim {
   readonly object: LogName;
@@ -89,7 +92,7 @@ export function planLogTrim(objects: readonly ClassifiedObject[], limits: TrimLi
   const rewrites: ObjectTrim[] = [];
   const left: LogTrimPlan["left"][number][] = [];
   let plannedBytes = 0;
-  for (const { object, streams } of objects) {
+  for (const { object, streams, hasOldVersion } of objects) {
     if (streams === undefined) {
       left.push({ object, streams: [], reason: "unreadable" });
       continue;
@@ -99,7 +102,7 @@ export function planLogTrim(objects: readonly ClassifiedObject[], limits: TrimLi
     if (recentMessages.length > 0) left.push({ object, streams: keysOf(recentMessages), reason: "recent" });
     if (expired.length === 0) continue;
     const copiesMessages = [...recent, ...kept].some(({ hasMessages }) => hasMessages);
-    const reason = obstacle(limits, { copiesMessages, plannedBytes });
+    const reason = hasOldVersion ? "old version" : obstacle(limits, { copiesMessages, plannedBytes });
     if (reason !== undefined) {
       left.push({ object, streams: keysOf(expired), reason });
       continue;

@@ -233,7 +233,7 @@ describe("a prune on a full disk", () => {
     await writePruneNote(catalogue, ["a"], dayMs);
     const objects = catalogue.names();
     catalogue.fail("write", "", "STORE_FAILED");
-    await assert.rejects(pruneRepository(catalogue, { graceMs: 0 }), { code: "STORE_FAILED" });
+    assert.equal((await pruneRepository(catalogue, { graceMs: 0 })).writeFailure?.code, "STORE_FAILED");
     assert.deepEqual(catalogue.names(), objects);
   });
 });
@@ -363,6 +363,7 @@ describe("the result of a prune", () => {
       renewedLocks: 5,
       lockFailure,
       lockWarning: "too short",
+      writeFailure: undefined,
     });
   });
 

@@ -8,11 +8,12 @@ import { spareSiteRecords } from "../sites/site-upkeep.ts";
 import type { Catalogue, PackObject } from "../snapshots/catalogue.ts";
 import { isInFuture } from "../snapshots/times.ts";
 import { tryDelete } from "../store/deletions.ts";
+import { RefusedWrites } from "../store/refused-writes.ts";
 import { heldSnapshots } from "./holds.ts";
 import { findLasting } from "./lasting-objects.ts";
 import { deleteLeftovers } from "./leftovers.ts";
 import { type PruneListener, splitPacks } from "./split-packs.ts";
-import { trimPacks } from "./trim-packs.ts";
+import { type StartedTrim, startTrim, type TrimOptions } from "./trim-packs.ts";
 import { defaultMaxRewriteBytes, type PackCount, sumOf, sumOfTrims, type TrimResult } from "./trim-result.ts";
 import { readUnwanted } from "./unwanted.ts";
 
@@ -44,6 +45,8 @@ export interface PruneResult {
   readonly lockFailure?: RelightError | undefined;
   /** What the store's settings or this user's permissions rule out when locks are renewed. */
   readonly lockWarning?: string | undefined;
+  /** Why the store refused a write. The prune did everything else, but the caller must report a failure. */
+  readonly writeFailure?: RelightError | undefined;
 }
 
 /** How many requests go to the store in parallel. */
@@ -56,37 +59,33 @@ const defaultGraceMs = 24 * 3_600_000;
  * in a note. A prune after the grace period, by the store's clock, deletes those that are still unreferenced.
  *
  * If reading the repository fails, it throws before it deletes anything: a damaged snapshot could need any pack.
+ * A refused write stops no deletion and no renewal of a lock, because a full store depends on both.
  */
 export async function pruneRepository(
   { withSetAside: repository }: Catalogue,
   { graceMs: givenMs, maxRewriteBytes = defaultMaxRewriteBytes, dryRun = false, onProgress }: PruneOptions = {},
 ): Promise<PruneResult> {
   const graceMs = givenMs ?? defaultGraceMs;
-  if (!dryRun) await removeTruncatedObjects(repository);
+  const writes = new RefusedWrites();
+  if (!dryRun) await writes.attempt(() => removeTruncatedObjects(repository));
   const early = givenMs === undefined ? [] : await notesDueEarly(repository, givenMs);
   // Runs go by the notes. So the new one is stored before the runs are read, like that of an earlier prune.
-  if (early.length > 0 && !dryRun) await makeDue(repository, early);
+  if (early.length > 0 && !dryRun) await writes.attempt(() => makeDue(repository, early));
   const notes = await readPruneNotes(repository);
   const now = await repository.store.now();
   const isDue = new Set([...duePacks(notes, now), ...(dryRun ? packsIn(early) : [])]);
-  const unwanted = dryRun ? new Set<string>() : await unwantedNames(repository);
+  const unwanted = dryRun ? new Set<string>() : await unwantedNames(repository, writes);
   const { needed, spare, ending, siteRecords } = await splitPacks(repository, now, onProgress, unwanted);
   const due = spare.filter(({ id }) => isDue.has(id));
   const noted = spare.filter(({ id }) => !isDue.has(id));
-  const trim = async (): Promise<
-    Pick<PruneResult, "kept" | "trimmed"> & { readonly superseded: readonly string[] }
-  > => {
-    if (!hasTrimmedPacks(repository)) return { kept: total(needed), superseded: [] };
-    const { result: trimmed, superseded } = await trimPacks(repository, { now, graceMs, maxRewriteBytes, dryRun });
-    const ids = new Set(needed.map(({ id }) => id));
-    return { kept: total((await repository.packs()).filter(({ id }) => ids.has(id))), trimmed, superseded };
-  };
+  const trimOptions = { now, graceMs, maxRewriteBytes, dryRun, writes };
+  const beginTrim = async () => (hasTrimmedPacks(repository) ? await startTrim(repository, trimOptions) : undefined);
   if (dryRun) {
-    const { superseded: _superseded, ...sizes } = await trim();
+    const sizes = await finishTrim(repository, needed, await beginTrim());
     return { ...sizes, noted: total(noted), deleted: total(due), locked: total([]), renewedLocks: 0 };
   }
 
-  // Deleting comes first, because a full disk has no room for a note.
+  // Deletions come first, because they make room for the writes.
   let done = 0;
   const deleted: PackObject[] = [];
   const locked: PackObject[] = [];
@@ -95,16 +94,6 @@ export async function pruneRepository(
     (areGone.includes(false) ? locked : deleted).push(pack);
     onProgress?.("packs", ++done, due.length);
   });
-  // A note from a clock that was ahead is written again, or its packs would stay until that time.
-  const misdated = new Set(notes.filter(({ written }) => isInFuture(written, now)));
-  const known = new Set(notes.flatMap((note) => (misdated.has(note) ? [] : note.packs)));
-  const fresh = noted.filter(({ id }) => !known.has(id)).map(({ id }) => id);
-  if (fresh.length > 0) await writePruneNote(repository, fresh, graceMs);
-  // A note is obsolete when each of its packs is deleted or needed again.
-  const left = new Set([...noted, ...locked].map(({ id }) => id));
-  for (const note of notes) {
-    if (misdated.has(note) || !note.packs.some((pack) => left.has(pack))) await endNote(repository, note.name);
-  }
   // Best effort: they only take a little space.
   await deleteLeftovers(repository.store, now).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
   // A run that is still under way names its record only at its end.
@@ -112,16 +101,65 @@ export async function pruneRepository(
   const spareRecords = await spareSiteRecords(repository, sites);
   for (const name of spareRecords)
     await tryDelete(repository.store, name).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
-  const { superseded, ...sizes } = await trim();
-  const pruned = { ...sizes, noted: total(noted), deleted: total(deleted), locked: total(locked) };
+  const trim = await beginTrim();
+
+  await updateNotes(repository, notes, { noted, locked, now, graceMs, writes });
+  const superseded = trim?.superseded ?? [];
   const notLasting = [...unwanted, ...spareRecords, ...superseded, ...[...spare, ...ending].flatMap(namesOf)];
+  const locks = await renewLocks(repository, notLasting, now);
+  const sizes = await finishTrim(repository, needed, trim);
+  const counts = { noted: total(noted), deleted: total(deleted), locked: total(locked) };
+  return { ...sizes, ...counts, ...locks, ...(writes.first && { writeFailure: writes.first }) };
+}
+
+interface NoteUpdate extends Pick<TrimOptions, "now" | "graceMs" | "writes"> {
+  readonly noted: readonly PackObject[];
+  readonly locked: readonly PackObject[];
+}
+
+/** Ends the obsolete notes, and records the unneeded packs that no note has yet. */
+async function updateNotes(
+  repository: Catalogue,
+  notes: readonly PruneNote[],
+  { noted, locked, now, graceMs, writes }: NoteUpdate,
+): Promise<void> {
+  // A note from a clock that was ahead is written again, or its packs would stay until that time.
+  const misdated = new Set(notes.filter(({ written }) => isInFuture(written, now)));
+  // A note is obsolete when each of its packs is deleted or needed again.
+  const left = new Set([...noted, ...locked].map(({ id }) => id));
+  for (const note of notes) {
+    const isObsolete = misdated.has(note) || !note.packs.some((pack) => left.has(pack));
+    if (isObsolete) await writes.attempt(() => endNote(repository, note.name));
+  }
+  const known = new Set(notes.flatMap((note) => (misdated.has(note) ? [] : note.packs)));
+  const fresh = noted.filter(({ id }) => !known.has(id)).map(({ id }) => id);
+  if (fresh.length > 0) await writes.attempt(() => writePruneNote(repository, fresh, graceMs));
+}
+
+async function renewLocks(
+  repository: Catalogue,
+  notLasting: readonly string[],
+  now: Date,
+): Promise<Pick<PruneResult, "renewedLocks" | "lockFailure" | "lockWarning">> {
   try {
     const locks = await repository.store.renewLocks?.(await findLasting(repository, notLasting), now);
-    return { ...pruned, renewedLocks: locks?.renewed ?? 0, lockWarning: locks?.warning };
+    return { renewedLocks: locks?.renewed ?? 0, lockWarning: locks?.warning };
   } catch (error) {
     if (!isRelightError(error, "LOCKS_NOT_RENEWED")) throw error;
-    return { ...pruned, renewedLocks: Number(error.context.renewed ?? 0), lockFailure: error };
+    return { renewedLocks: Number(error.context.renewed ?? 0), lockFailure: error };
   }
+}
+
+/** Repacks, and measures the needed packs afterwards. */
+async function finishTrim(
+  repository: Catalogue,
+  needed: readonly PackObject[],
+  trim: StartedTrim | undefined,
+): Promise<Pick<PruneResult, "kept" | "trimmed">> {
+  if (trim === undefined) return { kept: total(needed) };
+  const trimmed = await trim.repack();
+  const ids = new Set(needed.map(({ id }) => id));
+  return { kept: total((await repository.packs()).filter(({ id }) => ids.has(id))), trimmed };
 }
 
 const hasTrimmedPacks = (catalogue: Catalogue): catalogue is Repository =>
@@ -153,12 +191,12 @@ async function makeDue(repository: Catalogue, notes: readonly PruneNote[]): Prom
 }
 
 /** What the store has refused to delete, unless it was held since. It also ends the notes that are spent. */
-async function unwantedNames(repository: Catalogue): Promise<ReadonlySet<string>> {
+async function unwantedNames(repository: Catalogue, writes: RefusedWrites): Promise<ReadonlySet<string>> {
   const notes = await readUnwanted(repository);
   if (notes.length === 0) return new Set();
   const there = new Set((await repository.snapshots()).map(({ name }) => name));
   for (const { name, names, by } of notes) {
-    if (by === "person" && !names.some((one) => there.has(one))) await endNote(repository, name);
+    if (by === "person" && !names.some((one) => there.has(one))) await writes.attempt(() => endNote(repository, name));
   }
   const held = new Set([...(await heldSnapshots(repository))].map((id) => `snapshots/${id}`));
   return new Set(notes.flatMap(({ names }) => names).filter((name) => !held.has(name)));
@@ -184,6 +222,7 @@ export async function pruneSites(sites: readonly Catalogue[], options: PruneOpti
     renewedLocks: results.reduce((all, one) => all + one.renewedLocks, 0),
     lockFailure: results.find(({ lockFailure }) => lockFailure)?.lockFailure,
     lockWarning: results.find(({ lockWarning }) => lockWarning)?.lockWarning,
+    writeFailure: results.find(({ writeFailure }) => writeFailure)?.writeFailure,
   };
 }
 

@@ -2,13 +2,14 @@
 import { isRelightError } from "../../errors.ts";
 import { inParallel, readAhead } from "../../system/in-parallel.ts";
 import { removeChanges } from "../log/expired-changes.ts";
-import { type LogListing, type LogName, listLog, rewrittenName } from "../log/log-names.ts";
+import { generationPrefix, type LogListing, type LogName, listLog, rewrittenName } from "../log/log-names.ts";
 import { loadChanges, putLog, readLogIndex, sealLog } from "../log/log-object.ts";
 import type { Repository } from "../repository.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { retryIfForgotten } from "../snapshots/find-snapshot.ts";
 import { isUnreadable, keyOf } from "../snapshots/latest-entries.ts";
 import { tryDelete } from "../store/deletions.ts";
+import { listVersionedNames } from "../store/versions.ts";
 import {
   type ClassifiedObject,
   classifyChanges,
@@ -150,9 +151,16 @@ export class LogTrim {
     if (cached) return cached;
     const index = await readLogIndex(this.#repository, object).catch(unlessUnreadableNow);
     const streams = index && classifyChanges(object, index.changes, this.#limits);
-    const surveyed = { object, streams, removed: index?.expired.map(keyOf) ?? [] };
+    const isDueAgain = object.generation > 0 && streams?.some(({ status }) => status === "expired");
+    const hasOldVersion = isDueAgain && (await this.#hasOldVersion(object));
+    const surveyed = { object, streams, hasOldVersion, removed: index?.expired.map(keyOf) ?? [] };
     this.#surveyed.set(object.name, surveyed);
     return surveyed;
+  }
+
+  async #hasOldVersion(object: LogName): Promise<boolean> {
+    const isReplaced = (name: string): boolean => name !== object.name;
+    return (await listVersionedNames(this.#repository.store, generationPrefix(object), isReplaced)).length > 0;
   }
 
   /** Deletes the old objects that a killed run or a lock has left. `undeleted`: those that the store still keeps. */

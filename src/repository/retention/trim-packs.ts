@@ -1,17 +1,20 @@
-import { isRelightError } from "../../errors.ts";
 import { type PackObject, PackObjects, readAvailableBytes, readTable } from "../packs/pack-objects.ts";
+import { packPrefix } from "../packs/pack-writer.ts";
 import {
   encodeTrimmedPack,
   hasValidChecksum,
   isTrimmed,
   nextGenerationName,
   type PackBytes,
+  packIdOf,
   trimmedSize,
 } from "../packs/trimmed-pack.ts";
 import type { Repository } from "../repository.ts";
 import { unlessOutOfReach } from "../snapshots/latest-entries.ts";
 import { tryDelete } from "../store/deletions.ts";
+import type { RefusedWrites } from "../store/refused-writes.ts";
 import type { StoredObject } from "../store/store.ts";
+import { listVersionedNames } from "../store/versions.ts";
 import { type PackNeed, readPackNeeds } from "./pack-needs.ts";
 import type { TrimResult } from "./trim-result.ts";
 
@@ -21,26 +24,29 @@ export interface TrimOptions {
   readonly graceMs: number;
   readonly maxRewriteBytes: number;
   readonly dryRun: boolean;
+  readonly writes: RefusedWrites;
+}
+
+export interface StartedTrim {
+  /** The names of the objects that a generation replaces. */
+  readonly superseded: readonly string[];
+  /** Writes new generations until the store refuses one. */
+  repack(): Promise<TrimResult>;
 }
 
 /** Locks end by age, so after this many refusals in a row the younger objects are locked too. */
 const maxRefusals = 8;
 
 /**
- * Frees the pieces that no backup needs in packs that are still needed. See "Trimmed packs" in docs/design/retention.md.
- * `superseded`: the names of objects that a generation replaces. Throws the store's errors.
+ * Frees the pieces that no backup needs in packs that are still needed. It only deletes, and leaves the writes to
+ * `repack`. See "Trimmed packs" in docs/design/retention.md. Throws the store's errors.
  */
-export async function trimPacks(
-  repository: Repository,
-  options: TrimOptions,
-): Promise<{ readonly result: TrimResult; readonly superseded: readonly string[] }> {
+export async function startTrim(repository: Repository, options: TrimOptions): Promise<StartedTrim> {
   const trimmer = new Trimmer(repository, options);
   const needs = await readPackNeeds(repository, options.now);
-  // Deleting comes first, because a full disk has no room for a generation.
   const oldestFirst = needs.toSorted((a, b) => +newestOf(a.pack).modified - +newestOf(b.pack).modified);
   const candidates = (await Array.fromAsync(oldestFirst, (need) => trimmer.dropOldObjects(need))).flat();
-  for (const need of candidates.sort((a, b) => unusedShare(b) - unusedShare(a))) await trimmer.rewrite(need);
-  return { result: trimmer.result, superseded: trimmer.superseded };
+  return { superseded: trimmer.superseded, repack: () => trimmer.repack(candidates) };
 }
 
 const newestOf = (pack: PackObject): StoredObject => pack.objects?.at(-1) ?? pack;
@@ -61,9 +67,9 @@ class Trimmer {
   readonly #options: TrimOptions;
   readonly #objects: PackObjects;
   #refusals = 0;
-  #isDiskFull = false;
+  #isFull = false;
   readonly superseded: string[] = [];
-  readonly result = {
+  readonly #result = {
     freed: { packs: 0, bytes: 0 },
     pending: { packs: 0, bytes: 0 },
     locked: { packs: 0, bytes: 0 },
@@ -114,11 +120,32 @@ class Trimmer {
   }
 
   /** The first step. */
-  async rewrite(need: PackNeed): Promise<void> {
+  async repack(candidates: readonly PackNeed[]): Promise<TrimResult> {
+    const waiting = await this.#findWithOldVersions(candidates);
+    for (const need of candidates.toSorted((a, b) => unusedShare(b) - unusedShare(a))) {
+      if (waiting.has(need.pack.id)) this.#count("locked", unusedBytes(need));
+      else await this.#rewrite(need);
+    }
+    return this.#result;
+  }
+
+  /**
+   * The ids of the packs whose deleted objects the bucket still keeps as versions. Each further generation would add a
+   * copy, and free nothing. A pack whose newest generation is unusable still has older objects, and does not wait.
+   */
+  async #findWithOldVersions(candidates: readonly PackNeed[]): Promise<ReadonlySet<string>> {
+    const trimmed = candidates.map(({ pack }) => pack).filter(({ objects }) => objects?.length === 1);
+    if (trimmed.length === 0) return new Set();
+    const currentNames = new Map(trimmed.map(({ id, name }) => [id, name]));
+    const isReplaced = (name: string): boolean => (currentNames.get(packIdOf(name)) ?? name) !== name;
+    return new Set((await listVersionedNames(this.#repository.store, packPrefix, isReplaced)).map(packIdOf));
+  }
+
+  async #rewrite(need: PackNeed): Promise<void> {
     const { maxRewriteBytes, dryRun } = this.#options;
-    const hasBudget = this.result.writtenBytes < maxRewriteBytes && !this.#isDiskFull;
+    const hasBudget = this.#result.writtenBytes < maxRewriteBytes && !this.#isFull;
     const isWritten = hasBudget && (dryRun || (await this.#writeGeneration(need)));
-    if (isWritten) this.result.writtenBytes += trimmedSize(need.needed);
+    if (isWritten) this.#result.writtenBytes += trimmedSize(need.needed);
     this.#count(isWritten ? "pending" : "deferred", Math.max(0, unusedBytes(need)));
   }
 
@@ -128,22 +155,14 @@ class Trimmer {
     if (!covers(await readAvailableBytes(store, pack).catch(unlessOutOfReach), needed)) return false;
     const content = await this.#objects.get(pack.id).catch(unlessOutOfReach);
     if (content === undefined || content.length <= needed.last) return false;
-    try {
-      await store.put(
-        nextGenerationName(newestOf(pack).name, this.#repository.hash),
-        encodeTrimmedPack(content, needed),
-      );
-    } catch (error) {
-      if (!isRelightError(error, "FILE_SYSTEM")) throw error;
-      this.#isDiskFull = true;
-      return false;
-    }
-    this.superseded.push(...(pack.objects ?? [pack]).map(({ name }) => name));
-    return true;
+    const name = nextGenerationName(newestOf(pack).name, this.#repository.hash);
+    const isWritten = await this.#options.writes.attempt(() => store.put(name, encodeTrimmedPack(content, needed)));
+    this.#isFull = !isWritten;
+    return isWritten;
   }
 
   #count(kind: Exclude<keyof TrimResult, "writtenBytes">, bytes: number): readonly [] {
-    this.result[kind] = { packs: this.result[kind].packs + 1, bytes: this.result[kind].bytes + bytes };
+    this.#result[kind] = { packs: this.#result[kind].packs + 1, bytes: this.#result[kind].bytes + bytes };
     return [];
   }
 }

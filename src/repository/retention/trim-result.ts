@@ -12,7 +12,7 @@ export interface TrimResult {
   readonly freed: PackCount;
   /** Packs that were rewritten without it. A prune after the grace period frees it. */
   readonly pending: PackCount;
-  /** Packs whose old objects the store refuses to delete yet. */
+  /** Packs whose old objects the store refuses to delete yet, or keeps as versions. */
   readonly locked: PackCount;
   /** Packs that a later prune has to rewrite, because this one has reached its limit or cannot read them. */
   readonly deferred: PackCount;

@@ -1,5 +1,5 @@
 import { withinSite } from "./site-folder.ts";
-import type { ObjectVersion, PickVersions, Store, StoredObject } from "./store.ts";
+import { type ObjectVersion, type PickVersions, type Store, type StoredObject, unlessWithheld } from "./store.ts";
 
 /** Two writers may rightly write these, and their content protects no backup. */
 const shared = /^(?:leases\/|claims\/|shards\/|clock-|init-|check-|snapshots\/hold-)|-withdrawn$/;
@@ -53,4 +53,19 @@ export async function withOriginals(
     }
   }
   return objects.map((object) => originals.get(object.name) ?? object);
+}
+
+/**
+ * The wanted names whose content a bucket with versions still stores, even if they were deleted. Empty if the store keeps
+ * no versions, or this user may not list them. Throws the store's other errors.
+ */
+export async function listVersionedNames(
+  { history }: Pick<Store, "history">,
+  prefix: string,
+  isWanted: (name: string) => boolean,
+): Promise<readonly string[]> {
+  const pick: PickVersions = (versions) =>
+    versions.filter(({ name, isDeletion }) => !isDeletion && isWanted(name)).slice(0, 1);
+  const versions = await history?.list(prefix, pick).catch(unlessWithheld);
+  return versions?.map(({ name }) => name) ?? [];
 }

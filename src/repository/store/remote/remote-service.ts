@@ -156,6 +156,8 @@ export interface RemotePlace extends BucketAddress {
   readonly leavesMarkers?: boolean;
   /** Its answers have no date that can be trusted, so its clock is read from an object that is written for that. */
   readonly hasUndatedAnswers?: boolean;
+  /** Whether the cause of a failed write is the bucket's quota. */
+  readonly isOverQuota?: (cause: unknown) => boolean;
 }
 
 export type Reason =

@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
-import { RelightError } from "../../../errors.ts";
+import { isRelightError, RelightError } from "../../../errors.ts";
 import type { Clock } from "../../../system/clock.ts";
 import { clockOf } from "../../../system/context.ts";
 import type { BucketRules } from "../bucket-rules.ts";
@@ -131,7 +131,13 @@ export class RemoteStore implements Store {
   async #timeOfNewObject(): Promise<Date> {
     const name = `${clockPrefix}${randomBytes(8).toString("hex")}`;
     // Every run reads the clock before it writes, so the service needs no further object for its tests.
-    await this.#put(name, Buffer.from("Deleted at once."), "trial");
+    try {
+      await this.#put(name, Buffer.from("Deleted at once."), "trial");
+    } catch (error) {
+      if (!(isRelightError(error) && error.cause && this.#place.isOverQuota?.(error.cause))) throw error;
+      // A full bucket must still be pruned. The date may be a proxy's, and the earlier of two clocks deletes less.
+      return new Date(Math.min(Number(await this.#timeOfAnswer()), this.#clock.now()));
+    }
     const found = await this.#find(name);
     // A prune deletes it if the store refuses now.
     await tryDelete(this, name);

@@ -27,9 +27,20 @@ export async function listObjects(
   { prefix, from, token, size }: PageQuery,
 ): Promise<Page> {
   const input = { Bucket, Prefix: prefix, StartAfter: from, ContinuationToken: token, MaxKeys: size };
-  const { Contents = [], NextContinuationToken, IsTruncated } = await send(new sdk.ListObjectsV2Command(input));
+  const command = new sdk.ListObjectsV2Command(input);
+  let date: Date | undefined;
+  // The SDK's result has no headers.
+  command.middlewareStack.add(
+    (next) => async (args) => {
+      const result = await next(args);
+      date = new Date((result.response as { readonly headers: Record<string, string> }).headers.date ?? "");
+      return result;
+    },
+    { step: "build" },
+  );
+  const { Contents = [], NextContinuationToken, IsTruncated } = await send(command);
   if (IsTruncated && !NextContinuationToken) throw cutShort();
-  return { objects: Contents.map(listed), next: NextContinuationToken };
+  return { objects: Contents.map(listed), next: NextContinuationToken, date };
 }
 
 export async function listVersions(

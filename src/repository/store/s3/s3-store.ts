@@ -7,7 +7,7 @@ import { isPathStyle } from "./s3-addressing.ts";
 import { S3BriefObjects } from "./s3-brief-objects.ts";
 import { type ClientSettings, openClient } from "./s3-client.ts";
 import { type Encryption, encryptionForms, encryptionOf } from "./s3-encryption.ts";
-import { s3Failure } from "./s3-errors.ts";
+import { isOverQuota, s3Failure } from "./s3-errors.ts";
 import { type KnownBucket, S3Service } from "./s3-service.ts";
 import { S3Writer } from "./s3-writer.ts";
 
@@ -49,7 +49,10 @@ export function s3Store(typed: string, options: S3Options = {}): RemoteStore {
   };
   const prefix = folder ? `${folder}/` : "";
   // Many makers' servers have this API, often behind a proxy, and they promise less than Amazon does.
-  return new RemoteStore({ address, bucket, prefix, connect, listsLate: true, hasUndatedAnswers: true }, options);
+  return new RemoteStore(
+    { address, bucket, prefix, connect, listsLate: true, hasUndatedAnswers: true, isOverQuota },
+    options,
+  );
 }
 
 function chosenEncryption(setting = process.env.RELIGHT_S3_ENCRYPTION): Encryption {
