@@ -13,6 +13,7 @@ import { PackReader } from "./packs/pack-reader.ts";
 import { PackWriter, type PiecePlace, packPrefix } from "./packs/pack-writer.ts";
 import { ObjectReader, ObjectWriter } from "./packs/sealed-object.ts";
 import { withoutForgedGenerations } from "./packs/trimmed-pack.ts";
+import { DamageLog } from "./reports/damage-log.ts";
 import type { Catalogue, PackObject, SnapshotName, WantedSnapshots } from "./snapshots/catalogue.ts";
 import { perStreamMarker, perStreamMarkerText } from "./snapshots/expiry-notes.ts";
 import { KeyedHash } from "./snapshots/keyed-hash.ts";
@@ -61,6 +62,7 @@ export class Repository implements Catalogue {
   readonly target: Repository;
   readonly #whole: Store;
   readonly #packs: PackReader;
+  #damageLog: DamageLog | undefined = new DamageLog(this);
 
   private constructor(whole: Store, config: Config, keyRing: KeyRing, site?: KnownSite, target?: Repository) {
     const store = site ? siteStore(whole, site) : whole;
@@ -134,7 +136,19 @@ export class Repository implements Catalogue {
 
   /** The same repository and site, reached through another wrapper of the whole store. */
   through(store: Store): Repository {
-    return new Repository(store, this.config, this.keyRing, this.site);
+    return this.#derived(new Repository(store, this.config, this.keyRing, this.site));
+  }
+
+  /** The same repository and site, for a dry run or a verification. Its reads record no damage. */
+  withoutDamageLog(): Repository {
+    const repository = this.through(this.#whole);
+    repository.#damageLog = undefined;
+    return repository;
+  }
+
+  #derived(repository: Repository): Repository {
+    if (!this.#damageLog) repository.#damageLog = undefined;
+    return repository;
   }
 
   /** The same repository and site, with one more wrapper around the whole store. */
@@ -146,7 +160,7 @@ export class Repository implements Catalogue {
   ofSite(site: KnownSite, target?: KnownSite): OfSite {
     const isSameView = target?.number === site.number && target.setAside?.length === site.setAside?.length;
     const other = target && !isSameView ? this.ofSite(target) : undefined;
-    return new Repository(this.#whole, this.config, this.keyRing, site, other) as OfSite;
+    return this.#derived(new Repository(this.#whole, this.config, this.keyRing, site, other)) as OfSite;
   }
 
   get withSetAside(): Repository {
@@ -260,17 +274,32 @@ export class Repository implements Catalogue {
     return this.timeline.corrections.record(place, record);
   }
 
-  /** Throws OBJECT_MISSING, REPOSITORY_DAMAGED, WRONG_KEY. */
-  readPiece(place: PiecePlace): Promise<Uint8Array> {
-    return this.#packs.read(place);
+  /** Records a damaged pack for the next backup. Throws OBJECT_MISSING, REPOSITORY_DAMAGED, WRONG_KEY. */
+  async readPiece(place: PiecePlace): Promise<Uint8Array> {
+    try {
+      return await this.#packs.read(place);
+    } catch (error) {
+      await this.#damageLog?.record(place.pack, error);
+      throw error;
+    }
   }
 
   /** Reads many pieces in the given order. It is faster than `readPiece`, and throws the same errors. `isShared`: see {@link PackReader.readAll}. */
-  readPieces<Place extends PiecePlace>(
+  async *readPieces<Place extends PiecePlace>(
     places: readonly Place[],
     { isShared = false } = {},
   ): AsyncIterable<readonly [Place, Uint8Array]> {
-    return this.#packs.readAll(places, isShared);
+    let readCount = 0;
+    try {
+      for await (const piece of this.#packs.readAll(places, isShared)) {
+        readCount++;
+        yield piece;
+      }
+    } catch (error) {
+      const failed = places[readCount];
+      if (failed) await this.#damageLog?.record(failed.pack, error);
+      throw error;
+    }
   }
 
   async #keyFor(content: keyof RepositoryKeys): Promise<KeyPair> {

@@ -27,6 +27,7 @@ import type { ConvertedStreamJson, EditResultJson, ExtractedStreamJson } from ".
 import { type ErrorJson, errorJson } from "./error-json.ts";
 import type { ExpiredJson } from "./expired-json.ts";
 import type { HoldsJson } from "./holds-json.ts";
+import type { IntactBackupsJson } from "./intact-backups-json.ts";
 import type { WithLossReport } from "./loss-report-json.ts";
 import type {
   CopiedSnapshotJson,
@@ -59,6 +60,7 @@ interface Summaries {
   };
   "stream restore": WithLossReport & { readonly streams: readonly RestoreResultJson[] };
   restore: WithLossReport &
+    IntactBackupsJson &
     ExpiredJson &
     LateShardsJson &
     RouteJson & {
@@ -67,11 +69,13 @@ interface Summaries {
       readonly lost?: LostJson;
     };
   "restore --all-accounts": RestoredSiteJson &
+    IntactBackupsJson &
     ExpiredJson &
     WithLossReport &
     LateShardsJson &
     RouteJson & { readonly lost: LostJson; readonly shard?: ShardJson };
   undo: RouteJson &
+    IntactBackupsJson &
     WithLossReport & {
       /** Of all streams, or of the named one. Each stream's last one is first, and that is the one that is undone. */
       readonly accidents: readonly (Accident & { readonly account?: string | undefined })[];
@@ -147,6 +151,7 @@ interface Summaries {
     };
   ls: NamesJson & ExpiredJson & Losses & Restores & { readonly streams: readonly StreamEntryJson[] };
   verify: Omit<VerifiedRepository, "read"> &
+    IntactBackupsJson &
     LateShardsJson & {
       readonly packs_read: number;
       /** With --against-live. */

@@ -5,7 +5,7 @@ import type { SnapshotName } from "../repository/snapshots/catalogue.ts";
 import { type ExpiredEntry, isNotedExpired, type StreamName } from "../repository/snapshots/kept-backups.ts";
 import { type LastBackups, readLastBackups } from "../repository/snapshots/last-backups.ts";
 import { lastRepeat } from "../repository/snapshots/last-repeat.ts";
-import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import { keyOf, unlessDamaged } from "../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../repository/snapshots/shard.ts";
 import { ShardCover } from "../repository/snapshots/shard-cover.ts";
 import { isSafetySnapshot, type StreamEntry } from "../repository/snapshots/snapshot.ts";
@@ -167,7 +167,9 @@ class NextBackupSearch {
     const snapshot = await this.#repository.readSnapshot(name);
     for (const entry of snapshot.streams) {
       if (this.nextBackups.has(keyOf(entry))) continue;
-      const pinned = entry.takenAt > this.#atIso ? await earlierStreams(this.#repository, entry) : [];
+      const isLater = entry.takenAt > this.#atIso;
+      // A damaged record fails only its own stream, and only if that is read from it.
+      const pinned = (isLater && (await earlierStreams(this.#repository, entry).catch(unlessDamaged))) || [];
       if (pinned.length > 0) this.withPinnedBackups.add(keyOf(entry));
       for (const backup of [...pinned, entry]) this.#addBackup(backup);
     }
@@ -214,14 +216,15 @@ class NextBackupSearch {
 /** The backups that an entry pins from before losses and restores, oldest first. Their snapshots may be forgotten. */
 export async function earlierStreams(repository: Repository, entry: StreamEntry): Promise<readonly StreamEntry[]> {
   const { before } = await repository.readRecord(entry.record);
-  const entries = before.map(async ({ record, packs }) => {
-    const { takenAt, live, through } = await repository.readRecord(record);
+  const entries = before.map(async ({ record, packs, takenAt: pinnedAt }) => {
+    // A damaged backup stays in the list, so that whoever needs it fails instead of using another one.
+    const { takenAt = pinnedAt, live, through = 0 } = (await repository.readRecord(record).catch(unlessDamaged)) ?? {};
     return {
       ...entry,
       record,
       packs,
       takenAt,
-      messages: live.count,
+      messages: live?.count ?? 0,
       lastSequence: through,
       vanishedAt: null,
       beforeLosses: undefined,

@@ -63,7 +63,6 @@ export class RepositorySource implements BackupSource {
   /** The first sequence of each damaged range that was reported. */
   readonly #reportedStarts: number[] = [];
   #unreadable = new SequenceRanges();
-  readonly #damagedPacks = new Set<string>();
   #opened: StreamReader | undefined;
 
   constructor(
@@ -100,11 +99,6 @@ export class RepositorySource implements BackupSource {
   /** Whether a reading has left out damaged messages. */
   get hasLostMessages(): boolean {
     return this.#reportedStarts.length > 0;
-  }
-
-  /** The packs in which a reading has skipped damage. */
-  get damagedPacks(): readonly string[] {
-    return [...this.#damagedPacks];
   }
 
   /** How many damaged messages were left out. */
@@ -208,7 +202,6 @@ export class RepositorySource implements BackupSource {
         hint: damageHint(this.state),
       });
     }
-    this.#damagedPacks.add(lost.pack);
     this.#unreadable = this.#unreadable.union(SequenceRanges.from(lost.messages > 0 ? [[first, last]] : []));
     if (this.#reportedStarts.includes(first)) return;
     this.#reportedStarts.push(first);
@@ -217,7 +210,7 @@ export class RepositorySource implements BackupSource {
 }
 
 function damageHint({ entry, restoredParts }: StreamState): Hint {
-  const salvage = hintWith`Use restore with ${Flag.salvage} to recover the readable messages (not supported by undo). To list the affected snapshots and make the next backup replace the damaged data, run: ${suggested`relight verify --read-data`}`;
+  const salvage = hintWith`Use restore with ${Flag.salvage} to recover the readable messages (not supported by undo). To list the affected snapshots, run: ${suggested`relight verify --read-data`}`;
   if (restoredParts === undefined) return salvage;
   return hintWith`Part of this backup was already restored. Restore the rest from an intact copy of the repository. If there is none, recover any remaining readable messages with restore ${Flag.salvage}, unless you already have. Then preview accepting the data loss with: ${suggested`relight release ${keyOf(entry)} --dry-run`}`;
 }

@@ -11,18 +11,19 @@ type Context = Pick<StoreContext, "session" | "signal" | "expectPurges" | "now" 
 /**
  * Gathers the inputs of `decideHistory`, which distinguishes data loss from restores, and then applies expected
  * deletions to a recreated stream. Returns undefined if a running restore postpones the stream. Throws what reading
- * the stream and the repository throw.
+ * the stream and the repository throw. `untruncated`: the record of a damaged backup with all its messages.
  */
 export async function classifyHistory(
   context: Context,
   last: LastBackup,
   current: ObservedStream,
+  untruncated = last.record,
 ): Promise<History | undefined> {
   const { session, restores, deletions } = context;
-  const { entry, record } = last;
+  const { entry } = last;
   const facts: HistoryFacts = {
     ...current,
-    lost: current.checked?.kind === "diverged" ? undefined : await findLossOfMessages(context, record, current),
+    lost: current.checked?.kind === "diverged" ? undefined : await findLossOfMessages(context, untruncated, current),
     restores: restores.since(entry),
     tails: restores.tails.get(keyOf(entry)),
     serverId: session.api.connection.info?.server_id,

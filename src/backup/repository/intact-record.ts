@@ -7,6 +7,8 @@ export interface IntactRecord {
   readonly record: StreamRecord;
   /** Nothing in it is damaged. */
   readonly isWhole: boolean;
+  /** Set if `record` ends early: the record with all its messages, from which a loss is detected. */
+  readonly untruncated?: StreamRecord | undefined;
 }
 
 /**
@@ -16,7 +18,7 @@ export interface IntactRecord {
 export async function readIntact(
   repository: Repository,
   place: PiecePlace,
-  damaged: ReadonlySet<string>,
+  damaged: Pick<ReadonlySet<string>, "has">,
 ): Promise<IntactRecord | undefined> {
   const record = await repository.readRecord(place).catch(unlessOutOfReach);
   if (record === undefined) return await withoutSegments(repository, place);
@@ -37,5 +39,9 @@ async function withoutSegments(repository: Repository, place: PiecePlace): Promi
 
 function truncateRecord(record: StreamRecord, through: number): IntactRecord {
   const segments = record.segments.filter(({ last }) => last <= through);
-  return { record: { ...record, segments, live: record.live.upTo(through), through }, isWhole: false };
+  return {
+    record: { ...record, segments, live: record.live.upTo(through), through },
+    isWhole: false,
+    untruncated: record,
+  };
 }

@@ -31,10 +31,10 @@ import { sizeDisagrees } from "./disagreement.ts";
 import { expiredHistories } from "./expired-history.ts";
 import type { Loss } from "./find-loss.ts";
 import type { Baseline } from "./followed-losses.ts";
-import { readIntact } from "./intact-record.ts";
 import { type SeenStream, seeStream } from "./live-messages.ts";
 import { mergeSegments } from "./merge-segments.ts";
 import { fitsStream, type Positions, readPositions, validatePositions } from "./read-positions.ts";
+import { readBaseline } from "./readable-baseline.ts";
 import { resumeFull, resumeIncremental } from "./resume-stream.ts";
 import { hasSpentPins } from "./spent-pins.ts";
 import type { StoreContext } from "./store-context.ts";
@@ -102,9 +102,9 @@ async function inspectStream(
   listed: SeenStream,
   baseline: Baseline | undefined,
 ): Promise<StreamInspection | undefined> {
-  const { repository, account, restores } = context;
-  const { entry: lastEntry, loss } = baseline ?? {};
-  const intact = lastEntry && (await readIntact(repository, lastEntry.record, context.damaged));
+  const { account, restores } = context;
+  const loss = baseline?.loss;
+  const { entry: lastEntry, intact } = baseline ? await readBaseline(context, baseline.entry) : {};
   const { positions, state } = await resolvePositions(context, listed, intact?.record.consumers ?? []);
   const compared = await compareWithBackup(context, { listed: state, consumers: positions.consumers }, intact?.record);
   const { info } = compared.observed;
@@ -177,7 +177,7 @@ async function readChanges(
   let purges: Reading["purges"];
   if (last) {
     const current = { ...stored, checked, keys, isContinued: how === "continued", followedLoss: inspection.loss?.lost };
-    history = await classifyHistory(context, last, current);
+    history = await classifyHistory(context, last, current, inspection.intact?.untruncated);
     if (!history) return undefined;
     if (history.difference) await ifWritable(markDifference(context.repository, history.difference));
     purges = await checkPurges(context, { last, history, stored, hasDiverged: checked?.kind === "diverged" });

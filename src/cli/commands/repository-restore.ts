@@ -36,12 +36,14 @@ import {
 } from "../options/site-restore-options.ts";
 import { typedOptions } from "../options/typed-options.ts";
 import { streamInRepository } from "../options/values.ts";
+import type { WithFallback } from "../output/fallback-report.ts";
 import { printShardOnly } from "../output/late-shards.ts";
 import { accountRenderer, exitCodeOfEnd, siteRenderer } from "../output/repository-restore-report.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import { restoreSites } from "../restore-sites.ts";
 import { withSession } from "../run-command.ts";
 import { tool } from "../version.ts";
+import { namedResults, withFallback } from "../with-fallback.ts";
 
 interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags, RestoreShardFlags, SiteRestoreFlags {
   readonly at?: Date;
@@ -144,6 +146,8 @@ function checkFlags(command: Command, { shard, lost, ifExists }: Flags): void {
     throw new RelightError("USAGE", `${Flag.restoreId} and ${Flag.waitForShards} require ${Flag.shard}`);
 }
 
+const purposeOf = ({ ifExists }: Flags): "merge" | "restore" => (ifExists === "merge" ? "merge" : "restore");
+
 /** With `--lost`, narrows the selection to the streams that have lost data. Throws what `lostStreams` throws. */
 async function applyLostFilter(
   repository: Repository,
@@ -160,7 +164,7 @@ async function restoreIntoAccount(
   context: CommandContext<AccountEvent>,
   args: RestoreArguments,
   flags: Flags,
-): Promise<RestoredAccount> {
+): Promise<RestoredAccount & WithFallback> {
   const { command } = context;
   const { snapshot, typedSnapshot, streams } = args;
   const { at, salvage } = flags;
@@ -187,23 +191,33 @@ async function restoreIntoAccount(
     ]);
     if (!at && streams.length === 0) await printShardOnly(repository, snapshot);
     const siteNames = routeWords(route);
-    return await restoreAccount(context, session, repository, {
-      snapshot,
-      at,
-      streams: await applyLostFilter(repository, streams, flags, accountNameOf(connected)),
-      salvage,
-      connected,
-      route,
-      agreeToOverwrite: confirmOverwrite(flags, sessionContext.signal),
-      // A rerun and the other shards recognise this restore by the next two values.
-      words: accountRestoreArgs([repository.config.id, typedSnapshot, ...streams, ...siteNames], flags, typedSnapshot),
-      shard: buildShardRequest(typedSnapshot, [accountNameOf(connected), streams, ...siteNames], flags),
-      options: engineOptions(sessionContext, flags, {
-        ...(await oneStreamOptions(flags)),
-        isOfMany: streams.length !== 1,
-        ...chooseSafetyLocation(flags, { usesSystemAccount: usesSite(command), safetyDirectory }),
-      }),
-    });
+    const account = accountNameOf(connected);
+    const selected = await applyLostFilter(repository, streams, flags, account);
+    const request = { purpose: purposeOf(flags), snapshot, at, streams: selected, account };
+    const restore = async () =>
+      await restoreAccount(context, session, repository, {
+        snapshot,
+        at,
+        streams: selected,
+        salvage,
+        connected,
+        route,
+        agreeToOverwrite: confirmOverwrite(flags, sessionContext.signal),
+        // A rerun and the other shards recognise this restore by the next two values.
+        words: accountRestoreArgs(
+          [repository.config.id, typedSnapshot, ...streams, ...siteNames],
+          flags,
+          typedSnapshot,
+        ),
+        shard: buildShardRequest(typedSnapshot, [account, streams, ...siteNames], flags),
+        options: engineOptions(sessionContext, flags, {
+          ...(await oneStreamOptions(flags)),
+          isOfMany: streams.length !== 1,
+          ...chooseSafetyLocation(flags, { usesSystemAccount: usesSite(command), safetyDirectory }),
+        }),
+      });
+    const resultsOf = ({ results }: RestoredAccount) => namedResults(results);
+    return await withFallback({ repository, request, signal: context.signal, resultsOf }, restore);
   });
 }
 
@@ -222,7 +236,7 @@ async function restoreIntoSite(
   context: CommandContext<SiteEvent>,
   { snapshot, typedSnapshot, streams }: RestoreArguments,
   flags: Flags,
-): Promise<RestoredAccounts> {
+): Promise<RestoredAccounts & WithFallback> {
   const { command, signal, use } = context;
   const { at, salvage, whatFits, mapAccount } = flags;
   const openRepository = await restoreSites(context, flags);
@@ -230,23 +244,28 @@ async function restoreIntoSite(
   const { restoreAllAccounts } = await import("../../restore/site/restore-all-accounts.ts");
   const access = use(await openSite(command, signal));
   const { repository, route } = await openRepository(access);
-  return await restoreAllAccounts(context, access, repository, {
-    route,
-    snapshot,
-    at,
-    streams: await applyLostFilter(repository, streams, flags),
-    salvage,
-    words: siteRestoreArgs(typedSnapshot, [...streams, ...routeWords(route)], flags),
-    shard: buildShardRequest(typedSnapshot, ["all accounts", streams, mapAccount, ...routeWords(route)], flags),
-    options: {
-      choices: {
-        ...choicesOf(flags),
-        ifExists: flags.ifExists as "fail" | "skip" | "merge",
-        accountMap: mapAccount,
-        whatFits,
+  const selected = await applyLostFilter(repository, streams, flags);
+  const request = { purpose: purposeOf(flags), snapshot, at, streams: selected };
+  const restore = () =>
+    restoreAllAccounts(context, access, repository, {
+      route,
+      snapshot,
+      at,
+      streams: selected,
+      salvage,
+      words: siteRestoreArgs(typedSnapshot, [...streams, ...routeWords(route)], flags),
+      shard: buildShardRequest(typedSnapshot, ["all accounts", streams, mapAccount, ...routeWords(route)], flags),
+      options: {
+        choices: {
+          ...choicesOf(flags),
+          ifExists: flags.ifExists as "fail" | "skip" | "merge",
+          accountMap: mapAccount,
+          whatFits,
+        },
+        tool,
+        agree: () => confirmSiteRestore(flags, signal),
       },
-      tool,
-      agree: () => confirmSiteRestore(flags, signal),
-    },
-  });
+    });
+  const resultsOf = ({ results }: RestoredAccounts) => results.map(({ key, error }) => ({ name: key, error }));
+  return await withFallback({ repository, request, signal, resultsOf }, restore);
 }

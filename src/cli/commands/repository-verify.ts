@@ -1,20 +1,22 @@
 import type { Command } from "commander";
 import { noBackupsOf } from "../../backup/site/first-backup.ts";
-import { ExitCode, RelightError } from "../../errors.ts";
+import { ExitCode, ignoring, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
 import type { DataSubset } from "../../repository/data-subset.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
+import { isInShard } from "../../repository/snapshots/shard.ts";
 import { overlaps } from "../../repository/snapshots/shard-cover.ts";
 import { expiryWarning } from "../../repository/store/bucket-rules.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { flagOption } from "../options/flag-option.ts";
-import { openSites } from "../options/open-sites.ts";
+import { type OpenSites, openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions, checkSiteFlags, usesSite } from "../options/site-options.ts";
+import { type FallbackStep, fallbackSteps } from "../output/fallback-report.ts";
 import { printLateShards } from "../output/late-shards.ts";
 import { printWarning } from "../output/print-text.ts";
 import { shownNames } from "../output/shown-names.ts";
@@ -81,7 +83,8 @@ async function verify(context: CommandContext<VerifyEvent>, flags: Flags): Promi
   const { verifySites } = await import("../../repository/verify/verify-repository.ts");
   const { shard } = flags;
   const share = flags.readData ? 1 : (flags.subset ?? 0);
-  const { whole, sites } = await openSites(flags);
+  const opened = await openSites(flags);
+  const { whole, sites } = opened;
   const progress = context.showProgress();
   const verified = await verifySites(sites, {
     share,
@@ -98,7 +101,35 @@ async function verify(context: CommandContext<VerifyEvent>, flags: Flags): Promi
   printLateShards(late);
   if (verified.lifecycle?.expiry) printWarning(`${expiryWarning(verified.lifecycle.expiry.text)}\n`);
   const comparesLive = flags.againstLive && typeof share === "number";
-  return { verified, late, live: comparesLive ? await compare(context, whole, flags, share) : undefined };
+  const live = comparesLive ? await compare(context, whole, flags, share) : undefined;
+  return { verified, late, live, fallback: await findFallback(context, opened, verified, flags) };
+}
+
+/** The newest intact backups of the streams whose latest ones are damaged. */
+async function findFallback(
+  { command, signal }: CommandContext<VerifyEvent>,
+  { sites, areMany }: OpenSites,
+  { damages, accepted = [] }: Verification["verified"],
+  { shard }: Flags,
+): Promise<readonly FallbackStep[]> {
+  if (damages.length + accepted.length === 0) return [];
+  const { planFallbackOfLatest } = await import("../../maintenance/verify/plan-fallback.ts");
+  const { withholdAmbiguousConnection } = await import("../options/hint-connection.ts");
+  const search = async (): Promise<readonly FallbackStep[]> => {
+    await withholdAmbiguousConnection(command, sites);
+    const steps = await Array.fromAsync(sites, async (site) => {
+      const fallbacks = await planFallbackOfLatest(site.withoutDamageLog(), [...damages, ...accepted], { signal });
+      // A merge works whether or not the stream exists, and keeps its newer messages.
+      const words = { flags: [Flag.ifExists, "merge"], site: areMany ? site.site.name : undefined };
+      return fallbackSteps(
+        fallbacks.filter((fallback) => isInShard(fallback, shard)),
+        words,
+      );
+    });
+    return steps.flat();
+  };
+  // The damage is already reported, and a failed search must not change the exit code.
+  return (await search().catch(ignoring())) ?? [];
 }
 
 async function compare(

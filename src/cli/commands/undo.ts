@@ -5,6 +5,8 @@ import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { shellCommand, suggested } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
+import type { UsableBackup } from "../../maintenance/verify/intact-backups.ts";
+import type { Repository } from "../../repository/repository.ts";
 import type { ChosenSites } from "../../restore/choose/choose-sites.ts";
 import type { PendingRestoresOptions } from "../../restore/journal/pending/pending-restores.ts";
 import { flagsOfRestores } from "../../restore/plan/choices.ts";
@@ -21,10 +23,11 @@ import { toSiteOption } from "../options/site-choice.ts";
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { type UndoWithVersions, undoWithVersionsRenderer } from "../output/key-versions-report.ts";
-import type { UndoEvent } from "../output/undo-report.ts";
+import type { UndoEvent, UndoneStream } from "../output/undo-report.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import { restoreSites } from "../restore-sites.ts";
-import { withSession } from "../run-command.ts";
+import { type SessionContext, withSession } from "../run-command.ts";
+import { namedResults, repeatedFlags, withFallback } from "../with-fallback.ts";
 
 interface Flags extends RepositoryFlags {
   readonly at?: Date;
@@ -164,11 +167,29 @@ async function undo(
     if (stream === undefined) return { ...(await listAccidents(context, connected.session, repository)), route };
     if (flags.cancel) return { ...(await cancelStream(connected, repository, stream, flags)), route };
     const own = safetyDir ? { ...flags, safetyDir } : flags;
-    const undone = await undoStream({ ...connected, onEvent }, repository, stream, own);
+    const undone = await withFallback(await undoAttempt(connected, repository, stream, flags), () =>
+      undoStream({ ...connected, onEvent }, repository, stream, own),
+    );
     if (!flags.key || flags.at) return { ...undone, route };
     const { withKeyVersions } = await import("../undo-key-versions.ts");
     return { ...(await withKeyVersions(connected, repository, undone, flags.key, stream)), route };
   });
+}
+
+/** A merge cannot revert keys or move a consumer, so such an undo is repeated with the time of the intact backup. */
+async function undoAttempt({ session, signal }: SessionContext, repository: Repository, stream: string, flags: Flags) {
+  const { accountName } = await import("../../jetstream/accounts/account-name.ts");
+  const { at, key, consumer } = flags;
+  const account = await accountName(session.api);
+  const undoAt = ({ entry }: UsableBackup) =>
+    suggested`relight undo ${stream} --at ${entry.takenAt} ${{ typed: repeatedFlags() }}`;
+  return {
+    repository,
+    signal,
+    request: { purpose: "undo", snapshot: "latest", at, streams: [stream], account } as const,
+    resultsOf: ({ results }: UndoneStream) => namedResults(results),
+    command: at || key || consumer !== undefined ? undoAt : undefined,
+  };
 }
 
 /** The notes of an undo whose safety backup is stored in `directory`. A killed one is finished by the same undo. */

@@ -112,8 +112,16 @@ export interface Opening extends Pick<Unlock, "meanwhile"> {
 
 /** Opens the repository with all its sites. Throws REPOSITORY_NOT_FOUND, WRONG_KEY, NOT_ENCRYPTED. */
 export async function openWhole(
+  flags: RepositoryFlags & { readonly dryRun?: boolean | undefined },
+  opening: Opening = {},
+): Promise<Repository> {
+  const repository = await unlockWhole(flags, opening);
+  return flags.dryRun ? repository.withoutDamageLog() : repository;
+}
+
+async function unlockWhole(
   flags: RepositoryFlags,
-  { source = ownPassword, wrap = (store) => store, meanwhile, isForBackups, isOptional }: Opening = {},
+  { source = ownPassword, wrap = (store) => store, meanwhile, isForBackups, isOptional }: Opening,
 ): Promise<Repository> {
   const { fateOf, Repository } = await import("../../repository/repository.ts");
   const store = wrap(await storeOf(flags));

@@ -74,9 +74,11 @@ export function restoreCommand(
 }
 
 /** All options of the command line, to repeat it in the same shell. Secrets are dots, and "2h" becomes a time. */
-export function typedWords(): readonly string[] {
+export function typedWords(except: readonly string[] = []): readonly string[] {
   const hidden = hiddenOptions(typedOptions(), process.env);
-  return typedOptions().flatMap((one) => wordsOf(one, hidden, process.env));
+  return typedOptions()
+    .filter(({ option }) => !except.includes(option.attributeName()))
+    .flatMap((one) => wordsOf(one, hidden, process.env));
 }
 
 function hiddenOptions(typed: readonly TypedOption[], environment: Environment): ReadonlySet<string> {

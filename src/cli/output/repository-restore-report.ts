@@ -10,6 +10,7 @@ import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { restoredSiteJson, sitePlanJson, siteResultJson } from "../../results/site-restore-json.ts";
 import type { ShardJson } from "../../results/summary-json.ts";
 import { countText, timeText } from "../../text/text.ts";
+import { fallbackJson, printFallback, type WithFallback } from "./fallback-report.ts";
 import { printLateShards, printUnfinishedShards } from "./late-shards.ts";
 import { lostJson, printExpired, printLost } from "./left-out.ts";
 import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
@@ -26,7 +27,8 @@ import { restoredSiteText, sitePlanText } from "./site-restore-report.ts";
 const maxDetailedMerges = 3;
 
 /** What the results of one account and of all have in common. */
-type RunEnd = Pick<RestoredAccount, "lost" | "late" | "expired" | "isPartial" | "route" | "shard" | "lossReport">;
+type RunEnd = Pick<RestoredAccount, "lost" | "late" | "expired" | "isPartial" | "route" | "shard" | "lossReport"> &
+  WithFallback;
 
 /** `alone`: the exit code of its streams, if it is no shard. */
 export const exitCodeOfEnd = ({ shard, isPartial }: RunEnd, alone: ExitCode): ExitCode =>
@@ -126,14 +128,16 @@ function printChosen({ lostAt, lost }: Extract<SiteEvent, { kind: "chosen" }>): 
   );
 }
 
-function printEnd({ late, lost, shard, lossReport }: RunEnd, dryRun: boolean): void {
+function printEnd({ late, lost, shard, lossReport, fallback }: RunEnd, dryRun: boolean): void {
   printLateShards(late, { withHint: false });
   printLost(lost);
   if (shard && !dryRun) printUnfinishedShards(shardJson(shard));
   printLossSummary(lossReport);
+  printFallback({ fallback });
 }
 
-const endJson = ({ lost, late, expired, route, shard, lossReport }: RunEnd) => ({
+const endJson = ({ lost, late, expired, route, shard, lossReport, fallback }: RunEnd) => ({
+  ...fallbackJson({ fallback }),
   ...routeJson(route),
   lost: lost.map(lostJson),
   ...lateShardsJson(late),

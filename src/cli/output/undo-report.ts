@@ -18,6 +18,7 @@ import type { RestoreEvent } from "../../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { countText, shortNameList } from "../../text/text.ts";
+import { fallbackJson, printFallback, type WithFallback } from "./fallback-report.ts";
 import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
 import { printMessage, printSummary, printText, reportError } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
@@ -58,7 +59,7 @@ export interface NextTry {
   readonly to?: string;
 }
 
-export interface UndoneStream extends StreamAccidents {
+export interface UndoneStream extends StreamAccidents, WithFallback {
   readonly kind: "undone";
   /** The accident of the consumer that was named, or else `otherConsumers`. */
   readonly consumers: readonly ConsumerAccident[];
@@ -115,7 +116,14 @@ function undoJson(result: UndoResult) {
   if (result.kind === "undone") {
     const { accidents, consumers, results, unproven } = result;
     const streams = results.map(restoreResultJson);
-    return { accidents, consumers, streams, unproven, ...lossSummaryJson(lossReportOf(results)) };
+    return {
+      accidents,
+      consumers,
+      streams,
+      unproven,
+      ...fallbackJson(result),
+      ...lossSummaryJson(lossReportOf(results)),
+    };
   }
   if (result.kind === "listed") {
     const consumers = result.consumers.map(({ accident }) => accident);
@@ -218,6 +226,7 @@ function printUndone(undone: UndoneStream): void {
   if (undone.unproven) printUnprovenRemoval(undone.name, undone.unproven);
   else printLossSummary(lossReportOf(undone.results));
   printConsumers(undone.otherConsumers.map((accident) => ({ name: undone.name, accident })));
+  printFallback(undone);
 }
 
 function printNextTry(name: string, { why, to }: NextTry): void {

@@ -11,11 +11,12 @@ import { findingsText } from "../../repository/verify/findings.ts";
 import type { VerifiedRepository } from "../../repository/verify/verification-reports.ts";
 import { lateShardsJson, liveStreamJson } from "../../results/repository-json.ts";
 import { countText, groupDigits, shortNameList } from "../../text/text.ts";
+import { fallbackHint, fallbackJson, type WithFallback } from "./fallback-report.ts";
 import { printSummary, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { suggest } from "./suggest.ts";
 
-export interface Verification {
+export interface Verification extends WithFallback {
   readonly verified: VerifiedRepository;
   readonly late: readonly LateShard[];
   /** With `--against-live`. `isReported`: the repository has taken the findings, so that the next backup sees them. */
@@ -36,10 +37,24 @@ export const verifyRenderer = (shard: Shard | undefined): Renderer<Verification,
         event.late.some(({ isOverdue }) => isOverdue),
       );
   },
-  text: ({ live }) => live && printCompared(live.streams, live.isReported),
-  json: ({ verified, late, live }, exitCode) => {
+  text: ({ live, fallback = [] }) => {
+    if (live) printCompared(live.streams, live.isReported);
+    if (fallback.length === 0) return;
+    printText("The latest backups are damaged. If the server still has the messages, run a backup. Otherwise:\n");
+    printText(suggest(fallbackHint(fallback)));
+  },
+  json: ({ verified, late, live, fallback }, exitCode) => {
     const { snapshots, packs, read, messages, damages, accepted = [], unavailable = [] } = verified;
-    const content = { snapshots, packs, packs_read: read, messages, damages, accepted, unavailable };
+    const content = {
+      snapshots,
+      packs,
+      packs_read: read,
+      messages,
+      damages,
+      accepted,
+      unavailable,
+      ...fallbackJson({ fallback }),
+    };
     printSummary("verify", exitCode, { ...content, live: live?.streams.map(liveStreamJson), ...lateShardsJson(late) });
   },
 });

@@ -9,7 +9,7 @@ import { readRestores, restoresSince } from "../../repository/restores/restore-r
 import { lastBackups } from "../../repository/retention/backup-histories.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
-import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf, latestEntries, unlessDamaged } from "../../repository/snapshots/latest-entries.ts";
 import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import { isReleased, readReleases, writeRelease } from "../../repository/snapshots/releases.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -112,10 +112,13 @@ async function planOf(
       messages: entry.messages,
       reason: "the backup was only partially restored",
     });
-  const record = await repository.readRecord(entry.record);
-  for (const earlier of record.before) {
-    const { takenAt, live } = await repository.readRecord(earlier.record);
-    kept.push({ takenAt, messages: live.count, reason: earlier.reason });
+  // The loss of a damaged backup can only be accepted, so damage must not stop a release.
+  const damaged = (takenAt: string) => ({ takenAt, messages: 0, reason: "the backup is damaged and cannot be read" });
+  const record = await repository.readRecord(entry.record).catch(unlessDamaged);
+  if (!record) return { entry, isGone, kept: [...kept, ...(entry.beforeLosses ?? []).map(damaged)] };
+  for (const { record: place, takenAt, reason } of record.before) {
+    const earlier = await repository.readRecord(place).catch(unlessDamaged);
+    kept.push(earlier ? { takenAt: earlier.takenAt, messages: earlier.live.count, reason } : damaged(takenAt));
   }
   const consumers = (record.former ?? []).filter((one) => canBeGivenUp(one, record)).map(({ name }) => name);
   return { entry, isGone, kept, ...(consumers.length > 0 && { consumers: [...new Set(consumers)] }) };
@@ -170,7 +173,8 @@ export async function releaseStreams(
 }
 
 async function withoutEarlier(repository: Repository, run: Run, entry: StreamEntry): Promise<StreamEntry> {
-  const known = await repository.readRecord(entry.record);
+  const known = await repository.readRecord(entry.record).catch(unlessDamaged);
+  if (!known) return { ...entry, beforeLosses: undefined };
   const former = known.former?.filter((one) => !canBeGivenUp(one, known));
   const { record, packs } = await storeRecord(run, { ...known, before: [], former });
   return { ...entry, beforeLosses: undefined, record, packs };

@@ -4,10 +4,16 @@ import { readdir } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { SpoolFile } from "../../system/files/spool-file.ts";
 import { StagedDirectory } from "../../system/files/staged-directory.ts";
+import type { KeyRing } from "../keys/key-ring.ts";
 import { compress } from "../packs/compress.ts";
 import type { KeyPair } from "../packs/keys.ts";
 import { ObjectReader, ObjectWriter } from "../packs/sealed-object.ts";
-import type { Repository } from "../repository.ts";
+import type { Store } from "../store/store.ts";
+
+interface KeyedStore {
+  readonly store: Store;
+  readonly keyRing: KeyRing;
+}
 
 /**
  * The files of a directory that belongs to a report, each with the objects that hold it. They contain messages, so a
@@ -18,7 +24,7 @@ export type Attachment = readonly { readonly file: string; readonly objects: rea
 const partBytes = 8 * 1024 * 1024;
 
 /** Stores the files of a directory. Throws the store's errors. */
-export async function writeAttachment({ store, keyRing }: Repository, directory: string): Promise<Attachment> {
+export async function writeAttachment({ store, keyRing }: KeyedStore, directory: string): Promise<Attachment> {
   const attachment: Attachment[number][] = [];
   for (const file of await readdir(directory)) {
     const objects: string[] = [];
@@ -36,7 +42,7 @@ export async function writeAttachment({ store, keyRing }: Repository, directory:
 
 /** Writes the files into a new directory. Throws OBJECT_MISSING, REPOSITORY_DAMAGED, WRONG_KEY, FILE_SYSTEM. */
 export async function readAttachment(
-  { store, keyRing }: Repository,
+  { store, keyRing }: KeyedStore,
   attachment: Attachment,
   directory: string,
 ): Promise<void> {

@@ -23,7 +23,7 @@ export interface TimedReport {
 /** The report kind for changes made on the web page. */
 export const changeKind = "page-change";
 
-type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote">;
+export type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote">;
 
 export const reportPrefix = "reports/";
 

@@ -1,7 +1,6 @@
 import { isRelightError } from "../../errors.ts";
 import { isTemporary } from "../../jetstream/restore-leftovers.ts";
-import type { Repository } from "../repository.ts";
-import { listReports, readIntactReport, readReport } from "./reports.ts";
+import { listReports, type Reports, readIntactReport, readReport } from "./reports.ts";
 /**
  * What the agent promises. It is stored as a report, so that others who have the repository can judge it as the agent
  * does.
@@ -126,7 +125,7 @@ export function targetFinder(targets: Targets): (stream: Named) => StreamTarget 
 }
 
 /** What the agent last stored. Undefined if there is none, or it cannot be read. */
-export async function readTargets(repository: Repository): Promise<Targets | undefined> {
+export async function readTargets(repository: Reports): Promise<Targets | undefined> {
   try {
     const newest = (await listReports(repository, "targets")).at(-1);
     return newest && ((await readReport(repository, newest)) as Targets);
@@ -141,7 +140,7 @@ export async function readTargets(repository: Repository): Promise<Targets | und
  * unknown. Throws the store's errors.
  */
 export async function readExcluded(
-  repository: Repository,
+  repository: Reports,
 ): Promise<(backup: Named & { readonly takenAt: string }) => boolean> {
   const newest = (await listReports(repository, "targets")).at(-1);
   const targets = newest && (await readIntactReport<Targets>(repository, newest));
@@ -151,7 +150,7 @@ export async function readExcluded(
 }
 
 /** The priority of each stream. All are 0 without targets: it only decides the order. */
-export async function readPriorities(repository: Repository): Promise<(stream: Named) => number> {
+export async function readPriorities(repository: Reports): Promise<(stream: Named) => number> {
   const { exceptions = [] } = (await readTargets(repository)) ?? {};
   const given = exceptions.filter(({ priority }) => priority !== undefined);
   const lastFit = lastFitFinder(given.map(({ match }) => match));

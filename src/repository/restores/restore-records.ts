@@ -77,7 +77,7 @@ export interface RestoredStream {
   readonly backups: readonly string[];
   /** The backups before losses that were not fully restored. Undefined in the records of release 1.1 and earlier. */
   readonly compared?: readonly ComparedBackup[] | undefined;
-  /** The packs that a salvage could not fully read. Later backups must not refer to them. */
+  /** The packs that a salvage could not fully read. Only older records have this, and `DamageLog` has the rest. */
   readonly damagedPacks?: readonly string[] | undefined;
   /** The latest backup was requested. If a newer one appears, as after a restore from a lagging copy, that is a loss. */
   readonly isOfLatest?: true | undefined;

@@ -108,6 +108,12 @@ export const keyOf = ({ account, stream }: Pick<StreamEntry, "account" | "stream
 export const isDamage = (error: unknown): error is RelightError =>
   isRelightError(error, "REPOSITORY_DAMAGED", "OBJECT_MISSING");
 
+/** For `catch`. */
+export function unlessDamaged(error: unknown): undefined {
+  if (!isDamage(error)) throw error;
+  return undefined;
+}
+
 /** Whether a backup must store again what the error is about: it is damaged, or would take hours to thaw. */
 export const isOutOfReach = (error: unknown): error is RelightError =>
   isDamage(error) || isRelightError(error, "OBJECT_ARCHIVED");

@@ -1,3 +1,4 @@
+import { readDamageLog } from "../reports/damage-log.ts";
 import { listReports, type ReportName, readIntactReport } from "../reports/reports.ts";
 import type { Repository } from "../repository.ts";
 import { parseShard, realShard, type Shard } from "../snapshots/shard.ts";
@@ -28,16 +29,18 @@ export function verificationKind(shard?: Shard): string {
 }
 
 /**
- * Packs that the last verification found damaged or could not get. A refusal of this user does not count, because new
- * packs would be refused too.
+ * Packs that a command has failed to read, or that the last verification found damaged or could not get. A refusal of
+ * this user does not count, because new packs would be refused too.
  */
 export async function damagedPacks(
   repository: Repository,
   listed?: readonly ReportName[],
   shard?: Shard,
 ): Promise<ReadonlySet<string>> {
-  const { damages = [], accepted = [], unavailable = [] } = (await lastVerification(repository, listed, shard)) ?? {};
+  const reports = listed ?? (await listReports(repository));
+  const { damages = [], accepted = [], unavailable = [] } = (await lastVerification(repository, reports, shard)) ?? {};
   const objects = [
+    ...(await readDamageLog(repository, reports)),
     ...[...damages, ...accepted].map(({ object }) => object),
     ...unavailable.flatMap(({ code, objects }) => (code === "STORE_DENIED" ? [] : objects)),
   ];

@@ -9,6 +9,7 @@ import { logChecks } from "../log/verify-log.ts";
 import { groupPacks, type PackObject, readAvailableBytes } from "../packs/pack-objects.ts";
 import { type PiecePlace, packPrefix, pieceLocationKey } from "../packs/pack-writer.ts";
 import { isTrimmed, packBytesOf, packIdOf } from "../packs/trimmed-pack.ts";
+import { readDamageLog } from "../reports/damage-log.ts";
 import { ifWritable, listReports, readReport, reportPrefix, writeReport } from "../reports/reports.ts";
 import type { Repository } from "../repository.ts";
 import { verifySiteRecords } from "../sites/site-upkeep.ts";
@@ -39,7 +40,7 @@ export interface VerifyOptions extends Context {
   /** The packs whose messages are verified too. A random share above 0 has at least one. Default: 0. */
   readonly share?: DataSubset | undefined;
   /** Known damage, by its object. Those packs are always read. For a key that cannot read them, they stay damaged. */
-  readonly suspects?: ReadonlyMap<string, Damage> | undefined;
+  readonly suspects?: ReadonlyMap<string, Damage | undefined> | undefined;
   /** Reports progress: first snapshots read, then bytes of packs. */
   readonly onRead?: ((what: "snapshots" | "packs", done: number, total: number) => void) | undefined;
 }
@@ -272,8 +273,9 @@ export async function verifyAndReport(
   const startedAt = systemClock.monotonic();
   const last = await lastVerification(repository, undefined, options.shard);
   const { damages: known = [], accepted: earlier = [] } = last ?? {};
-  const suspects = new Map([...earlier, ...known].map((one) => [one.object, one]));
-  const verified = await verifyRepository(repository, { ...options, suspects });
+  const logged = (await readDamageLog(repository)).map((pack) => [`packs/${pack}`, undefined] as const);
+  const suspects = new Map([...logged, ...[...earlier, ...known].map((one) => [one.object, one] as const)]);
+  const verified = await verifyRepository(repository.withoutDamageLog(), { ...options, suspects });
   const lifecycle = options.shard?.index ? undefined : await readLifecycle(repository.store, last?.lifecycle);
   const found = { ...verified, ...(lifecycle && { lifecycle }) };
   // A full report does not list all that its verification has shown.

@@ -45,6 +45,7 @@ import { findQueuePurges, type QueueFindings, type QueueSearch, type UnprovenRem
 import { restartAccident } from "./restart-accident.ts";
 import { withRestoredParts } from "./restored-parts.ts";
 import { lastStates, type Search } from "./search.ts";
+import { statesWithDamage } from "./states-with-damage.ts";
 import { unreportedAccident } from "./unreported-accident.ts";
 
 const changesSequences = ({ kind }: FoundAccident): boolean => kind !== "purged";
@@ -416,5 +417,7 @@ export async function withLosses(
   options: MergeSearch = {},
 ): Promise<StreamState[]> {
   const accidents = await Accidents.open(repository, session as Session);
-  return (await Array.fromAsync(readAhead(latest, 16, (state) => accidents.latestStates(state, options)))).flat();
+  const statesOf = (state: StreamState): Promise<readonly StreamState[]> =>
+    accidents.latestStates(state, options).catch((error: unknown) => statesWithDamage(repository, state, error));
+  return (await Array.fromAsync(readAhead(latest, 16, statesOf))).flat();
 }

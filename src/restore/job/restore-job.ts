@@ -5,7 +5,6 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import { RepositorySource } from "../../source/repository-source.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { collectEvery } from "../../system/files/garbage-nudge.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
@@ -129,14 +128,7 @@ export class RestoreJob implements AsyncDisposable {
     const { report, compared } = (await this.review?.of(ended, restored !== undefined)) ?? {};
     this.#reports.set(ended.plan.stream, report);
     if (!restored) return;
-    const damagedPacks = ended.sources.flatMap((source) =>
-      source instanceof RepositorySource ? source.damagedPacks : [],
-    );
-    this.log.add({
-      ...restored,
-      compared: compared?.length ? compared : undefined,
-      ...(damagedPacks.length > 0 && { damagedPacks }),
-    });
+    this.log.add({ ...restored, compared: compared?.length ? compared : undefined });
   }
 
   /** The results, each with the report of its stream. */

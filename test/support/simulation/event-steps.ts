@@ -1,4 +1,5 @@
 import { rename, rm } from "node:fs/promises";
+import { basename } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { attemptBackups, backUp } from "./backup-steps.ts";
 import {
@@ -232,6 +233,7 @@ async function losePacks(installation: Installation): Promise<void> {
   if (!last || last.newPacks.length === 0) return;
   installation.note("lost-packs");
   for (const path of last.newPacks) await rm(path, { force: true });
+  installation.lostPacks.push(...last.newPacks.map((path) => basename(path)));
   for (const [key, ledger] of ledgers) {
     const inEarlierBackups = new Set(backups.slice(0, -1).flatMap(({ world }) => idsOf(world.get(key))));
     ledger.unbacked((id) => !inEarlierBackups.has(id));

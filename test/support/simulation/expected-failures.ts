@@ -18,11 +18,6 @@ export const expectedFailures: readonly ExpectedFailure[] = [
   },
   { cause: "a restore to a time whose backups have expired exits with 0", codes: ["time-lacks-messages"], after: [] },
   {
-    cause: "after a pack is lost, the hints do not lead to the newest intact backup",
-    codes: ["not-restored", "alarm-stays", "missing-silently", "copy-failed", "forget-failed"],
-    after: ["lost-packs"],
-  },
-  {
     cause: "before 2.14, a queue that turns over across two restarts looks like a recreated one",
     codes: ["false-queue-recreation"],
     after: [],

@@ -34,6 +34,8 @@ export class Installation {
   readonly parts: Parts;
   readonly ledgers: ReadonlyMap<string, StreamLedger>;
   readonly retention = new RetentionModel();
+  /** The names of the packs that an accident has removed from the repository. */
+  readonly lostPacks: string[] = [];
   readonly backups: KnownBackup[] = [];
   readonly violations: Violation[] = [];
   /** Alarms that were already reported as a violation. */

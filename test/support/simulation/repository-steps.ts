@@ -1,5 +1,5 @@
 import { cp, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { connect } from "@nats-io/transport-node";
 import { jsRequest } from "../js-request.ts";
 import { expiresQuickly, isCopy, type RelightStep, type StreamSpec, type StreamView, streamKey } from "./history.ts";
@@ -8,7 +8,7 @@ import { timeOfSnapshot } from "./oracle/retention-model.ts";
 import { storedPayloadIds } from "./oracle/stored-payloads.ts";
 import { type Finding, idsOf, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
 import { readStreamView, streamNames } from "./read-streams.ts";
-import { dayMs } from "./relight.ts";
+import { dayMs, type Ran } from "./relight.ts";
 
 type Of<Action> = Extract<RelightStep, { readonly do: Action }>;
 
@@ -21,6 +21,17 @@ export async function listBackups(
   type Listing = { readonly snapshots: readonly { readonly id: string; readonly streams: number }[] };
   const { summary } = await relight.run<Listing>(["snapshots", address, "--repository", repository], { isQuiet: true });
   return summary.snapshots?.filter(({ streams }) => streams > 0).map(({ id }) => id) ?? [];
+}
+
+/** A command rightly fails with "incomplete" or "damaged" if each of its errors names a pack that an accident has removed. */
+function reportsOnlyLostPacks({ lostPacks }: Installation, { code, lines }: Ran): boolean {
+  const errorsIn = (value: unknown): unknown[] => {
+    if (typeof value !== "object" || value === null) return [];
+    return Object.entries(value).flatMap(([key, field]) => (key === "error" ? [field] : errorsIn(field)));
+  };
+  const errors = errorsIn(lines).map((error) => JSON.stringify(error));
+  const namesLostPack = (error: string): boolean => lostPacks.some((pack) => error.includes(pack));
+  return (code === 3 || code === 13) && errors.length > 0 && errors.every(namesLostPack);
 }
 
 export async function forget(installation: Installation, { using }: Of<"forget">): Promise<void> {
@@ -41,7 +52,8 @@ export async function forget(installation: Installation, { using }: Of<"forget">
     agent?.isRunning ? "1h" : "0",
   ];
   const ran = await relight.run(args, { configFile: isStale ? relight.staleConfigFile : relight.configFile });
-  if (ran.code !== 0) installation.report([{ invariant: 6, code: "forget-failed", text: ran.brief }]);
+  if (ran.code !== 0 && !reportsOnlyLostPacks(installation, ran))
+    installation.report([{ invariant: 6, code: "forget-failed", text: ran.brief }]);
   installation.note("retention");
   retention.mayHaveRun(keys, policy, relight.now());
   await installation.observeCommand();
@@ -123,8 +135,10 @@ async function judgeRetention(
 export async function copy(installation: Installation): Promise<void> {
   const { relight } = installation.parts;
   const ran = await relight.run(["copy", "--to", relight.copy]);
-  if (ran.code !== 0) return installation.report([{ invariant: 5, code: "copy-failed", text: ran.brief }]);
+  if (ran.code !== 0 && !reportsOnlyLostPacks(installation, ran))
+    return installation.report([{ invariant: 5, code: "copy-failed", text: ran.brief }]);
   const last = installation.backups.at(-1);
+  if (last?.newPacks.some((path) => installation.lostPacks.includes(basename(path)))) return;
   const [key] = last?.world.keys() ?? [];
   const address = last?.addresses.get(key ?? "");
   if (!last || !address || !installation.retention.isRequired(key as string, last.snapshot)) return;

@@ -1,0 +1,110 @@
+import { Flag } from "../../hints/flag.ts";
+import { type Hint, hintWith } from "../../hints/hint.ts";
+import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
+import type { UsableBackup } from "../../maintenance/verify/intact-backups.ts";
+import type { Fallback } from "../../maintenance/verify/plan-fallback.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { IntactBackupsJson } from "../../results/intact-backups-json.ts";
+import { shortNameList, timeText } from "../../text/text.ts";
+import { printMessage } from "./print-text.ts";
+import { suggest } from "./suggest.ts";
+
+/** The streams of one account that one command restores, or that have no intact backup. */
+export interface FallbackStep {
+  readonly fallbacks: readonly Fallback[];
+  readonly usable: UsableBackup | undefined;
+  readonly command: SuggestedCommand | undefined;
+  readonly releases: readonly SuggestedCommand[];
+}
+
+export interface WithFallback {
+  /** What to restore in place of the backups that are damaged. */
+  readonly fallback?: readonly FallbackStep[] | undefined;
+}
+
+export interface FallbackWords {
+  /** The flags of the restore, as they are typed. */
+  readonly flags: readonly string[];
+  /** Set if the commands have to name the site. */
+  readonly site?: string | undefined;
+  /** Builds another command than `relight restore`. */
+  readonly command?: ((usable: UsableBackup) => SuggestedCommand) | undefined;
+}
+
+/** With more names than this, a command uses a pattern if that selects the same streams. */
+const maxNames = 5;
+
+/** Groups the streams by the snapshot to restore, oldest first. Pure. */
+export function fallbackSteps(fallbacks: readonly Fallback[], words: FallbackWords): readonly FallbackStep[] {
+  const { flags, site } = words;
+  const groups = Map.groupBy(fallbacks, ({ account, usable }) => `${usable?.snapshot.id ?? "none"} ${account}`);
+  return [...groups.keys()].sort().map((groupKey) => {
+    const members = groups.get(groupKey) as Fallback[];
+    const { usable: first } = members[0] as Fallback;
+    const usable = first && { ...first, isVerified: members.every((member) => member.usable?.isVerified) };
+    const command =
+      usable &&
+      (words.command?.(usable) ??
+        suggested`relight restore ${usable.snapshot.id} ${streamArguments(members, usable)} ${{ typed: flags }} --site ${site}`);
+    const withOpenLoss = namesOf(members.filter(({ isDamaged, precedesLoss }) => isDamaged && precedesLoss));
+    const releases = withOpenLoss.map((name) => suggested`relight release ${name} --site ${site}`);
+    return { fallbacks: members, usable, command, releases };
+  });
+}
+
+const namesOf = (fallbacks: readonly Fallback[]): string[] => [...new Set(fallbacks.map(keyOf))];
+
+function streamArguments(members: readonly Fallback[], { snapshot, entry: { account } }: UsableBackup): string[] {
+  const names = namesOf(members);
+  const inAccount = snapshot.streams.filter((entry) => entry.account === account);
+  const hasOthers = snapshot.expired?.some((entry) => entry.account === account) || inAccount.length > names.length;
+  const isWholeAccount = !hasOthers && inAccount.every(({ vanishedAt }) => vanishedAt === null);
+  return names.length > maxNames && isWholeAccount ? [`${account}/*`] : names;
+}
+
+/** Each line ends with a line break. Pure. */
+export function fallbackHint(steps: readonly FallbackStep[]): Hint {
+  const releases = steps.flatMap((step) => step.releases);
+  const releaseHint = [
+    ...hintWith`Messages that only the damaged backups have are lost, unless a copy of the repository has them.\n`,
+    ...hintWith`If an alarm remains after the next backup, accept the loss with: ${releases[0] ?? ""}\n`,
+    ...(releases.length > 1
+      ? hintWith`Do the same for the other streams that ${suggested`relight status`} lists.\n`
+      : []),
+  ];
+  return [...steps.flatMap(stepHint), ...(releases.length > 0 ? releaseHint : [])];
+}
+
+function stepHint({ fallbacks, usable, command }: FallbackStep): Hint {
+  const names = shortNameList(namesOf(fallbacks));
+  if (!usable || !command) {
+    return hintWith`No intact backup of ${names} can replace the damaged one. Restore from a copy of the repository, or try ${Flag.salvage}.\n`;
+  }
+  const title = usable.isVerified
+    ? `Newest intact backup of ${names}`
+    : `Newest backup of ${names} without known damage (messages not verified)`;
+  const time = timeText(usable.entry.takenAt);
+  const isEarlier = fallbacks.some(({ takenAt, usable }) => (usable?.entry.takenAt ?? "") < takenAt);
+  const isLater = fallbacks.some(({ takenAt, usable }) => (usable?.entry.takenAt ?? "") > takenAt);
+  const lacking = isEarlier ? " It lacks all later changes." : "";
+  const caveat = isLater ? " It is newer than the requested backup." : lacking;
+  return hintWith`${title}: snapshot ${usable.snapshot.id} (${time}).${caveat} To restore it:\n  ${command}\n`;
+}
+
+/** Follows the errors of the streams, on stderr. */
+export function printFallback({ fallback = [] }: WithFallback): void {
+  if (fallback.length > 0) printMessage(suggest(fallbackHint(fallback)));
+}
+
+export function fallbackJson({ fallback: steps = [] }: WithFallback): IntactBackupsJson {
+  if (steps.length === 0) return {};
+  return {
+    intact_backups: steps.map(({ fallbacks, usable, command, releases }) => ({
+      streams: namesOf(fallbacks),
+      snapshot: usable?.snapshot.id ?? null,
+      verified: usable?.isVerified ?? false,
+      command: command ? suggest([command]) : null,
+      release: releases.map((release) => suggest([release])),
+    })),
+  };
+}

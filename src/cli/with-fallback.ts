@@ -1,0 +1,73 @@
+import { ignoring, RelightError } from "../errors.ts";
+import { hintWith } from "../hints/hint.ts";
+import { suggested } from "../hints/shell-command.ts";
+import type { FailedRequest } from "../maintenance/verify/plan-fallback.ts";
+import type { Repository } from "../repository/repository.ts";
+import { isDamage } from "../repository/snapshots/latest-entries.ts";
+import type { StreamRestoreResult } from "../restore/job/restore-result.ts";
+import { typedWords } from "./options/restore-command.ts";
+import {
+  type FallbackStep,
+  type FallbackWords,
+  fallbackHint,
+  fallbackSteps,
+  type WithFallback,
+} from "./output/fallback-report.ts";
+
+interface StreamResult {
+  /** "ORDERS" or "APP/ORDERS". */
+  readonly name: string;
+  readonly error?: RelightError | undefined;
+}
+
+export const namedResults = (results: readonly StreamRestoreResult[]): readonly StreamResult[] =>
+  results.map((result) => ({ name: result.stream, error: "error" in result ? result.error : undefined }));
+
+interface Attempt<Result> {
+  readonly repository: Repository;
+  readonly request: FailedRequest;
+  readonly signal: AbortSignal;
+  readonly resultsOf: (result: Result) => readonly StreamResult[];
+  readonly command?: FallbackWords["command"];
+}
+
+/** These choose the backups or the streams, which the suggested command does by itself, or only shape the output. */
+const notRepeated = ["at", "lost", "shard", "restoreId", "waitForShards", "first", "salvage", "json", "progress"];
+
+/** The typed flags, for the same command with another backup. */
+export const repeatedFlags = (): readonly string[] => typedWords(notRepeated);
+
+/**
+ * Runs a restore or an undo. If it fails because of damage, its result or its error names the newest intact backups.
+ * Nothing is restored from those: the operator has to choose an older state.
+ */
+export async function withFallback<Result>(
+  attempt: Attempt<Result>,
+  run: () => Promise<Result>,
+): Promise<Result & WithFallback> {
+  const { request, resultsOf } = attempt;
+  const result = await run().catch(async (error: unknown) => {
+    const steps = isDamage(error) ? await findSteps(attempt, request) : [];
+    throw isDamage(error) && steps.length > 0 ? withSteps(error, steps) : error;
+  });
+  const failed = resultsOf(result).flatMap(({ name, error }) => (isDamage(error) ? name : []));
+  return { ...result, fallback: failed.length > 0 ? await findSteps(attempt, { ...request, failed }) : undefined };
+}
+
+/** A search that fails must not hide the error that led to it. */
+async function findSteps(
+  { repository, signal, command }: Omit<Attempt<unknown>, "resultsOf">,
+  request: FailedRequest,
+): Promise<readonly FallbackStep[]> {
+  const { planFallback } = await import("../maintenance/verify/plan-fallback.ts");
+  const fallbacks = await planFallback(repository, request, { signal }).catch((error: unknown) =>
+    signal.aborted ? undefined : ignoring()(error),
+  );
+  const mode = request.purpose === "undo" ? suggested`--if-exists merge`.words : [];
+  return fallbackSteps(fallbacks ?? [], { flags: [...mode, ...repeatedFlags()], command });
+}
+
+function withSteps(error: RelightError, steps: readonly FallbackStep[]): RelightError {
+  const hint = hintWith`${fallbackHint(steps)}To list all damage, run: ${suggested`relight verify`}`;
+  return new RelightError(error.code, error.message, { context: error.context, cause: error, hint });
+}
