@@ -168,7 +168,7 @@ describe("a command that deletes backups", () => {
 
 describe("the retention policy of a configuration file", () => {
   const policy = { last: 2, perStream: [{ match: "S", last: 1 }] };
-  const fileRetention = { path: "relight.yaml", hasStreamRules: true, read: () => policy };
+  const fileRetention = { path: "relight.yaml", policy, isScheduled: true };
   const connections = { accounts: [{ label: "app", connection: { server: "prod.invalid:4222" } }], site: undefined };
   const countBackups = async (site: Repository): Promise<number> => {
     const snapshots = await Array.fromAsync(await site.snapshots(), (name) => site.readSnapshot(name));

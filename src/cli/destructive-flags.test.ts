@@ -67,7 +67,7 @@ describe("retention commands", () => {
   // A time must name a snapshot exactly. Otherwise the last one before it would be deleted.
   itPasses(`forget 0s ${prod}`, "forgetBackups", {}, { "": ExitCode.failed });
   const withFile = `forget ${prod} --keep-last 9 --agent-config rules.yaml`;
-  itPasses(withFile, "recordFileRules", { args: ["prod"], "perStream.0.last": 20 }, { "--dry-run": ok });
+  itPasses(withFile, "recordFileRules", { args: ["prod"], "perStream.0.last": 20 }, dryRun);
   itPasses(`${withFile} --dry-run`, "forgetBackups", { "atLeast.0.last": 20 });
   const pruneDefaults = { args: [["first"]], maxRewriteBytes: 2 ** 30 };
   const pruneFlags = { "--grace 1h": { graceMs: 3_600_000 }, "--max-repack-size 1MiB": { maxRewriteBytes: 2 ** 20 } };

@@ -4,17 +4,15 @@ import { hintWith } from "../hints/hint.ts";
 import { type SuggestedCommand, suggested } from "../hints/shell-command.ts";
 import { findGoneStreams } from "../maintenance/release/release-stream.ts";
 import { describeLogRest } from "../maintenance/retention/describe-log-rest.ts";
-import { describeRules } from "../maintenance/retention/describe-rules.ts";
 import { withoutContradictions } from "../maintenance/retention/lasting-log-rest.ts";
+import { findLongerRules } from "../maintenance/retention/longer-rules.ts";
+import { readPolicy } from "../maintenance/retention/read-policy.ts";
 import {
-  type ConfiguredPolicy,
-  hasStreamRules,
   locksOutEarlierReleases,
-  readRecordedPolicy,
   recordFileRules,
+  replaceRecordedPolicy,
 } from "../maintenance/retention/recorded-policy.ts";
-import { resolveAccountNames, resolveStreamNames } from "../maintenance/retention/resolve-names.ts";
-import { findLongerRules, resolvePolicy } from "../maintenance/retention/resolve-policy.ts";
+import type { FilePolicy, ResolvedPolicy } from "../maintenance/retention/resolve-policy.ts";
 import { summarizeStreams } from "../maintenance/retention/summarize-streams.ts";
 import { describeUnmatchedPatterns, unmatchedPatternHint } from "../maintenance/retention/unmatched-patterns.ts";
 import type { OfSite } from "../repository/repository.ts";
@@ -22,13 +20,16 @@ import { forgetBackups } from "../repository/retention/forget.ts";
 import { type ForgetPolicy, isPerStream, type KeepRules, policyFault } from "../repository/retention/policy.ts";
 import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
 import { RefusedWrites } from "../repository/store/refused-writes.ts";
-import { shortCommaList } from "../text/text.ts";
+import { retentionRulesJson } from "../results/retention-json.ts";
+import { shortNameList } from "../text/text.ts";
 import { formatDuration } from "../time/duration.ts";
-import { type FileRetention, isSiteOfFile } from "./options/file-retention.ts";
+import { checkAmbiguousDurations } from "./ambiguous-durations.ts";
+import { isSiteOfFile } from "./options/file-retention.ts";
 import { openRepositoryFromFlags, openSites } from "./options/open-sites.ts";
 import type { RepositoryFlags } from "./options/repository-options.ts";
 import { typedOptions } from "./options/typed-options.ts";
 import { type ForgetReport, printForgetNotices } from "./output/forget-report.ts";
+import { printPolicy } from "./output/policy-report.ts";
 import { printMessage, printWarning } from "./output/print-text.ts";
 import { shownNames } from "./output/shown-names.ts";
 import { suggest, suggestSite } from "./output/suggest.ts";
@@ -44,7 +45,8 @@ export interface ForgetFlags extends RepositoryFlags, DryRunFlags {
   readonly keepYearly?: number;
   readonly keepWithin?: number;
   readonly keepMoments?: number;
-  readonly fileRetention?: FileRetention | undefined;
+  readonly replacePolicy?: boolean;
+  readonly fileRetention?: FilePolicy | undefined;
 }
 
 const rulesOf = (flags: ForgetFlags): KeepRules => ({
@@ -75,8 +77,9 @@ const exampleCommand = (): SuggestedCommand =>
   }}`;
 
 /** Without stream rules it spells the policy out, because `--stream` would change the repository's format. */
-function applyCommand(policy: ConfiguredPolicy): SuggestedCommand {
-  if (hasStreamRules(policy)) return suggested`relight forget --stream ${"*"}`;
+function applyCommand(policy: ForgetPolicy): SuggestedCommand {
+  const replacing = typedWords((flag) => flag === Flag.replacePolicy);
+  if (isPerStream(policy)) return suggested`relight forget --stream ${"*"} ${{ typed: replacing }}`;
   const typeable = (ms: number | undefined): string | undefined => (ms === undefined ? ms : formatDuration(ms));
   const values = {
     [Flag.keepWithin]: typeable(policy.withinMs),
@@ -89,7 +92,7 @@ function applyCommand(policy: ConfiguredPolicy): SuggestedCommand {
     [Flag.keepMoments]: typeable(policy.momentsMs),
   };
   const typed = Object.entries(values).flatMap(([flag, value]) => (value === undefined ? [] : [flag, String(value)]));
-  return suggested`relight forget ${{ typed }}`;
+  return suggested`relight forget ${{ typed: [...typed, ...replacing] }}`;
 }
 
 const typedWords = (isWanted: (flag: string) => boolean): readonly string[] =>
@@ -99,29 +102,31 @@ const typedWords = (isWanted: (flag: string) => boolean): readonly string[] =>
 
 /** `forgetBackups` refuses the same. This names the flags, and comes before the question for a password. */
 export function checkForgetFlags(snapshots: readonly string[], flags: ForgetFlags): void {
+  if (flags.replacePolicy && snapshots.length > 0)
+    throw new RelightError("USAGE", `specify either snapshots or ${Flag.replacePolicy}, not both`);
   if (usesConfiguredPolicy(snapshots, flags)) return;
   const fault = policyFault({ ...rulesOf(flags), only: snapshots.length > 0 ? snapshots : undefined });
   if (fault === "both") throw new RelightError("USAGE", `specify either snapshots or ${Flag.keep} options, not both`);
   if (fault !== "no rule") return;
   if (hasKeepFlag(flags)) throw noPolicy();
-  const preview = suggested`relight forget --dry-run`;
-  const configured = flags.fileRetention?.read();
+  const configured = flags.fileRetention?.policy;
   if (configured === null) throw noPolicy();
+  // Only the preview knows the recorded policy, so only it can spell out a command that respects it.
+  const preview = suggested`relight forget --dry-run ${{ typed: typedWords((flag) => flag === Flag.replacePolicy) }}`;
+  const apply =
+    configured && isPerStream(configured)
+      ? hintWith`Apply it: ${applyCommand(configured)}`
+      : "The preview prints the command that applies it.";
   const hint = configured
-    ? hintWith`Preview the configured policy: ${preview}\n         Apply it: ${applyCommand(configured)}`
+    ? hintWith`Preview the configured policy: ${preview}\n         ${apply}`
     : hintWith`Specify a policy, for example: ${exampleCommand()}\n         If the repository has a recorded policy, pass only ${Flag.dryRun} to preview it.`;
   throw new RelightError("USAGE", `no ${Flag.keep} option specified`, { hint });
 }
 
-interface SitePlan {
+interface SitePlan extends ResolvedPolicy {
   readonly site: OfSite;
-  readonly policy: ForgetPolicy;
-  /** The configured policy that `--stream` with keep flags overrides. */
-  readonly overridden?: ConfiguredPolicy | undefined;
-  /** Set if the command uses a configuration file with stream rules. */
-  readonly filePolicy?: ConfiguredPolicy | undefined;
-  /** The configured policy, if `--dry-run` alone previews it. */
-  readonly previewed?: ConfiguredPolicy | undefined;
+  /** Set if the command uses a configuration file that describes this site. */
+  readonly file?: FilePolicy | undefined;
 }
 
 interface ForgottenSites {
@@ -131,8 +136,15 @@ interface ForgottenSites {
   readonly failure: RelightError | undefined;
 }
 
-/** Resolves the policy of every site first, so that an error there leaves all sites unchanged. */
-export async function forgetInSites(snapshots: readonly string[], flags: ForgetFlags): Promise<ForgottenSites> {
+/**
+ * Resolves the policy of every site first, so that an error there leaves all sites unchanged. `onPlanned` gets the
+ * warnings about the typed durations, and can still stop the command by throwing.
+ */
+export async function forgetInSites(
+  snapshots: readonly string[],
+  flags: ForgetFlags,
+  onPlanned?: (warnings: readonly string[]) => Promise<void>,
+): Promise<ForgottenSites> {
   const opened = await openSites(flags);
   // A time, "latest" or a stream's name could mean something in each site.
   const needsOneSite = (snapshots.length > 0 || flags.stream !== undefined) && opened.sites.length > 1;
@@ -140,14 +152,13 @@ export async function forgetInSites(snapshots: readonly string[], flags: ForgetF
   const plans: SitePlan[] = [];
   for (const site of sites) {
     const usesFile = !opened.areMany || (await isSiteOfFile(site.site, flags.siteSigns));
-    const plan = await planSite(site, snapshots, {
-      ...flags,
-      fileRetention: usesFile ? flags.fileRetention : undefined,
-    });
+    const plan = await planSite(site, snapshots, flags, usesFile ? flags.fileRetention : undefined);
     if (plan) plans.push(plan);
     else if (sites.length > 1) printMessage(`Skipped site ${site.site.name}: no retention policy is configured.\n`);
   }
   if (plans.length === 0) throw noPolicy(", and no retention policy is configured");
+  const warnings = await checkAmbiguousDurations(plans);
+  await onPlanned?.(warnings);
   const writes = new RefusedWrites();
   const reports: ForgetReport[] = [];
   const options = { namesSite: needsOneSite || opened.showsNames, writes };
@@ -159,67 +170,68 @@ export async function forgetInSites(snapshots: readonly string[], flags: ForgetF
 }
 
 /** Undefined if the command needs a configured policy, and the site has none. */
-async function planSite(site: OfSite, snapshots: readonly string[], flags: ForgetFlags): Promise<SitePlan | undefined> {
-  const { stream: streams, fileRetention } = flags;
+async function planSite(
+  site: OfSite,
+  snapshots: readonly string[],
+  flags: ForgetFlags,
+  file: FilePolicy | undefined,
+): Promise<SitePlan | undefined> {
+  const { stream: streams, replacePolicy: replacesRecord } = flags;
+  if (replacesRecord && !file) {
+    throw new RelightError(
+      "USAGE",
+      `${Flag.replacePolicy} requires a configuration file for this repository and site`,
+      {
+        hint: `Specify the file with ${Flag.agentConfig}.`,
+      },
+    );
+  }
   if (snapshots.length > 0) {
     const only = await Array.fromAsync(
       snapshots,
       async (name) => (await findSnapshot(site, name, { exactTime: true })).id,
     );
-    return { site, policy: await resolvePolicy(site, { only, streams }) };
+    const resolved = await readPolicy(site, { only, streams });
+    return resolved && { ...resolved, site };
   }
-  const filePolicy = (fileRetention?.hasStreamRules && fileRetention.read()) || undefined;
-  if (filePolicy) await warnOfUnmatchedPatterns(site, filePolicy);
-  if (usesConfiguredPolicy(snapshots, flags)) {
-    const resolvedStreams = streams && (await resolveStreamNames(site, streams));
-    const configured = await readConfiguredPolicy(site, flags);
-    if (!configured) return undefined;
-    printConfiguredPolicy(configured, fileRetention);
-    if (!fileRetention) await warnOfUnmatchedPatterns(site, configured);
-    const policy = { ...(await resolveAccountNames(site, configured)), streams: resolvedStreams };
-    return { site, policy, filePolicy, previewed: streams ? undefined : configured };
-  }
-  if (streams === undefined) return { site, policy: await resolvePolicy(site, rulesOf(flags), filePolicy), filePolicy };
-  const policy = await resolvePolicy(site, { ...rulesOf(flags), streams });
-  const configured = await readConfiguredPolicy(site, flags);
-  return { site, policy, filePolicy, overridden: configured ? await resolveAccountNames(site, configured) : undefined };
+  const resolved = await readPolicy(site, { ...rulesOf(flags), streams }, { file, replacesRecord });
+  return resolved && { ...resolved, site, file };
 }
 
-const readConfiguredPolicy = async (
-  site: OfSite,
-  { fileRetention }: ForgetFlags,
-): Promise<ConfiguredPolicy | null | undefined> =>
-  fileRetention ? fileRetention.read() : await readRecordedPolicy(site);
-
-async function warnOfUnmatchedPatterns(site: OfSite, policy: ConfiguredPolicy): Promise<void> {
-  const warnings = await describeUnmatchedPatterns(site, policy);
+async function warnOfUnmatchedPatterns({ site, file, sources }: SitePlan): Promise<void> {
+  const warnings = await describeUnmatchedPatterns(site, (file ?? sources[0])?.policy ?? {});
   for (const text of warnings) printWarning(`retention: ${text}\n`);
   if (warnings.length > 0) printMessage(`   hint: ${unmatchedPatternHint}\n`);
 }
 
-function printConfiguredPolicy(policy: ConfiguredPolicy, file: FileRetention | undefined): void {
-  const maxLines = 10;
-  const { perStream = [] } = policy;
-  const omitted = perStream.slice(maxLines).map(({ match }) => match);
-  const lines = [
-    file ? `Retention policy from ${file.path}:` : "Retention policy recorded in the repository:",
-    ...perStream.slice(0, maxLines).map((rules) => `  ${rules.match}: ${describeRules(rules)}`),
-    ...(omitted.length > 0 ? [`  ${shortCommaList(omitted)}: per-stream rules`] : []),
-    `  ${perStream.length > 0 ? "other" : "all"} streams: ${describeRules(policy)}`,
-  ];
-  printMessage(`${lines.join("\n")}\n`);
+/** Comes before any deletion, so that other hosts respect the file's rules even if this run is killed. */
+async function recordFile(site: OfSite, { policy }: FilePolicy, { dryRun = false, replacePolicy }: ForgetFlags) {
+  if (replacePolicy) {
+    if (!dryRun) await replaceRecordedPolicy(site, policy);
+    printMessage(`${dryRun ? "Would replace" : "Replaced"} the policy recorded in the repository.\n`);
+    return;
+  }
+  const dropped = await recordFileRules(site, policy, { dryRun });
+  if (dropped.length > 0)
+    printWarning(`the retention rules for ${shortNameList(dropped)} were removed from the configuration\n`);
 }
 
 async function forgetInSite(
-  { site, policy, overridden, filePolicy, previewed }: SitePlan,
-  { dryRun = false }: ForgetFlags,
+  plan: SitePlan,
+  flags: ForgetFlags,
   { namesSite, writes }: { readonly namesSite: boolean; readonly writes: RefusedWrites },
 ): Promise<ForgetReport> {
-  const recordChangesFormat = await locksOutEarlierReleases(site, filePolicy);
-  // First, so that other hosts respect the rules even if this run is killed.
-  if (filePolicy && !dryRun) await writes.attempt(() => recordFileRules(site, filePolicy));
+  const { site, policy, sources, overridden, file, hasConflict } = plan;
+  const { dryRun = false } = flags;
+  printPolicy(plan, file?.path);
+  await warnOfUnmatchedPatterns(plan);
+  const recordChangesFormat = await locksOutEarlierReleases(site, file?.policy);
+  if (file) await writes.attempt(() => recordFile(site, file, flags));
   const result = await forgetBackups(site, policy, { dryRun });
   const name = namesSite ? site.site.name : undefined;
+  const isPreview = !policy.only && !hasKeepFlag(flags) && !flags.stream;
+  const removesNothing = sources.some((source) => source.policy === null);
+  const minimums = Map.groupBy((hasKeepFlag(flags) && policy.atLeast) || [], ({ source }) => source);
   const report: ForgetReport = {
     site: name,
     snapshots: result.snapshots
@@ -227,10 +239,15 @@ async function forgetInSite(
       .map(({ snapshot, reasons }) => ({ id: snapshot.id, site: name, kept: reasons.length > 0, reasons })),
     streams: isPerStream(policy) ? summarizeStreams(result, policy) : undefined,
     goneStreams: isPerStream(policy) ? await findGoneStreams(site, result.streams) : undefined,
-    applyHint: previewed && suggest(hintWith`To apply this policy: ${applyCommand(previewed)}`),
+    applyHint:
+      isPreview && !removesNothing ? suggest(hintWith`To apply this policy: ${applyCommand(policy)}`) : undefined,
     changesFormat: recordChangesFormat || result.changesFormat,
-    protectedRules: policy.atLeast ? findLongerRules(policy, { perStream: policy.atLeast }, result.streams) : [],
-    overriddenRules: overridden ? findLongerRules(policy, overridden, result.streams) : [],
+    policy: sources.flatMap((source) => retentionRulesJson(source, { site: name, path: file?.path })),
+    hasConflict,
+    protectedRules: [...minimums.values()].flatMap((perStream) =>
+      findLongerRules(policy, { perStream }, result.streams),
+    ),
+    overriddenRules: overridden.flatMap((configured) => findLongerRules(policy, configured, result.streams)),
   };
   const typed = typedWords((flag) => flag.startsWith(Flag.keep) || flag === Flag.dryRun);
   printForgetNotices(report, {

@@ -11,10 +11,11 @@ import { TestSite } from "../../test/support/site/test-site.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { purgeStream } from "../../test/support/stream-setup.ts";
 import { widens } from "../../test/support/tested-versions.ts";
+import { loadSettings } from "../agent/configuration/settings.ts";
 import { isPassword, readUsers } from "../web/server/access/passwords.ts";
 
 describe("relight setup", () => {
-  it("warns on a new host that the settings of the earlier agent are not in the new file", async () => {
+  it("writes the recorded retention policy on a new host, and warns about the other settings", async () => {
     await using story = await StoryServer.start("2.15");
     await story.fill("ORDERS", 1);
     const repository = story.path("backups");
@@ -22,19 +23,38 @@ describe("relight setup", () => {
     writeFileSync(passwordFile, "secret");
     const place = ["-r", repository, "--password-file", passwordFile];
     assert.equal((await runRelight(story.directory, ["init", ...place])).code, 0);
-    const setUp = async (host: string): Promise<string> => {
+    const setUp = async (host: string, ...flags: string[]): Promise<string> => {
       const file = ["--agent-config", story.path(`${host}/relight.yaml`)];
-      const run = await runRelight(story.directory, ["setup", "--yes", "-s", story.server.url, ...place, ...file]);
+      const run = await runRelight(story.directory, [
+        "setup",
+        "--yes",
+        "-s",
+        story.server.url,
+        ...place,
+        ...file,
+        ...flags,
+      ]);
       assert.equal(run.code, 0, run.stdout + run.stderr);
       return run.stdout;
     };
     assert.doesNotMatch(await setUp("old"), /retention/);
     const settings = [`server: ${story.server.url}`, `repository: ${repository}`, `password file: ${passwordFile}`];
-    const more = ["listen: 127.0.0.1:0", "drill: false"];
+    const more = [
+      "listen: 127.0.0.1:0",
+      "drill: false",
+      "retention: { keep_within: 36h, keep_daily: 90 }",
+      'targets: { "*": { retention: { keep_last: 5 } }, "2027": { retention: { keep_yearly: 7, keep_point_in_time: 90min } } }',
+    ];
     await using agent = new AgentProcess(story.directory, story.path("agent.yaml"), [...settings, ...more]);
     await agent.says("verification");
     await agent.stop();
-    assert.match(await setUp("new"), /NOTE +retention: .*the agent that previously used this repository/);
+    assert.match(await setUp("new"), /NOTE +file: .*the agent that previously used this repository/);
+    const policyIn = async (file: string) => (await loadSettings(story.path(file))).retention.policy;
+    const recorded = await policyIn("agent.yaml");
+    assert.deepEqual(await policyIn("new/relight.yaml"), recorded);
+    assert.match(await setUp("other", "--retention", "30d"), /--retention replaces the recorded policy/);
+    const { daily, perStream } = await policyIn("other/relight.yaml");
+    assert.deepEqual([daily, perStream], [30, recorded.perStream]);
   });
 
   it("leads to a proven backup and a test alarm, and then commands need no flags", async () => {

@@ -13,7 +13,8 @@ import {
   resolveConnectionSettings,
 } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../jetstream/session.ts";
-import { type RequestedPolicy, resolvePolicy } from "../maintenance/retention/resolve-policy.ts";
+import { readPolicy } from "../maintenance/retention/read-policy.ts";
+import type { RequestedPolicy } from "../maintenance/retention/resolve-policy.ts";
 import { isSiteName } from "../repository/known-site.ts";
 import { notEncrypted } from "../repository/not-encrypted.ts";
 import type { Unlock } from "../repository/packs/keys.ts";
@@ -290,7 +291,7 @@ export class BackupRepository {
     // Resolve the names in all sites first, so that an error leaves every site unchanged.
     const sites = await Array.fromAsync(await this.#sites(), async (site) => ({
       site,
-      resolved: await resolvePolicy(site, policy),
+      resolved: (await readPolicy(site, policy))?.policy ?? policy,
     }));
     const decisions = (
       await Array.fromAsync(sites, ({ site, resolved }) => forgetSnapshots(site, resolved, options))

@@ -6,6 +6,7 @@ export const repositoryFiles: readonly string[] = [
   "src/repository/retention/unreleased-losses.ts",
   "src/repository/retention/policy.ts",
   "src/repository/retention/backup-histories.ts",
+  "src/maintenance/retention/resolve-policy.ts",
   "src/repository/retention/holds.ts",
   "src/repository/retention/spent-notes.ts",
   "src/repository/retention/unfinished-restores.ts",

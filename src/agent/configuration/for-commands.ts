@@ -1,10 +1,12 @@
 import { isMap } from "yaml";
-import { type ConfiguredPolicy, hasStreamRules } from "../../maintenance/retention/recorded-policy.ts";
+import type { FilePolicy } from "../../maintenance/retention/resolve-policy.ts";
 import type { FileTargets } from "../../repository/reports/targets.ts";
-import { type ConfigurationText, nameOf, plainly } from "./configuration-text.ts";
+import type { ConfigurationText } from "./configuration-text.ts";
 import {
   accountKeys,
+  type Configuration,
   choiceKeys,
+  copyKeys,
   copyPlaceKeys,
   keepKeys,
   keys,
@@ -13,11 +15,10 @@ import {
   promiseKeys,
   siteKeys,
   siteNameKeys,
-  streamRetentionKeys,
 } from "./keys.ts";
 import { type Keys, named, optional, section, type Values } from "./kinds.ts";
-import { copyPolicy, parseKeepRules, repositoryPolicy, retentionIsOffText } from "./retention.ts";
-import { copyRepositoryOf, exceptionsOf, type RepositorySettings, repositoryOf } from "./settings.ts";
+import { parseKeepRules } from "./retention.ts";
+import { checkedWork, copyRepositoryOf, exceptionsOf, type RepositorySettings, repositoryOf } from "./settings.ts";
 import { type Connections, connectionsOf } from "./site.ts";
 
 /**
@@ -64,26 +65,26 @@ export function readFileTargets(text: ConfigurationText): FileTargets {
   return { ...choice, exceptions: exceptionsOf(given), ...(loseAtMostMs !== undefined && { loseAtMostMs }) };
 }
 
-/** Whether an entry of `targets` has the key `retention`. Never throws. */
-export function setsStreamRetention(text: ConfigurationText): boolean {
-  const targets = text.nodeAt(["targets"]);
-  const entries = isMap(targets) ? targets.items.map(({ value }) => text.follow(value)) : [];
-  return entries.some((entry) => isMap(entry) && entry.items.some(({ key }) => plainly(nameOf(key)) === "retention"));
-}
-
-/** The policy of the copy whose address `isCopy` accepts, or else of the main repository. null: it keeps everything. */
-export function readRetention(text: ConfigurationText, isCopy: (address: string) => boolean): ConfiguredPolicy | null {
-  const entriesOf = <Known extends Keys>(known: Known) =>
-    optional(named("", section(known, { amongOthers: true })), "", "");
-  const values = readPart(text, {
-    retention: keys.retention,
-    targets: entriesOf(streamRetentionKeys),
-    copies: entriesOf({ repository: copyPlaceKeys.repository, ...keepKeys }),
-  });
-  const isRetentionOn = values.retention.every !== Number.POSITIVE_INFINITY;
-  if (!isRetentionOn && hasStreamRules(repositoryPolicy(values))) text.wrong(["retention"], retentionIsOffText);
+/**
+ * The policy of the copy whose address `isCopy` accepts, or else of the main repository. It refuses what the agent
+ * refuses in `retention` and `targets`, and every unknown key that could be a misplaced rule. Throws CONFIGURATION_INVALID.
+ */
+export function readRetention(text: ConfigurationText, isCopy: (address: string) => boolean): FilePolicy {
+  const keepNames = Object.keys(keepKeys) as (keyof typeof keepKeys)[];
+  const copies = optional(named("offsite", section(copyKeys, { only: ["repository", ...keepNames] })), "", "");
+  // The backup schedule decides whether a retention period is too short.
+  const kind = section({ ...keys, copies }, { only: ["retention", "targets", "copies", "backup", "rpo"] });
+  const values = kind.read(text.root, text) as Configuration;
   text.throwFaults();
-  const copy = [...(values.copies?.values() ?? [])].find(({ repository }) => isCopy(repository));
-  if (copy) return copyPolicy(values, copy, { isRetentionOn }) ?? null;
-  return isRetentionOn || parseKeepRules(values.retention) ? repositoryPolicy(values) : null;
+  const settings = checkedWork(values, text);
+  text.throwFaults();
+  const { path } = text;
+  const copy = settings.copies.find(({ repository }) => isCopy(repository.repository));
+  if (copy) return { path, policy: copy.policy ?? null, isScheduled: copy.policy !== undefined };
+  const isScheduled = settings.targets.retainedWithinMs !== null;
+  return {
+    path,
+    policy: isScheduled || parseKeepRules(values.retention) ? settings.retention.policy : null,
+    isScheduled,
+  };
 }

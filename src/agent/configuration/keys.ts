@@ -75,7 +75,7 @@ export const keepKeys = {
   ),
 } satisfies Keys;
 
-export const streamRetentionKeys = {
+const streamRetentionKeys = {
   retention: optional(section(keepKeys), "", "Retention rules for these streams. They override the global rules."),
 } satisfies Keys;
 
@@ -174,6 +174,13 @@ export const copyPlaceKeys = {
     "offsite-password",
     "File that contains the password of the copy. Default: the main repository's password or identity.",
   ),
+} satisfies Keys;
+
+export const copyKeys = {
+  ...copyPlaceKeys,
+  ...whenKeys,
+  every: optional(time.long, "24h", "Interval between runs."),
+  ...keepKeys,
 } satisfies Keys;
 
 /** Which streams are backed up. */
@@ -336,16 +343,9 @@ export const keys = {
     "Deletes backups that match no `keep_*` rule. Default: keep all backups for 48h, plus 168 hourly and 3650 daily backups. The latest backup of each stream is always kept.",
   ),
   copies: optional(
-    named(
-      "offsite",
-      section({
-        ...copyPlaceKeys,
-        ...whenKeys,
-        every: optional(time.long, "24h", "Interval between runs."),
-        ...keepKeys,
-      }),
-      { rule: { pattern: "^[a-z0-9][a-z0-9-]*$", wanted: "lowercase letters, digits and hyphens" } },
-    ),
+    named("offsite", section(copyKeys), {
+      rule: { pattern: "^[a-z0-9][a-z0-9-]*$", wanted: "lowercase letters, digits and hyphens" },
+    }),
     "",
     "Off-site copies of the repository, by name. Their `keep_*` rules override the global rules, but not per-stream rules.",
   ),

@@ -180,6 +180,8 @@ export function named<Value>(
 interface SectionOptions<Name> {
   /** Unknown keys are ignored. */
   readonly amongOthers?: boolean;
+  /** Only these keys are read. The other known keys count as absent, whatever their values. */
+  readonly only?: readonly Name[];
   /** The key that a bare value is meant for: `keep_within` for `retention: 30d`. Default: the first key. */
   readonly mainKey?: Name;
   /** Added to the error for a value that is not a map. */
@@ -189,13 +191,14 @@ interface SectionOptions<Name> {
 /** Known keys with their values, in any spelling. A section without any is the same as none. */
 export function section<Known extends Keys>(
   keys: Known,
-  { amongOthers = false, mainKey, note }: SectionOptions<keyof Known & string> = {},
+  { amongOthers = false, only, mainKey, note }: SectionOptions<keyof Known & string> = {},
 ): Kind<Values<Known>> {
   const all = Object.entries(keys);
   const bySpelling = new Map(
     all.flatMap((entry) => keySpellings(...entry).map((name) => [plainly(name), entry] as const)),
   );
   const needed = all.filter(([, { presence }]) => presence === "required").map(([name]) => name);
+  const isRead = (name: string): boolean => only?.includes(name) ?? true;
   const describeMap = (written: string): string =>
     `a map, for example \`${exampleEntry(keys, mainKey ?? all[0]?.[0] ?? "", written)}\`${note ? ` (${note})` : ""}`;
   return {
@@ -236,11 +239,12 @@ export function section<Known extends Keys>(
           continue;
         }
         spellings.set(name, spelling);
-        values[name] = known?.kind.read(value, text, spelling);
+        if (isRead(name)) values[name] = known?.kind.read(value, text, spelling);
       }
       for (const [name, { kind, presence, example }] of all) {
         if (name in values) continue;
-        if (presence === "required") text.wrong(map, labelled(keyName, `missing required key "${name}"`));
+        if (presence === "required" && isRead(name))
+          text.wrong(map, labelled(keyName, `missing required key "${name}"`));
         values[name] = presence === "usual" ? kind.read(new Scalar(example), text) : undefined;
       }
       return values as Values<Known>;

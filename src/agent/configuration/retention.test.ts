@@ -70,10 +70,7 @@ describe("retention in the configuration", () => {
     assert.deepEqual(copies[0]?.policy, retention.policy);
     assert.deepEqual(withoutUndefined(copies[1]?.policy), { yearly: 2, perStream });
     const file = new ConfigurationText(head + text, "/relight.yaml");
-    assert.deepEqual(
-      readRetention(file, (address) => address.endsWith("own")),
-      copies[1]?.policy,
-    );
+    assert.deepEqual(readRetention(file, (address) => address.endsWith("own")).policy, copies[1]?.policy);
   });
 
   it("gives the global rules to a stream that sets only keep_moments", () => {
@@ -86,6 +83,38 @@ describe("retention in the configuration", () => {
   it("leaves the policy of a file without stream rules unchanged", () => {
     const { policy } = read("targets: { A: { priority: 1 }, B: { retention: {} } }").retention;
     assert.deepEqual(policy, { withinMs: 2 * dayMs, hourly: 168, daily: 3650 });
+  });
+
+  it("RT-70: a command refuses what the agent refuses in the rules, and ignores the values of other keys", () => {
+    const forCommand = (text: string) =>
+      readRetention(new ConfigurationText(head + text, "/relight.yaml"), () => false);
+    for (const text of [
+      "retention: { keep_dayly: 9 }",
+      "retension: { keep_daily: 9 }",
+      "keep_daily: 9",
+      "target: { A: { retention: { keep_last: 9 } } }",
+      "targets: { A: { retension: { keep_last: 9 } } }",
+      "targets: { A: { keep_last: 9 } }",
+      "targets: { A: { retention: { keep_lats: 9 } } }",
+      "targets: { A: { retention: { keep_within: 6m } } }",
+      "retention: { keep_last: 1, targets: { A: { retention: { keep_last: 9 } } } }",
+      "retention: false\ntargets: { A: { retention: { keep_last: 1 } } }",
+      "copies: { far: { repository: /far, keep_dayly: 9 } }",
+    ]) {
+      assert.throws(
+        () => forCommand(text),
+        (error: Error) => {
+          assert.throws(() => read(text), { code: "CONFIGURATION_INVALID", message: error.message });
+          return true;
+        },
+      );
+    }
+    const ofAgent = "heartbeat: $UNSET_HERE\ncopies: { far: { repository: /far, password_file: $UNSET_HERE } }\n";
+    assert.partialDeepStrictEqual(forCommand(`${ofAgent}retention: { every: never, keep_last: 2 }`), {
+      policy: { last: 2 },
+      isScheduled: false,
+    });
+    assert.equal(forCommand("retention: false").policy, null);
   });
 
   it("refuses stream rules while retention is off, and minutes that look like months", () => {

@@ -94,12 +94,23 @@ export const readSettings = (content: string, path: string): AgentSettings =>
 function settingsIn(text: ConfigurationText): AgentSettings {
   const configuration = configurationKind.read(text.root, text);
   text.throwFaults();
-  const settings = settingsOf(configuration as Configuration, text);
-  checkSense(settings, text);
+  const settings = {
+    ...connectionsOf(configuration as Configuration, text),
+    ...checkedWork(configuration as Configuration, text),
+  };
   checkPasswordSources(configuration as Configuration, text);
-  checkRetentionInterval((configuration as Configuration).retention, text);
   text.throwFaults();
   return { ...settings, warnings: text.warnings };
+}
+
+type WorkSettings = Omit<AgentSettings, "warnings" | keyof Connections>;
+
+/** All settings but the connections. Notes their faults in `text`. */
+export function checkedWork(configuration: Configuration, text: ConfigurationText): WorkSettings {
+  const settings = settingsOf(configuration, text);
+  checkSense(settings, text);
+  checkRetentionInterval(configuration.retention, text);
+  return settings;
 }
 
 /** The value of a renamed top-level key, under either name. */
@@ -133,10 +144,7 @@ function checkPasswordSources(configuration: Configuration, text: ConfigurationT
 }
 
 /** Finds values that are possible one by one, but not together. */
-function checkSense(
-  { targets, backup, retention, copies }: Omit<AgentSettings, "warnings">,
-  text: ConfigurationText,
-): void {
+function checkSense({ targets, backup, retention, copies }: WorkSettings, text: ConfigurationText): void {
   if (targets.streams?.length === 0)
     text.wrong(findValue(text, "include"), "`include` is an empty list, so no stream would be backed up");
   if (hasStreamRules(retention.policy) && twice(retention.when) === null) text.wrong(["retention"], retentionIsOffText);
@@ -182,7 +190,7 @@ export const exceptionsOf = ({ targets }: Pick<Configuration, "targets">): Targe
       ...(target.priority === undefined ? {} : { priority: target.priority }),
     }));
 
-function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSettings, "warnings"> {
+function settingsOf(given: Configuration, text: ConfigurationText): WorkSettings {
   const { backup, verify, drill, retention, alarms, heartbeat, listen, web } = given;
   const exceptions = exceptionsOf(given);
   const stated = scheduleOf(backup, ["backup"], text);
@@ -220,7 +228,6 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     };
   });
   return {
-    ...connectionsOf(given, text),
     file: resolve(text.path),
     shard: unlessAlone(given.shard),
     repository: repositoryOf(given),

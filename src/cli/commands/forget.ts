@@ -4,20 +4,18 @@ import { Flag } from "../../hints/flag.ts";
 import type { PruneResult } from "../../repository/retention/prune.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
 import { pruneJson } from "../../results/retention-json.ts";
-import { ambiguousUnit, durationWords } from "../../time/duration.ts";
+import { durationWords } from "../../time/duration.ts";
 import type { ForgetFlags } from "../forget-sites.ts";
 import { addFlags, flagOption } from "../options/flag-option.ts";
 import { snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
-import { typedOptions } from "../options/typed-options.ts";
 import type { ForgetReport } from "../output/forget-report.ts";
 import { printMessage, printSummary, printText } from "../output/print-text.ts";
 import { renderPruneResult } from "../output/prune-report.ts";
 import type { Renderer } from "../output/renderer.ts";
 import { printSiteHeading } from "../output/site-notices.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
-import type { DryRunFlags } from "../run-command.ts";
 import {
   type PartialPrune,
   type PruneFlags,
@@ -49,11 +47,12 @@ export function registerForget(parent: Command): void {
       .description(
         "Deletes the specified snapshots, or all backups that match no --keep option. Per-stream retention rules in the\n" +
           "configuration file still apply, unless you select the stream with --stream. Without --keep options, --stream and\n" +
-          "--dry-run use the configured policy. The latest backup of each stream is always kept, even for deleted streams.",
+          "--dry-run use the configured policy. If the file differs from the policy that the agent recorded, both apply.\n" +
+          "The latest backup of each stream is always kept, even for deleted streams.",
       ),
   ).addOption(flagOption("stream", "only consider this stream: NAME, ACCOUNT/NAME or a pattern (repeatable)"));
   addFlags(command, ["keepLast", "keepHourly", "keepDaily", "keepWeekly", "keepMonthly", "keepYearly"]);
-  addFlags(command, ["keepWithin", "keepMoments", "prune", ...pruneFlagKeys])
+  addFlags(command, ["keepWithin", "keepMoments", "replacePolicy", "prune", ...pruneFlagKeys])
     .addOption(dryRunOption("show what would be deleted without deleting anything"))
     .addOption(progressOption())
     .addOption(jsonOption())
@@ -71,8 +70,9 @@ export function registerForget(parent: Command): void {
         const { checkForgetFlags, forgetInSites } = await import("../forget-sites.ts");
         checkForgetFlags(snapshots, flags);
         checkPruneFlags(command, flags);
-        if (flags.keepWithin !== undefined) await explainKeepWithin(context, flags.keepWithin, flags);
-        const { sites, reports, failure } = await forgetInSites(snapshots, flags);
+        const { sites, reports, failure } = await forgetInSites(snapshots, flags, (warnings) =>
+          explainDurations(context, warnings, flags),
+        );
         await context.onEvent({ reports });
         const prunes = flags.prune && !flags.dryRun;
         if (failure && !prunes) throw failure;
@@ -126,6 +126,8 @@ function forgetRenderer({ dryRun = false, prune }: Flags): Renderer<ForgetOutcom
         dry_run: dryRun,
         snapshots: reports.flatMap(({ snapshots }) => snapshots),
         streams: reports.some((report) => report.streams) ? streams : undefined,
+        policy: reports.flatMap(({ policy = [] }) => policy),
+        policy_conflict: reports.some(({ hasConflict }) => hasConflict) || undefined,
         changes_format: reports.some(({ changesFormat }) => changesFormat) || undefined,
         prune: pruned && pruneJson(pruned),
       });
@@ -134,20 +136,17 @@ function forgetRenderer({ dryRun = false, prune }: Flags): Renderer<ForgetOutcom
   };
 }
 
-/** "6m" is minutes here, and months in restic. On a terminal it asks before it deletes by that. Throws CANCELLED. */
-async function explainKeepWithin(
+/** On a terminal, it asks before it deletes by a duration that may be a slip. Throws CANCELLED. */
+async function explainDurations(
   { signal, onEvent }: CommandContext<ForgetEvent>,
-  ms: number,
-  { dryRun, json }: DryRunFlags,
+  warnings: readonly string[],
+  { dryRun, json, keepWithin }: Flags,
 ): Promise<void> {
-  const typed = typedOptions().findLast(({ option }) => option.long === Flag.keepWithin)?.value ?? "";
-  const slip = ambiguousUnit(typed);
-  if (slip?.unit !== "m") return void onEvent({ keepsMs: ms });
-  const warning = `warning: ${Flag.keepWithin} ${typed} means ${durationWords(ms)} (m is minutes, not months); ${slip.advice}`;
-  if (dryRun || json || !process.stdin.isTTY || !process.stderr.isTTY) {
-    printMessage(`${warning}\n`);
+  if (warnings.length === 0) {
+    if (keepWithin !== undefined) await onEvent({ keepsMs: keepWithin });
     return;
   }
+  if (dryRun || json || !process.stdin.isTTY || !process.stderr.isTTY) return printMessage(`${warnings.join("\n")}\n`);
   const { confirm } = await import("../confirm.ts");
-  if (!(await confirm([warning], signal))) throw new RelightError("CANCELLED", "nothing was deleted");
+  if (!(await confirm(warnings, signal))) throw new RelightError("CANCELLED", "nothing was deleted");
 }

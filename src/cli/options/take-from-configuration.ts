@@ -12,7 +12,6 @@ import {
   readRepository,
   readRetention,
   readSiteName,
-  setsStreamRetention,
 } from "../../agent/configuration/for-commands.ts";
 import type { RepositorySettings } from "../../agent/configuration/settings.ts";
 import { ignoring, isRelightError } from "../../errors.ts";
@@ -24,7 +23,6 @@ import { warnOnce } from "../output/print-text.ts";
 import { meansServersOf, namesServer, takeConnection, takeDrillKeys } from "./configured-connection.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
 import { systemFlags } from "./connection-options.ts";
-import type { FileRetention } from "./file-retention.ts";
 import { systemConfiguration } from "./own-configuration.ts";
 import type { BackupSourceFlags } from "./recovery-options.ts";
 import { addSiteSigns } from "./site-choice.ts";
@@ -58,7 +56,7 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
     // A fault in the file must not hide the status.
     setConfigured(command, { fileTargets: await file().then(readFileTargets).catch(ignoring()) });
   }
-  if (name === "forget") await takeRetention(command, file, isOwnRepository);
+  if (/^(?:forget|prune|site remove)$/.test(name)) await takeRetention(command, file, isOwnRepository);
   if (connection?.isOwnServer) {
     // Only the file says which cluster a repository belongs to, so a recovery of another cluster does not get it.
     if (opens && isForCluster && !named && !flags.backups) {
@@ -138,22 +136,25 @@ async function takeSiteSigns(
   }
 }
 
-/** Only for the repositories that the file names. Others have the policy that their agent has recorded. */
+/**
+ * For commands that delete. The policy counts only for the repositories that the file names. An invalid file stops the
+ * command unless it is known to describe others, because its rules may be meant for this one.
+ */
 async function takeRetention(
   command: Command,
   file: () => Promise<ConfigurationText>,
   isOwnRepository: boolean,
 ): Promise<void> {
+  const text = await file().catch(ignoring("FILE_SYSTEM"));
+  if (!text) return;
   const place = normalizeLocation(command.getOptionValue("repository") ?? process.env.RELIGHT_REPOSITORY ?? "");
   const isCopy = (address: string): boolean => !isOwnRepository && normalizeLocation(address) === place;
-  const copies = isOwnRepository ? [] : await file().then(readCopies).catch(ignoring());
-  if (!isOwnRepository && !copies?.some(({ repository }) => isCopy(repository))) return;
-  const text = await file();
-  const fileRetention: FileRetention = {
-    path: text.path,
-    hasStreamRules: setsStreamRetention(text),
-    read: () => readRetention(text.withoutFaults(), isCopy),
-  };
+  const copies = await file().then(readCopies).catch(ignoring());
+  const isDescribed = isOwnRepository || copies?.some(({ repository }) => isCopy(repository));
+  if (isDescribed === false) return;
+  const fileRetention = readRetention(text.withoutFaults(), isCopy);
+  if (!isDescribed || commandPath(command) !== "forget") return;
+  for (const warning of text.warnings) warnOnce(warning);
   setConfigured(command, { fileRetention });
 }
 

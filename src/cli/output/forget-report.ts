@@ -2,7 +2,7 @@ import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
 import { describeRules } from "../../maintenance/retention/describe-rules.ts";
-import type { LongerRules } from "../../maintenance/retention/resolve-policy.ts";
+import type { LongerRules } from "../../maintenance/retention/longer-rules.ts";
 import type { StreamSummary } from "../../maintenance/retention/summarize-streams.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { ForgetJson } from "../../results/retention-json.ts";
@@ -23,6 +23,8 @@ export interface ForgetReport {
   /** After a preview of the configured policy: how to apply it. */
   readonly applyHint?: string | undefined;
   readonly changesFormat: boolean;
+  readonly policy?: ForgetJson["policy"];
+  readonly hasConflict?: boolean;
   /** Configured rules that keep more than the flags, and still apply. */
   readonly protectedRules: readonly LongerRules[];
   /** Configured rules that keep more than the flags, which `--stream` overrides. */

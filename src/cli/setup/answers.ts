@@ -28,7 +28,11 @@ export interface Answers {
   readonly copy?: Keys | undefined;
   readonly webUser?: string | undefined;
   /** The keys below `retention`. Undefined: the default. */
-  readonly retention?: RetentionKeys | undefined;
+  readonly retention?: RetentionKeys | false | undefined;
+  /** A map, because the order of the patterns matters. */
+  readonly targets?: ReadonlyMap<string, { readonly retention: RetentionKeys }> | undefined;
+  /** The second copy's own rules. */
+  readonly copyRetention?: RetentionKeys | undefined;
   /** The servers are a cluster, so their streams may have replicas to compare. */
   readonly isCluster?: boolean | undefined;
 }
@@ -141,7 +145,8 @@ export function withPasswordVariables(flags: RepositoryFlags, environment: NodeJ
 export const hasAny = (keys: Keys): boolean => Object.values(keys).some(Boolean);
 
 /** The agent's file, in a few lines. Pure. */
-export function fileText({ server, place, alarms, more, copy, webUser, retention, isCluster }: Answers): string {
+export function fileText(answers: Answers): string {
+  const { server, place, alarms, more, copy, webUser, retention, targets, copyRetention, isCluster } = answers;
   // The file would take a dollar sign for a variable. In a command, that is left to the shell.
   const literal = (key: string, value: unknown): unknown =>
     typeof value === "string" && !key.endsWith("command")
@@ -153,8 +158,9 @@ export function fileText({ server, place, alarms, more, copy, webUser, retention
     ...more,
     rpo: more?.rpo ?? "15m",
     retention,
+    targets,
     verify_replicas: isCluster ? { every: "1h", read: "1GiB" } : undefined,
-    copies: copy && { offsite: copy },
+    copies: copy && { offsite: { ...copy, ...copyRetention } },
     alarms: hasAny(alarms) ? alarms : undefined,
     web: webUser ? { users_file: "users", allow: ["restore"] } : undefined,
   };

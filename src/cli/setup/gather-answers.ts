@@ -1,14 +1,17 @@
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
 import { trySystem } from "../../agent/try-system.ts";
 import { asRelightError, type RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { describeRules } from "../../maintenance/retention/describe-rules.ts";
 import type { EventContext } from "../../system/context.ts";
+import { shortNameList } from "../../text/text.ts";
 import { userLine } from "../../web/server/access/passwords.ts";
 import { type RepositoryFlags, repositoryAddress } from "../options/repository-options.ts";
 import {
@@ -25,7 +28,8 @@ import {
 } from "./answers.ts";
 import { isCluster, offerAccounts, offerSystem } from "./offer-system.ts";
 import { type Questions, usualServer } from "./questions.ts";
-import { retentionKeys } from "./retention-keys.ts";
+import { type RecordedRetention, readRecordedRetention } from "./recorded-retention.ts";
+import { keysOfRules, retentionKeys } from "./retention-keys.ts";
 import { secondAddress } from "./service-files.ts";
 import { type TriedPlace, tryCopy, tryPlace, tryReceivers, tryServer } from "./try-answers.ts";
 
@@ -56,7 +60,9 @@ interface Interview {
  */
 export async function gatherAnswers(
   interview: Interview,
-): Promise<Answers & Omit<TriedPlace, "text"> & { readonly isCopyEmpty: boolean }> {
+): Promise<
+  Answers & Omit<TriedPlace, "text"> & { readonly isCopyEmpty: boolean; readonly hasRecordedPolicy: boolean }
+> {
   const { request } = interview;
   await validateFlags(request);
   const { server } = await chooseServer(interview);
@@ -68,8 +74,22 @@ export async function gatherAnswers(
   const { copy, isEmpty: isCopyEmpty } = await chooseCopy(interview, basics, wishes, password);
   const { alarms } = await chooseAlarms(interview, basics);
   const { webUser } = await chooseWebUser(interview, wishes);
-  const { retention } = await chooseRetention(interview, basics, wishes);
-  return { ...basics, alarms, copy, webUser, retention, isCluster, isEmpty, isCopyEmpty, password };
+  const settings = settingsFromAnswers({ ...basics, copy }, request.file);
+  const recorded = isEmpty ? {} : await readRecordedRetention(interview.context, settings, password);
+  const { text: _text, ...retention } = await chooseRetention(interview, basics, wishes, recorded);
+  const hasRecordedPolicy = recorded.policy !== undefined;
+  return {
+    ...basics,
+    ...retention,
+    alarms,
+    copy,
+    webUser,
+    isCluster,
+    isEmpty,
+    isCopyEmpty,
+    password,
+    hasRecordedPolicy,
+  };
 }
 
 /** Runs one step and reports its `text`. An interactive setup repeats the step, with its last failure, until it works. */
@@ -190,12 +210,40 @@ function chooseWebUser(interview: Interview, wishes: Wishes) {
   });
 }
 
-function chooseRetention(interview: Interview, basics: Answers, wishes: Wishes) {
-  return untilValid(interview, "retention", async () => {
-    const duration = wishes.retention ?? (await interview.questions?.retention());
-    if (duration === undefined) return { retention: undefined, text: "" };
-    const retention = retentionKeys(duration);
-    const { policy } = settingsFromAnswers({ ...basics, retention }, interview.request.file).retention;
-    return { retention, text: describeRules(policy) };
-  });
+/** A recorded policy is kept, because the agent deletes by the new file at once. The flag replaces its global rules. */
+function chooseRetention(interview: Interview, basics: Answers, wishes: Wishes, recorded: RecordedRetention) {
+  const { policy, ofCopy } = recorded;
+  const streamKeys = (policy?.perStream ?? []).map(
+    (rules) => [rules.match, { retention: keysOfRules(rules) }] as const,
+  );
+  const recordedKeys = policy === null ? false : policy && keysOfRules(policy);
+  const copyKeys = ofCopy ? keysOfRules(ofCopy) : undefined;
+  const kept = {
+    targets: streamKeys.length > 0 ? new Map(streamKeys) : undefined,
+    copyRetention: isDeepStrictEqual(copyKeys, recordedKeys) ? undefined : copyKeys,
+  };
+  const ofStreams =
+    streamKeys.length > 0 ? `, with recorded rules for ${shortNameList(streamKeys.map(([match]) => match))}` : "";
+  const recordedText = describeRules(policy ?? undefined);
+  return untilValid<Pick<Answers, "retention" | "targets" | "copyRetention"> & { text: string }>(
+    interview,
+    "retention",
+    async () => {
+      if (wishes.retention === undefined && policy !== undefined)
+        return { ...kept, retention: recordedKeys, text: `${recordedText} (recorded in the repository)${ofStreams}` };
+      const duration = wishes.retention ?? (await interview.questions?.retention());
+      if (duration === undefined) return { ...kept, text: "" };
+      const retention = retentionKeys(duration);
+      const chosen = settingsFromAnswers({ ...basics, retention }, interview.request.file).retention.policy;
+      if (policy !== undefined && !isDeepStrictEqual(keysOfRules(chosen), recordedKeys)) {
+        interview.context.onEvent?.({
+          what: "retention",
+          text: `${Flag.retention} replaces the recorded policy, which ${recordedText}`,
+          warning: "The agent deletes expired backups when it starts. Check `retention` in the new file first.",
+          error: undefined,
+        });
+      }
+      return { ...kept, retention, text: describeRules(chosen) + ofStreams };
+    },
+  );
 }

@@ -36,7 +36,7 @@ export async function makeConfiguration(
   const { file, dryRun } = request;
   const passwordFile = join(dirname(file), "password");
   const interview = { context, request: { ...request, passwordFile }, questions };
-  const { isEmpty, isCopyEmpty, password, ...gathered } = await gatherAnswers(interview);
+  const { isEmpty, isCopyEmpty, password, hasRecordedPolicy, ...gathered } = await gatherAnswers(interview);
   const { place, webUser } = gathered;
   const [copy] = settingsFromAnswers(gathered, file).copies;
   if (isEmpty && copy && !isCopyEmpty) {
@@ -77,10 +77,11 @@ export async function makeConfiguration(
   context.onEvent?.({ what: "file", text: `created ${file}`, error: undefined });
   if (!isEmpty && (await hasHadAgent(settingsFromAnswers(answers, file)))) {
     context.onEvent?.({
-      what: "retention",
-      text: "the new configuration file uses default settings, which may differ from those of the agent that previously used this repository",
-      warning:
-        "The agent deletes expired backups when it starts. Before starting it, copy settings such as `retention`, `exclude` and `targets` from the previous configuration file.",
+      what: hasRecordedPolicy ? "file" : "retention",
+      text: `${hasRecordedPolicy ? "apart from retention, " : ""}the new configuration file uses default settings, which may differ from those of the agent that previously used this repository`,
+      warning: hasRecordedPolicy
+        ? "Copy settings such as `exclude`, `rpo` and `expect_deletions` from the previous configuration file."
+        : "The agent deletes expired backups when it starts. Before starting it, copy settings such as `retention`, `exclude` and `targets` from the previous configuration file.",
       error: undefined,
     });
   }

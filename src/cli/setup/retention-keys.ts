@@ -1,8 +1,33 @@
 import { defaultRules } from "../../agent/configuration/retention.ts";
 import { RelightError } from "../../errors.ts";
+import type { KeepRules } from "../../repository/retention/policy.ts";
 import { dayMs, hourMs, parseWrittenDuration } from "../../time/duration.ts";
 
-export type RetentionKeys = Readonly<Record<"keep_within" | "keep_hourly" | "keep_daily", string | number>>;
+export type RetentionKeys = Readonly<Record<string, string | number>>;
+
+/** The keys that give exactly these rules. Pure. */
+export function keysOfRules(rules: KeepRules): RetentionKeys {
+  const keys = {
+    keep_within: durationText(rules.withinMs),
+    keep_last: rules.last,
+    keep_hourly: rules.hourly,
+    keep_daily: rules.daily,
+    keep_weekly: rules.weekly,
+    keep_monthly: rules.monthly,
+    keep_yearly: rules.yearly,
+    keep_point_in_time: durationText(rules.momentsMs),
+  };
+  return Object.fromEntries(
+    Object.entries(keys).flatMap(([key, value]) => (value === undefined ? [] : [[key, value]])),
+  );
+}
+
+function durationText(ms: number | undefined): string | undefined {
+  if (ms === undefined) return undefined;
+  const units = Object.entries({ d: dayMs, h: hourMs, min: 60_000 });
+  const [unit, unitMs] = units.find(([, size]) => ms % size === 0) ?? ["s", 1_000];
+  return `${ms / unitMs}${unit}`;
+}
 
 /** The default rules, shortened or extended to a duration in whole days. Throws USAGE. Pure. */
 export function retentionKeys(duration: string): RetentionKeys {

@@ -108,6 +108,10 @@ export const repositoryFlags = {
     type: "duration",
     help: "how long to keep continuous backup data for point-in-time restores (default: 2d)",
   },
+  replacePolicy: {
+    name: "--replace-policy",
+    help: "replace the policy that a former agent recorded with that of the configuration file",
+  },
   prune: { name: "--prune", help: "run prune afterwards to free the space" },
   grace: {
     name: "--grace",

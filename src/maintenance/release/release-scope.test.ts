@@ -10,7 +10,7 @@ import { readReleases, writeRelease } from "../../repository/snapshots/releases.
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { withdrawalOf } from "../../repository/store/deletions.ts";
 import { copyReleases } from "../copy/copy-releases.ts";
-import { resolvePolicy } from "../retention/resolve-policy.ts";
+import { readPolicy } from "../retention/read-policy.ts";
 import { findGoneStreams, planRelease, releaseStream, releaseStreams } from "./release-stream.ts";
 
 const tool = { tool: "test" };
@@ -188,7 +188,8 @@ describe("a release", () => {
 it("a stream name for forget must match exactly one stream, unless it is a pattern", async (context) => {
   const scene = await RepositoryScene.start(context);
   await scene.snapshot(1, [entryOf("ONE", 1), entryOf("ON", 1), entryOf("ON", 1, { account: "OTHER" })]);
-  const resolve = async (...streams: string[]) => (await resolvePolicy(scene.repository, { last: 1, streams })).streams;
+  const resolve = async (...streams: string[]) =>
+    (await readPolicy(scene.repository, { last: 1, streams }))?.policy.streams;
   assert.deepEqual(await resolve("APP/ON", "ONE", "OTHER/*"), ["APP/ON", "APP/ONE", "OTHER/*"]);
   await assert.rejects(resolve("ON"), { code: "USAGE" });
   await assert.rejects(resolve("APP/O"), { code: "STREAM_NOT_FOUND" });

@@ -79,19 +79,17 @@ describe("the rules of a configuration file", () => {
     assert.deepEqual(await readRecordedPolicy(repository), policyWith({ A: 9 }, 7));
   });
 
-  it("replace only the same patterns of an earlier file, and keep their own point-in-time window", async () => {
+  it("RT-36: replace those of an earlier file, and name the patterns that are gone", async () => {
     const repository = await emptyRepository();
-    await recordFileRules(repository, {
-      last: 1,
-      momentsMs: 5,
-      perStream: [
-        { match: "AB", last: 9 },
-        { match: "A", last: 2 },
-      ],
-    });
+    await recordFileRules(repository, { last: 1 });
+    assert.equal(await readRecordedPolicy(repository), undefined);
+    await recordFileRules(repository, policyWith({ AB: 9, A: 2 }));
     assert.equal(await mayHaveStreamRules(repository), true);
-    await recordFileRules(repository, policyWith({ A: 3 }));
-    assert.deepEqual(await readRecordedPolicy(repository), policyWith({ AB: 9, A: 3 }));
+    assert.deepEqual(await recordFileRules(repository, policyWith({ A: 3 }), { dryRun: true }), ["AB"]);
+    assert.deepEqual(await recordFileRules(repository, policyWith({ A: 3 })), ["AB"]);
+    assert.deepEqual(await readRecordedPolicy(repository), policyWith({ A: 3 }));
+    assert.deepEqual(await recordFileRules(repository, { last: 4 }), ["A"]);
+    assert.deepEqual(await readRecordedPolicy(repository), { last: 4 });
   });
 });
 

@@ -20,9 +20,16 @@ export interface KeepRules {
   readonly momentsMs?: number | undefined;
 }
 
+export const ruleNames = ["last", "hourly", "daily", "weekly", "monthly", "yearly", "withinMs", "momentsMs"] as const;
+
 /** The rules for the streams that match a pattern: "ORDERS", "LOGS_*" or "APP/ORDERS". */
 export interface StreamRules extends KeepRules {
   readonly match: string;
+}
+
+/** Of the rules with the same `source`, the last one that matches counts. */
+export interface MinimumRules extends StreamRules {
+  readonly source?: string | undefined;
 }
 
 /** A retention policy. It needs either a rule or `only`. */
@@ -34,7 +41,7 @@ export interface ForgetPolicy extends KeepRules {
   /** These replace the policy's own rules for their streams. Of several that match, the last one counts. */
   readonly perStream?: readonly StreamRules[] | undefined;
   /** Like `perStream`, but the streams keep what these rules keep in addition. */
-  readonly atLeast?: readonly StreamRules[] | undefined;
+  readonly atLeast?: readonly MinimumRules[] | undefined;
 }
 
 /** Whether the policy treats streams differently. Any other policy keeps or deletes whole snapshots. */
@@ -67,8 +74,10 @@ export function checkPolicy(policy: ForgetPolicy): void {
     perStream: list,
     atLeast: list,
   });
-  for (const streamRules of [...(policy.perStream ?? []), ...(policy.atLeast ?? [])])
-    checkOptions("a per-stream retention rule", streamRules, { ...rules, match: optionType.any });
+  const ofStream = { ...rules, match: optionType.any };
+  for (const streamRules of policy.perStream ?? []) checkOptions("a per-stream retention rule", streamRules, ofStream);
+  for (const streamRules of policy.atLeast ?? [])
+    checkOptions("a per-stream retention rule", streamRules, { ...ofStream, source: optionType.any });
   const fault = policyFault(policy);
   if (fault === undefined) return;
   const message =
@@ -89,13 +98,13 @@ export class StreamPolicies {
   readonly #policy: ForgetPolicy;
   readonly #isNamed: (stream: StreamName) => boolean;
   readonly #ownRules: (stream: StreamName) => StreamRules | undefined;
-  readonly #minimumRules: (stream: StreamName) => StreamRules | undefined;
+  readonly #minimumRules: readonly ((stream: StreamName) => StreamRules | undefined)[];
 
   constructor(policy: ForgetPolicy) {
     this.#policy = policy;
     this.#isNamed = policy.streams ? streamMatcher(policy.streams) : () => true;
     this.#ownRules = rulesFinder(policy.perStream ?? []);
-    this.#minimumRules = rulesFinder(policy.atLeast ?? []);
+    this.#minimumRules = [...Map.groupBy(policy.atLeast ?? [], ({ source }) => source).values()].map(rulesFinder);
   }
 
   /** Whether the stream may lose backups. */
@@ -107,7 +116,8 @@ export class StreamPolicies {
   rulesOf(stream: StreamName): readonly KeepRules[] {
     const group = groupOf(stream);
     const own = group.map((member) => this.#ownRules(member) ?? this.#policy);
-    return [...new Set([...own, ...group.flatMap((member) => this.#minimumRules(member) ?? [])])];
+    const minimums = this.#minimumRules.flatMap((find) => group.flatMap((member) => find(member) ?? []));
+    return [...new Set([...own, ...minimums])];
   }
 
   /** How long the stream's changes stay in the log. Infinite if the policy leaves them alone. */

@@ -9,8 +9,6 @@ export interface ExpectedFailure {
 }
 
 export const expectedFailures: readonly ExpectedFailure[] = [
-  { cause: "an outdated file overrides the agent's rule", codes: ["removed-required"], after: ["stale-file"] },
-  { cause: "a rule that was removed from the file still applies", codes: ["kept-expired"], after: ["policy-edit"] },
   {
     cause: "prune deletes a pack that a pin of a memory stream names",
     codes: ["verify-failed", "copy-failed"],

@@ -1,6 +1,6 @@
 import { describeRules } from "../../../maintenance/retention/describe-rules.ts";
+import { readPolicy } from "../../../maintenance/retention/read-policy.ts";
 import { readRecordedPolicy } from "../../../maintenance/retention/recorded-policy.ts";
-import { resolveAccountNames } from "../../../maintenance/retention/resolve-names.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { type Hold, readHolds } from "../../../repository/retention/holds.ts";
 import { StreamPolicies } from "../../../repository/retention/policy.ts";
@@ -28,10 +28,9 @@ export async function retentionDocument(
 }
 
 async function readRules(repository: Repository, stream: StreamName): Promise<readonly string[]> {
-  const policy = await readRecordedPolicy(repository);
-  if (policy === undefined) return [];
-  if (policy === null) return [describeRules(undefined)];
-  return new StreamPolicies(await resolveAccountNames(repository, policy)).rulesOf(stream).map(describeRules);
+  const resolved = await readPolicy(repository, {});
+  if (resolved) return new StreamPolicies(resolved.policy).rulesOf(stream).map(describeRules);
+  return (await readRecordedPolicy(repository)) === undefined ? [] : [describeRules(undefined)];
 }
 
 async function readStreamHolds(repository: Repository, key: string, now: Date): Promise<RetentionDocument["holds"]> {
