@@ -83,7 +83,10 @@ export class ContinuityCheck {
   readonly #hash: KeyedHash;
   /** No message of the backup was published after this time, in ns. */
   readonly #backupTimeNs: bigint;
-  /** The last sequence of the backup under which the stream has a message from after the backup. */
+  /**
+   * The last sequence that was assigned before the backup, and now holds a message from after it. The backup need not
+   * have a message there: an interest stream also assigns sequences to the messages that it drops.
+   */
   #lastReplacedSequence = 0;
   /** The last marked message that is unchanged, or 0. */
   confirmedSequence = 0;
@@ -99,7 +102,7 @@ export class ContinuityCheck {
   /** Throws HISTORY_DIVERGED. */
   messages(batch: EntryBatch): void {
     const { sequence: sequences, timestamp } = batch.rows;
-    const { live: inBackup, state, stream } = this.#backup;
+    const { state, stream } = this.#backup;
     for (let row = 0; row < batch.count && (sequences[row] as number) <= this.#lastSequenceToCheck; row++) {
       const sequence = sequences[row] as number;
       const mark = this.#marks.get(sequence);
@@ -110,19 +113,19 @@ export class ContinuityCheck {
       }
       if (mark !== undefined) this.confirmedSequence = Math.max(this.confirmedSequence, sequence);
       const isNewerThanBackup = (timestamp[row] as bigint) > this.#backupTimeNs && sequence <= state.last_seq;
-      if (isNewerThanBackup && inBackup.has(sequence)) this.#lastReplacedSequence = sequence;
+      if (isNewerThanBackup) this.#lastReplacedSequence = sequence;
     }
   }
 
   /** After the reading: why the stream is not the stored one; undefined if it can be. Throws if a request fails. */
   async verdict(session: Session, info: StreamInfo): Promise<string | undefined> {
-    const { stream, takenAt } = this.#backup;
+    const { stream, takenAt, live } = this.#backup;
     // A timestamp is weaker evidence than a mark, so it counts only after the last confirmed one.
-    if (this.#lastReplacedSequence > this.confirmedSequence)
+    const hasUnconfirmedMessages = live.above(this.confirmedSequence).count > 0;
+    if (hasUnconfirmedMessages && this.#lastReplacedSequence > this.confirmedSequence)
       return changedMessageText(stream, this.#lastReplacedSequence);
     // An empty stream has no messages to recognise it by, and nothing to lose.
-    if (hasSameCreation(this.#backup, info) || this.confirmedSequence > 0 || this.#backup.live.count === 0)
-      return undefined;
+    if (hasSameCreation(this.#backup, info) || this.confirmedSequence > 0 || live.count === 0) return undefined;
     const evidence = await readCreationEvidence(session, this.#backup, info);
     if (hasResetCreation(this.#backup, evidence)) return undefined;
     const caveat = mayHaveResetCreation(this.#backup, info, evidence.server) ? `. ${restartCaveat}` : "";
