@@ -33,6 +33,22 @@ export function floorOf({ state }: ConsumerFacts): number {
 }
 
 /**
+ * Whether the consumer still needs messages before its `opt_start_seq`. Servers before 2.11 start a new consumer at the
+ * end of the stream if its start lies beyond that, and keep its configuration. Pure.
+ */
+function isBeforeStart(consumer: ConsumerFacts): boolean {
+  const { config, state, setBackFrom } = consumer;
+  if (!state) return false;
+  // An ack floor of 0 may only be unset.
+  const position = setBackFrom ?? (floorOf(consumer) || state.delivered.stream_seq);
+  return position + 1 < Number(config.opt_start_seq ?? 0);
+}
+
+/** Whether the consumer skips messages if a server starts it by its deliver policy again. Pure. */
+export const skipsIfRestarted = (consumer: ConsumerFacts): boolean =>
+  startsAtEnd(consumer.config) || isBeforeStart(consumer);
+
+/**
  * How a consumer that is created by request gets to its ack floor.
  *
  * - `create`: its deliver policy starts there anyway.
@@ -135,6 +151,16 @@ export function supersededWarnings(
   if (affected.length === 0) return [];
   return [
     `on nats-server ${version.text}, replicated ${formatConsumerNames(affected)} (last_per_subject) may receive only the newest backlog message of each subject`,
+  ];
+}
+
+/** For a v2 archive. The server creates each consumer at its start, and ignores an earlier position as outdated. Pure. */
+export function beforeStartWarnings(consumers: readonly ConsumerFacts[], version: ServerVersion): string[] {
+  const affected = consumers.filter(isBeforeStart);
+  if (affected.length === 0) return [];
+  return [
+    `nats-server ${version.text} may move ${formatConsumerNames(affected)} ahead to the configured start sequence. ` +
+      "The result will include a command that recovers skipped messages",
   ];
 }
 

@@ -8,7 +8,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { limitsFor } from "./account-limits.ts";
 import { ConsumerFit } from "./consumer-fit.ts";
 import { formatConsumerNames } from "./consumer-names.ts";
-import { startsAtEnd } from "./consumer-positions.ts";
+import { skipsIfRestarted } from "./consumer-positions.ts";
 import { consumersAhead } from "./consumers-ahead.ts";
 import type { ConsumersPlan, RestoreTarget } from "./restore-plan.ts";
 
@@ -64,12 +64,13 @@ export function planConsumers(
  * a restart. It then skips the messages that wait for it. Pure.
  */
 export function mayStartAgain(
-  { config, state }: ConsumerFacts,
+  consumer: ConsumerFacts,
   { clustered, version }: Pick<RestoreTarget, "clustered" | "version">,
 ): boolean {
+  const { config, state } = consumer;
   const isUnstarted = state?.delivered.consumer_seq === 0 && !isOrdered({ config });
   const isForgotten = clustered && versionRules(version).electsEmptyConsumers;
-  return isUnstarted && isForgotten && startsAtEnd(config);
+  return isUnstarted && isForgotten && skipsIfRestarted(consumer);
 }
 
 /** A consumer that is left out loses its position: says where a new one has to start. */

@@ -257,6 +257,22 @@ describe("a consumer that has had no delivery", () => {
       assert.deepEqual(changesOf(policy, 0, "2.10.26"), [{ name: "C", fields: {}, keepsStart: true }]);
   });
 
+  it("keeps a position before its start sequence in a cluster before 2.15", () => {
+    const keepsStart = (stream_seq: number) => {
+      const delivered = { consumer_seq: 0, stream_seq };
+      const config = {
+        durable_name: "C",
+        ack_policy: "explicit",
+        deliver_policy: "by_start_sequence",
+        opt_start_seq: 3,
+      };
+      const consumers = [{ name: "C", config, state: { delivered, ack_floor: delivered, pending: 0 } }];
+      const plan = planOrders({ facts: { consumers }, target: { clustered: true }, version: "2.10.26" });
+      return plan.consumerEdit.change[0]?.keepsStart;
+    };
+    assert.deepEqual([0, 1, 2].map(keepsStart), [true, true, undefined]);
+  });
+
   it("is not changed where it would start at the same message", () => {
     assert.deepEqual(changesOf("all", 0, "2.10.26"), []);
     assert.deepEqual(changesOf("new", 1, "2.10.26"), []);

@@ -8,7 +8,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import { chooseRoute, keepsPositionsAsV2, staysCompressedAsV2, v2LosesDuplicateWindow } from "./choose-route.ts";
 import { withRoomForConsumers } from "./consumer-fit.ts";
 import { formatConsumerNames } from "./consumer-names.ts";
-import { planMemoryConsumers, supersededWarnings } from "./consumer-positions.ts";
+import { beforeStartWarnings, planMemoryConsumers, supersededWarnings } from "./consumer-positions.ts";
 import { messageRoute } from "./plan-by-message.ts";
 import { runChecks } from "./plan-checks.ts";
 import { planConfig } from "./plan-config.ts";
@@ -106,6 +106,7 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
       ...consumers.warnings,
       ...inMemory.warnings,
       ...(oneByOne ? [] : supersededWarnings({ ...facts, consumers: restored }, config, target.version)),
+      ...(route === "as-is" && facts.format === "v2" ? beforeStartWarnings(restored, target.version) : []),
       ...lifetimes.warnings,
     ],
   });

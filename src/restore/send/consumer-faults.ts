@@ -6,7 +6,7 @@ import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { filtersOf, subjectsOf } from "../../jetstream/consumer-filters.ts";
 import { isLongLivedConsumer } from "../../jetstream/held-consumer.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { floorOf, startsAtEnd } from "../plan/consumer-positions.ts";
+import { floorOf, skipsIfRestarted } from "../plan/consumer-positions.ts";
 import type { Fault } from "../plan/fault.ts";
 
 /** The sequences that a consumer has passed without a delivery, because it restarted by its deliver policy. */
@@ -29,7 +29,8 @@ export function findJump(
   stream: StreamInfo,
   isRecreated: boolean,
 ): ConsumerJump | undefined {
-  if (!archived.state || !isLongLivedConsumer(archived.config) || !startsAtEnd(config)) return undefined;
+  if (!archived.state || !isLongLivedConsumer(archived.config) || !skipsIfRestarted({ ...archived, config }))
+    return undefined;
   const hasLostCount = !isRecreated && delivered.consumer_seq < archived.state.delivered.consumer_seq;
   if (!hasLostCount && delivered.consumer_seq > 0) return undefined;
   const first = Math.max(floorOf(archived) + 1, stream.state.first_seq);

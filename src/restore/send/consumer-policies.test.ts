@@ -241,3 +241,43 @@ for (const { version, storage, replicas = 1, mem_storage = false } of unstartedC
     }
   });
 }
+
+interface BeforeStartCase extends UnstartedCase {
+  readonly worked: number;
+  readonly skips?: true;
+}
+
+const beforeStartCases = testedCases<BeforeStartCase>(
+  [{ version: "2.15", storage: "memory", worked: 3, skips: true }],
+  { version: "2.15", storage: "memory", worked: 0, skips: true },
+  { version: "2.15", storage: "memory", worked: 10 },
+  { version: "2.15", storage: "file", worked: 3 },
+  { version: "2.14", storage: "file", worked: 0 },
+  { version: "2.10", storage: "file", worked: 0, replicas: 3 },
+  { version: "2.12", storage: "file", worked: 0, replicas: 3 },
+  { version: "2.14", storage: "file", worked: 0, replicas: 3 },
+);
+
+for (const { version, storage, worked, replicas = 1, skips } of beforeStartCases) {
+  it(`skips nothing silently at position ${worked} with a start of 10: ${storage} stream, R${replicas}, nats-server ${version}`, async () => {
+    await using origin = await StoryServer.start("2.10");
+    const directory = join(origin.directory, "backup");
+    const old = origin.session.api.connection;
+    await createStream(old, { name: "S", subjects: ["S.*"], storage });
+    await createConsumer(old, "S", { durable_name: "late", deliver_policy: "by_start_sequence", opt_start_seq: 10 });
+    await publish(old, 1, 12);
+    await work(old, "late", worked);
+    await eventually(async () => assert.equal((await consumerInfo(old, "late")).ack_floor.stream_seq, worked));
+    await backupStream(origin.session, { stream: "S", directory, tool });
+
+    await using target = replicas > 1 ? await StoryCluster.start(version) : await StoryServer.start(version);
+    const sources = directorySources(await readBackup(directory));
+    const [result] = await restoreStreams(target.session, { sources, ifExists: "fail", replicas, tool });
+    assert.ok(result?.status === "restored", JSON.stringify(result));
+    const faults = (result.done.outcome.faults ?? []).map(({ text }) => text.replace(/.*It skips /, ""));
+    assert.deepEqual(faults, skips ? [`messages between sequences ${worked + 1} and 9`] : []);
+    assert.equal(/start sequence/.test(result.plan.warnings.join()), Boolean(skips));
+    const first = skips ? 10 : worked + 1;
+    assert.deepEqual(await work(target.session.api.connection, "late", 13 - first), sequences(first, 12));
+  });
+}

@@ -2,7 +2,16 @@ import { cp, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { connect } from "@nats-io/transport-node";
 import { jsRequest } from "../js-request.ts";
-import { expiresQuickly, isCopy, type RelightStep, type StreamSpec, type StreamView, streamKey } from "./history.ts";
+import {
+  type ConsumerSpec,
+  expiresQuickly,
+  isCopy,
+  type RelightStep,
+  type StreamSpec,
+  type StreamView,
+  startSequence,
+  streamKey,
+} from "./history.ts";
 import type { Installation, KnownBackup } from "./installation.ts";
 import { timeOfSnapshot } from "./oracle/retention-model.ts";
 import { storedPayloadIds } from "./oracle/stored-payloads.ts";
@@ -173,14 +182,28 @@ export async function audit(installation: Installation, { pick, of, byTime = fal
   const backup = candidates[(pick * 7) % candidates.length];
   if (!backup) return;
   const isListed = listed.includes(backup.snapshot);
-  const { code, brief, view } = await restoreOnSpare(installation, {
+  const { code, brief, view, faults } = await restoreOnSpare(installation, {
     spec,
     words: [usesTime ? backup.time : backup.snapshot, address, "--repository", clone],
   });
   const failure: Finding[] = isListed && !mayBeDamaged ? [{ invariant: 5, code: "restore-failed", text: brief }] : [];
-  // The spare server cannot restore the position of an in-memory consumer, which the restore reports with code 3.
-  const isRestored = code === 0 || (code === 3 && spec.consumers.some(({ isInMemory }) => isInMemory));
+  // The spare server may be unable to restore these consumers, which the restore reports with code 3.
+  const isLimited = (fault: string): boolean =>
+    spec.consumers.some(
+      (consumer) =>
+        fault.startsWith(`consumer "${consumer.name}"`) &&
+        (consumer.isInMemory || isBeforeStart(consumer, backup.world.get(key))),
+    );
+  const isRestored = code === 0 || (code === 3 && faults.length > 0 && faults.every(isLimited));
   installation.report(isRestored ? compareRestored(backup, spec, view, isListed) : failure, key);
+}
+
+/** Whether the consumer awaits a message before its start sequence, or the stream ends before there. */
+function isBeforeStart({ name, policy }: ConsumerSpec, view: StreamView | undefined): boolean {
+  if (policy !== "by_start_sequence" || !view) return false;
+  const { backlog = [], inFlight = [] } = view.consumers[name] ?? {};
+  const early = view.messages.filter(({ sequence }) => sequence < startSequence);
+  return view.lastSequence + 1 < startSequence || early.some(({ id }) => [...backlog, ...inFlight].includes(id));
 }
 
 const cloneRepository = (from: string, to: string): Promise<void> =>
@@ -226,10 +249,13 @@ async function restoreOnSpare(
   const nc = await connect({ servers: spareUrl });
   try {
     for (const name of await streamNames(nc)) await jsRequest(nc, `STREAM.DELETE.${name}`);
-    const { code, brief } = await relight.run(["restore", ...words, "--server", spareUrl, "--replicas", "1"], {
-      configFile: "",
-    });
-    return { code, brief, view: await readStreamView(nc, spec.name) };
+    type Summary = { readonly streams: readonly { readonly faults?: readonly { readonly text: string }[] }[] };
+    const command = ["restore", ...words, "--server", spareUrl, "--replicas", "1"];
+    const { code, brief, summary } = await relight.run<Summary>(command, { configFile: "" });
+    const faults = (summary.streams ?? []).flatMap((stream) => stream.faults ?? []).map(({ text }) => text);
+    // A replay may use another version.
+    const details = [`(nats-server ${nc.info?.version})`, ...faults].join(" ");
+    return { code, brief: `${brief}${details}`, faults, view: await readStreamView(nc, spec.name) };
   } finally {
     await nc.close();
   }
