@@ -37,6 +37,7 @@ import { accountChoiceOf } from "./options/account-choice.ts";
 import { type OneStreamFlags, oneStreamOptions } from "./options/one-stream-options.ts";
 import type { RestoreFlags } from "./options/restore-options.ts";
 import { printMessage } from "./output/print-text.ts";
+import { suggestTargetAccount } from "./output/suggest.ts";
 import type { CancelledStream, ListedAccidents, NextTry, UndoEvent, UndoneStream } from "./output/undo-report.ts";
 import type { SessionContext } from "./run-command.ts";
 
@@ -119,6 +120,8 @@ export async function undoStream(
   const request = { purpose: "undo", snapshot: "latest", at: to, streams: [stream], keys, consumer } as const;
   const chosen = await chooseBackups(repository, session, request);
   const { accidents, consumerAccident } = chosen;
+  const { entry } = chosen.selected.states[0] as StreamState;
+  suggestTargetAccount(entry.account);
   const text = consumerAccident ? consumerAccidentText(consumerAccident) : accidents[0] && accidentText(accidents[0]);
   if (text) await context.onEvent({ kind: "accident", text });
   const options = await optionsToRestore(repository, chosen);
@@ -134,7 +137,6 @@ export async function undoStream(
     ...(agree && { agree }),
   });
   const results = await awaitWorkersOf(context, opened);
-  const { entry } = chosen.selected.states[0] as StreamState;
   const name = nameToType(session, entry);
   const skipped = results[0]?.status === "skipped" ? results[0].plan : undefined;
   const limits = skipped ? limitsWithoutRoom(chosen, skipped) : [];

@@ -21,6 +21,9 @@ it("a command that follows a restore in one of several accounts names that accou
   const configured = { repository: [], connection: [], account: "APP@edge" };
   const completed = [
     suggested`relight restore 1 ORDERS --if-exists replace`,
+    suggested`relight restore latest ORDERS MIRROR --if-exists merge`,
+    suggested`relight release ORDERS`,
+    suggested`relight release 20270104T184940.764Z-5b7acd81`,
     suggested`relight undo ORDERS`,
     suggested`relight undo SHOP/ORDERS`,
     suggested`relight restore latest --if-exists merge`,
@@ -28,6 +31,9 @@ it("a command that follows a restore in one of several accounts names that accou
   ].map((command) => forAccount(command, configured));
   assert.deepEqual(completed, [
     "relight restore 1 APP@edge/ORDERS --if-exists replace",
+    "relight restore latest APP@edge/ORDERS APP@edge/MIRROR --if-exists merge",
+    "relight release APP@edge/ORDERS",
+    "relight release 20270104T184940.764Z-5b7acd81",
     "relight undo APP@edge/ORDERS",
     "relight undo SHOP/ORDERS",
     "relight restore latest --if-exists merge",

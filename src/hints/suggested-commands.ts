@@ -17,6 +17,8 @@ export interface Whereabouts {
   readonly site?: readonly string[] | undefined;
   /** The account that the command has opened by name. A stream without it could be that of any account. */
   readonly account?: string | undefined;
+  /** The account that the command restores into. `release` asks no server, so no connection flag tells it that. */
+  readonly targetAccount?: string | undefined;
   /** The values of `--site` and `--to-site`. */
   readonly siteName?: string | undefined;
   readonly toSiteName?: string | undefined;
@@ -115,16 +117,24 @@ function streamIndex(words: readonly string[]): number | undefined {
 
 const isFlag = (word: string): boolean => word.startsWith("-");
 
-function withAccount(words: readonly string[], account: string | undefined): readonly string[] {
-  const index = streamIndex(words);
-  if (account === undefined || index === undefined || words[index]?.includes("/")) return words;
+/** `release` takes a snapshot or a stream. */
+const snapshotId = /^\d{8}T\d/;
+
+/** Qualifies each stream argument that lacks its account. */
+function withAccount(words: readonly string[], whereabouts: Whereabouts): readonly string[] {
+  const releasesStream = words[1] === "release" && !snapshotId.test(words[2] ?? "");
+  const account = whereabouts.account ?? (releasesStream ? whereabouts.targetAccount : undefined);
+  const first = releasesStream ? 2 : streamIndex(words);
+  if (account === undefined || first === undefined) return words;
+  const firstFlag = words.findIndex(isFlag);
+  const isStream = (at: number): boolean => at >= first && (firstFlag < 0 || at < firstFlag);
   const [prefix] = suggested`${`${account}/`}`.words;
-  return words.with(index, `${prefix}${words[index]}`);
+  return words.map((word, at) => (isStream(at) && !word.includes("/") ? `${prefix}${word}` : word));
 }
 
 function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): SuggestedCommand {
   const { behind } = command;
-  const words = withAccount(command.words, whereabouts.account);
+  const words = withAccount(command.words, whereabouts);
   const { repository, cluster, asOf, siteName, toSiteName, file, site = [] } = whereabouts;
   const [, first = "", second = ""] = words;
   const isOneOf = (names: readonly string[]): boolean => names.includes(first) || names.includes(`${first} ${second}`);

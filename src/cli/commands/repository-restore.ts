@@ -39,6 +39,7 @@ import { streamInRepository } from "../options/values.ts";
 import type { WithFallback } from "../output/fallback-report.ts";
 import { printShardOnly } from "../output/late-shards.ts";
 import { accountRenderer, exitCodeOfEnd, siteRenderer } from "../output/repository-restore-report.ts";
+import { suggestTargetAccount } from "../output/suggest.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import { restoreSites } from "../restore-sites.ts";
 import { withSession } from "../run-command.ts";
@@ -189,6 +190,7 @@ async function restoreIntoAccount(
       openRepository(session),
       connectedAs(api, { timeoutMs: api.timeoutMs }),
     ]);
+    suggestTargetAccount(accountNameOf(connected));
     if (!at && streams.length === 0) await printShardOnly(repository, snapshot);
     const siteNames = routeWords(route);
     const account = accountNameOf(connected);

@@ -22,6 +22,7 @@ import { printRestoreResult } from "./restore-report.ts";
 import { hasMergePlan, RestoreSummary } from "./restore-summary.ts";
 import { routeJson } from "./site-notices.ts";
 import { restoredSiteText, sitePlanText } from "./site-restore-report.ts";
+import { withSuggestions } from "./suggest.ts";
 
 /** Only a full report has the sequences and the rollback command, so a few streams still get one each. */
 const maxDetailedMerges = 3;
@@ -70,7 +71,8 @@ export function accountRenderer(
     },
     json: (restored, exitCode) => {
       printLateShards(restored.late, { withHint: false });
-      printSummary("restore", exitCode, { streams: restored.results.map(restoreResultJson), ...endJson(restored) });
+      const streams = withSuggestions(restored.results.map(restoreResultJson));
+      printSummary("restore", exitCode, { streams, ...endJson(restored) });
     },
   };
 }

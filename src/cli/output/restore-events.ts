@@ -16,6 +16,7 @@ import { printExpired, printGone } from "./left-out.ts";
 import { printJson, printMessage, printText, printWarning } from "./print-text.ts";
 import type { Renderer, Screen } from "./renderer.ts";
 import { RestoreSummary } from "./restore-summary.ts";
+import { withSuggestions } from "./suggest.ts";
 
 /** Says how the times of the command line were understood. `by`: who has settled them. */
 export type PrintTimes = (times: Times, by?: "another shard") => void;
@@ -47,7 +48,7 @@ export function restoreEvents(
   return {
     eventJson: (event) => {
       if (event.kind === "stream") printStreamJson(event.event);
-      else if ("result" in event) printJson({ type: "result", ...restoreResultJson(event.result) });
+      else if ("result" in event) printJson({ type: "result", ...withSuggestions(restoreResultJson(event.result)) });
       else printNotice(event);
     },
     eventText: (event, screen) => {

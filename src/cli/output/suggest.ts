@@ -19,6 +19,11 @@ export function suggestAccount(account: string): void {
   typed = { ...typed, account };
 }
 
+/** From now on, suggested releases name this account, unless it is unknown or the server's default one. */
+export function suggestTargetAccount(account: string): void {
+  if (account !== "" && account !== "$G") typed = { ...typed, targetAccount: account };
+}
+
 /** From now on, a suggested command gets the connection flags of its stream's account. `undefined`: the typed ones. */
 export function suggestConnections(flagsByAccount: ReadonlyMap<string, readonly string[] | undefined>): void {
   const entries = Array.from(flagsByAccount, ([account, flags]) => [account, flags ?? typed.connection] as const);
@@ -30,3 +35,14 @@ export const suggest = (hint: Hint | string): string => withWhereabouts(hint, ty
 
 /** The same for a command that changes a stream of `account`. */
 export const suggestFor = (command: SuggestedCommand, account?: string): string => forAccount(command, typed, account);
+
+/** Completes the hints of a stream's result in JSON, as its text has them. */
+export const withSuggestions = <Document>(document: Document): Document => completeHints(document) as Document;
+
+function completeHints(value: unknown, key = ""): unknown {
+  if (typeof value === "string") return key === "hint" || key === "cure" ? suggest(value) : value;
+  if (Array.isArray(value)) return value.map((item) => completeHints(item));
+  // The keys of `metadata` are the application's.
+  if (!value || Object.getPrototypeOf(value) !== Object.prototype || key === "metadata") return value;
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, completeHints(field, name)]));
+}

@@ -24,7 +24,7 @@ import { printMessage, printSummary, printText, reportError } from "./print-text
 import type { Renderer } from "./renderer.ts";
 import { restoreEvents } from "./restore-events.ts";
 import { routeJson } from "./site-notices.ts";
-import { suggest } from "./suggest.ts";
+import { suggest, withSuggestions } from "./suggest.ts";
 import { printUnprovenRemoval } from "./unproven-removal.ts";
 
 interface StreamAccidents {
@@ -115,7 +115,7 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
 function undoJson(result: UndoResult) {
   if (result.kind === "undone") {
     const { accidents, consumers, results, unproven } = result;
-    const streams = results.map(restoreResultJson);
+    const streams = withSuggestions(results.map(restoreResultJson));
     return {
       accidents,
       consumers,

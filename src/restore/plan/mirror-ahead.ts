@@ -30,10 +30,11 @@ export function withMirrorAheadCheck(
   }
   const both = shellCommand`relight restore latest ${origin} ${stream} --if-exists merge`;
   const detach = `To restore only the messages, pass ${Flag.streamConfig} with a configuration that has no mirror.`;
+  const release = `If "${origin}" was restored to an earlier state on purpose, accept the mirror's loss: ${shellCommand`relight release ${stream}`}`;
   const refusal = {
     code: "mirror-ahead",
     text: `${ahead}. nats-server ${version.text} would corrupt the mirror`,
-    hint: isRenamed ? detach : `${detach} Otherwise restore both streams together: ${both}`,
+    hint: isRenamed ? detach : `${detach} Otherwise restore both streams together: ${both}. ${release}`,
   };
   return { ...plan, action: "refuse", refusals: [...plan.refusals, refusal] };
 }

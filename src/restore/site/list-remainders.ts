@@ -1,5 +1,6 @@
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { nowhere, withWhereabouts } from "../../hints/suggested-commands.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { safetyHoldEnd } from "../../repository/retention/holds.ts";
 import { timeText } from "../../text/text.ts";
@@ -32,9 +33,8 @@ export function listRemainders({ plan, streams, leftOut }: PlannedSite, end: Sit
   const tried = results.filter(({ account }) => !failed.has(splitIdentity(account).account));
   const warnings = new Map(plan.streams.map(({ key, warnings }) => [key, warnings]));
   return joined([
-    ...[...failedAccounts, ...tried].flatMap(({ name, error }): Finding | [] =>
-      error ? { code: "not-restored", about: name, text: error.message, hint: error.hint || undefined } : [],
-    ),
+    ...failedAccounts.map(({ name, error }) => notRestored(name, error)),
+    ...tried.flatMap(({ name, account, error }) => (error ? notRestored(name, error, account) : [])),
     ...(comparison?.differences ?? []).map((one): Finding => ({ ...one, code: "differs" })),
     ...leftOut,
     ...each(
@@ -96,4 +96,10 @@ export const listLeftOut = ({ leftOut }: PlannedSite): Remainder[] => joined(lef
 function joined(findings: readonly Finding[]): Remainder[] {
   const groups = Map.groupBy(findings, ({ code, text }) => `${code} ${text}`).values();
   return [...groups].map((group) => ({ ...(group[0] as Finding), about: group.map(({ about }) => about).sort() }));
+}
+
+/** The engine works in one account, so its hints name streams without it. Another account may have the same names. */
+function notRestored(about: string, error: { message: string; hint: string }, account?: string): Finding {
+  const hint = withWhereabouts(error.hint, { ...nowhere, account });
+  return { code: "not-restored", about, text: error.message, hint: hint || undefined };
 }

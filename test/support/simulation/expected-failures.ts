@@ -38,9 +38,14 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["too-large-for-link"],
   },
   {
-    cause: "before 2.12.9, a merge can refuse a mirror, and its hint does not name the account",
-    codes: ["command-unusable", "alarm-stays"],
-    after: ["mirror-ahead"],
+    cause: "before 2.12.9, a lost mirror cannot be restored if its origin was replaced with an earlier backup",
+    codes: ["alarm-stays"],
+    after: ["mirror-of-reverted-origin"],
+  },
+  {
+    cause: "a merge refuses a mirror whose origin was recreated and then rolled back",
+    codes: ["alarm-stays"],
+    after: ["mirror-not-renumbered", "lose-disk", "rollback"],
   },
   {
     cause: "`site move` sets backed-up messages aside without a warning",

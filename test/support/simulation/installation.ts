@@ -77,8 +77,9 @@ export class Installation {
     this.#circumstances.set(key, new Set([...(this.#circumstances.get(key) ?? []), circumstance]));
   }
 
-  /** For any stream. */
-  has(circumstance: string): boolean {
+  /** Without `key`, for any stream. */
+  has(circumstance: string, key?: string): boolean {
+    if (key !== undefined) return this.#circumstances.get(key)?.has(circumstance) ?? false;
     return [...this.#circumstances.values()].some((noted) => noted.has(circumstance));
   }
 

@@ -1,6 +1,6 @@
 import { backUp, readStatus } from "./backup-steps.ts";
 import { playApplicationStep } from "./event-steps.ts";
-import { expiresQuickly, isBucket, type OperatorStep } from "./history.ts";
+import { expiresQuickly, isBucket, type OperatorStep, streamKey } from "./history.ts";
 import type { Installation } from "./installation.ts";
 import { type Alarm, isAboutLateBackups, isCritical } from "./oracle/alarms.ts";
 import { type Announcement, idsOf, listIds } from "./oracle/stream-ledger.ts";
@@ -179,7 +179,7 @@ export async function change(
   // The state that a restore saves is no backup.
   if (!installation.parts.agent) await installation.registerRuns([]);
   if (JSON.stringify(ran.summary).includes('"maxPayload"')) installation.note("too-large-for-link");
-  if (JSON.stringify(ran.summary).includes('"mirror-ahead"')) installation.note("mirror-ahead");
+  noteRefusedMirrors(installation, ran);
   await installation.observeCommand(read(ran));
   checkUnrecoverable(installation, ran, read(ran).keys());
   if (ran.code === 2 || ran.summary.error?.code === "INTERNAL")
@@ -201,6 +201,18 @@ export async function change(
       );
   }
   return ran;
+}
+
+/** Notes the two known refusals of a mirror. */
+function noteRefusedMirrors(installation: Installation, { summary }: Ran): void {
+  const { streams = [] } = summary as { streams?: { stream: string; error?: { message: string } }[] };
+  for (const [key, { spec }] of installation.ledgers) {
+    const message = streams.find(({ stream }) => stream === spec.name)?.error?.message ?? "";
+    const origin = streamKey({ place: spec.place, name: spec.origin ?? "" });
+    if (message.includes("would corrupt the mirror") && installation.has("revert", origin))
+      installation.note("mirror-of-reverted-origin", key);
+    if (message.includes("cannot be renumbered on its own")) installation.note("mirror-not-renumbered", key);
+  }
 }
 
 export async function release(installation: Installation): Promise<void> {
