@@ -22,6 +22,8 @@ export const repositoryFiles: readonly string[] = [
   "src/repository/restores/undone-by.ts",
   "src/repository/restores/restored-tails.ts",
   "src/repository/snapshots/carried-state.ts",
+  "src/repository/snapshots/needed-records.ts",
+  "src/repository/snapshots/needed-pieces.ts",
   "src/maintenance/overview/overview.ts",
   "src/maintenance/overview/target-alarms.ts",
 ];

@@ -212,11 +212,11 @@ async function chooseBackupToPin(
   const { followed: logPosition, ...baseLocation } = entry.record;
   const baseEntry = { ...entry, record: baseLocation, takenAt: logPosition?.since ?? entry.takenAt };
   const baseRecord = await repository.readRecord(baseLocation);
-  const basePin = pinFor(baseEntry, baseRecord, lastBackup);
+  const basePin = pinFor(baseEntry, baseRecord);
 
   // Retention may have just deleted the base backup.
-  const isBaseAvailable = await run.canReuse({ ...baseEntry, packs: basePin.packs });
-  if (!isBaseAvailable) return pinFor(lastBackup.entry, lastBackup.record, lastBackup);
+  const isBaseAvailable = await run.canPin({ ...baseEntry, packs: basePin.packs });
+  if (!isBaseAvailable) return pinFor(lastBackup.entry, lastBackup.record);
   if (!logPosition) return basePin;
 
   // The log expires, so save its state as an ordinary backup. A write-only key cannot do that.
@@ -224,12 +224,12 @@ async function chooseBackupToPin(
   const logState = { entry, base: { ...baseEntry, lastSequence: baseRecord.through }, isGone: false };
   const savedEntry = await storeFollowedState(context, logState).catch(unlessUnreadable);
   if (!savedEntry) return basePin;
-  return pinFor(savedEntry, await repository.readRecord(savedEntry.record), lastBackup);
+  return pinFor(savedEntry, await repository.readRecord(savedEntry.record));
 }
 
-const pinFor = (entry: StreamEntry, record: StreamRecord, last: LastBackup): BackupPin => ({
+const pinFor = (entry: StreamEntry, record: StreamRecord): BackupPin => ({
   record: entry.record,
-  packs: packsToPin(record, last.record),
+  packs: packsToPin(record),
   takenAt: record.takenAt,
   backupAt: entry.takenAt,
 });

@@ -23,7 +23,7 @@ const fall = {
 };
 const keyLevel = { keys: 85, markers: 15, error: 0, through: 100, usual: { keys: 100, since: hour(0) }, fall };
 
-function classify({ canReuse = true, canCount = true, pinnedAt = hour(4), expectPurges = ["OBJ_S2"] }) {
+function classify({ canPin = true, canCount = true, pinnedAt = hour(4), expectPurges = ["OBJ_S2"] }) {
   const info = sketchInfo(1, 145, { name: "OBJ_S", subjects: ["$O.S.C.>", "$O.S.M.>"] });
   const responses = canCount ? [{ total: 40, state: { ...info.state, num_subjects: 140 } }] : [];
   const server = new ReadableServer();
@@ -31,7 +31,7 @@ function classify({ canReuse = true, canCount = true, pinnedAt = hour(4), expect
   const context = {
     session: server.session,
     repository: { readRecord: async () => sketchRecord({ takenAt: hour(5) }) },
-    run: { canReuse: async () => canReuse },
+    run: { canPin: async () => canPin },
     restores: { since: () => [] },
     now: () => hour(12),
     expectPurges,
@@ -51,7 +51,7 @@ describe("a mass deletion that spans several backups", () => {
   });
 
   it("falls back to the last backup if that one may be pruned, or belongs to another loss", async () => {
-    for (const situation of [{ canReuse: false }, { pinnedAt: hour(5) }]) {
+    for (const situation of [{ canPin: false }, { pinnedAt: hour(5) }]) {
       const { start, deletion, loss } = await classify(situation);
       assert.deepEqual([start, deletion?.keys], [undefined, 45]);
       assert.match(loss?.text ?? "", /the first 15 cannot be restored/);

@@ -113,7 +113,7 @@ async function findBackupBeforeDeletion(
 ): Promise<KeptBackup | undefined> {
   const record = await repository.readRecord(backup.record).catch(unlessUnreadable);
   if (!record || !run || last.record.before.some(({ takenAt }) => takenAt >= record.takenAt)) return undefined;
-  const packs = packsToPin(record, last.record);
-  if (!(await run.canReuse({ ...last.entry, record: backup.record, packs }))) return undefined;
+  const packs = packsToPin(record);
+  if (!(await run.canPin({ ...last.entry, record: backup.record, packs }))) return undefined;
   return { record: backup.record, packs, takenAt: record.takenAt, lastSeenAt: backup.takenAt };
 }

@@ -195,7 +195,7 @@ describe("RP-54: the backups that a new record keeps", () => {
   const history = { notes: [], pinned, beforeLosses: [hour(10), hour(6), hour(4)] };
   const kept = (look: Partial<StreamInspection>, changes: Changes = {}) =>
     asStored(backupOf(look, changes).record.before);
-  const last = { record: placeIn("record"), packs: ["messages"], takenAt: hour(8), ...pinned };
+  const last = { record: placeIn("record"), packs: ["messages"], takenAt: hour(8), ...pinned, pinnedAt: hour(12) };
 
   it("are the same as before if nothing was lost, also once their losses are over", () => {
     assert.deepEqual(kept(known({ before })), before);
@@ -217,7 +217,7 @@ describe("RP-54: the backups that a new record keeps", () => {
 
   it("begin with the backup before a deletion that went on over several runs", () => {
     const start = { record: placeIn("start"), packs: ["keys"], takenAt: hour(7), lastSeenAt: hour(7) };
-    assert.deepEqual(kept(known({ before }), { history: { ...history, start } }), [{ ...start, ...pinned }, ...before]);
+    assert.deepEqual(kept(known({ before }), { history: { ...history, start } }), [{ ...last, ...start }, ...before]);
   });
 
   it("lose the backup before a restart only to a newer restart", () => {
@@ -237,6 +237,13 @@ describe("RP-54: the backups that a new record keeps", () => {
     assert.deepEqual(kept(known({ before: both })), both);
     assert.deepEqual(kept(known({ before }), { keys }), before);
     assert.deepEqual(kept({}, { keys }), []);
+  });
+
+  it("RT-18: lose the spent ones although this run adds a pin and opens a loss", () => {
+    const old = known({ before: [earlier(-24 * 29), earlier(-24 * 31)] });
+    const changes = { history: { ...history, beforeLosses: [hour(10)] } };
+    assert.deepEqual(kept({ ...old, hasSpentPins: true }, changes), [last, earlier(-24 * 29)]);
+    assert.deepEqual(kept(old, changes), [last, ...old.intact.record.before]);
   });
 
   it("TL-4: lose only the one whose loss has expired, and so does the entry", () => {

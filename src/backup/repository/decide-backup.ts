@@ -10,7 +10,7 @@ import { joinSubjects } from "../../repository/snapshots/audit-event.ts";
 import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import {
   type EarlierStream,
-  packsOfRecord,
+  packsToPin,
   type StoredConsumer,
   type StreamRecord,
 } from "../../repository/snapshots/stream-record.ts";
@@ -27,6 +27,7 @@ import { lastBackupOf, type StreamInspection, sameStreamBackup } from "./decide-
 import { withoutExpiredHistory } from "./expired-history.ts";
 import type { Loss } from "./find-loss.ts";
 import type { MergedSegments } from "./merge-segments.ts";
+import { withoutSpentPins } from "./spent-pins.ts";
 import type { StoreContext } from "./store-context.ts";
 import type { StoredMessages } from "./store-messages.ts";
 
@@ -62,7 +63,7 @@ export function decideBackup(run: RunFacts, inspection: StreamInspection, readin
   const { info, takenAt, live, through, exactThrough, marks } = stored;
   const last = history?.isExpectedDeletion ? undefined : lastBackupOf(inspection);
   const continued = sameStreamBackup(last, reading.checked);
-  const { openLosses, pins } = decideLossesAndPins(inspection, reading);
+  const { openLosses, pins } = decideLossesAndPins(inspection, reading, run.started);
   const consumersBefore = last && { record: last.record, takenAt: last.entry.takenAt, restores };
   const former = formerConsumers(consumersBefore, {
     config: info.config,
@@ -120,33 +121,32 @@ export function decideBackup(run: RunFacts, inspection: StreamInspection, readin
 }
 
 /** Both lists are sorted newest first. */
-function decideLossesAndPins(inspection: StreamInspection, reading: Reading) {
+function decideLossesAndPins(inspection: StreamInspection, reading: Reading, now: string) {
   const { history, purges } = reading;
   let losses = history?.beforeLosses ?? inspection.lastEntry?.beforeLosses ?? [];
-  let pins = pinnedBackups(inspection, reading);
+  let pins = pinnedBackups(inspection, reading, now);
   if (purges?.loss) {
     losses = [...new Set([purges.loss.note.backupAt, ...losses])].sort().reverse();
-    pins = addPurgePin(pins, purges.loss.pinned);
+    pins = addPurgePin(pins, { ...purges.loss.pinned, pinnedAt: now });
   }
   // A loss expires once `max_age` would have removed its messages anyway.
   const openLosses = losses.filter((time) => !inspection.expired.has(time));
-  // Pins that are past their time limit ("spent") are dropped together, unless a loss is open or this run adds a pin.
-  const hasNewPin = history?.pinned !== undefined;
-  const dropsPins = inspection.hasSpentPins && openLosses.length === 0 && !hasNewPin;
-  return { openLosses, pins: dropsPins ? [] : withoutExpiredHistory(pins, losses, inspection.expired) };
+  pins = withoutExpiredHistory(pins, losses, inspection.expired);
+  return { openLosses, pins: inspection.hasSpentPins ? withoutSpentPins(pins, openLosses, now) : pins };
 }
 
 /** The pins of the last record, and a new one if the history asks for it. */
 function pinnedBackups(
   { lastEntry, intact, loss }: StreamInspection,
   { history, keys }: Reading,
+  now: string,
 ): readonly EarlierStream[] {
   if (!lastEntry || !intact || history?.isExpectedDeletion) return [];
   const { record, isWhole } = intact;
   if (!history?.pinned) return extendMassDeletion(record.before, keys);
 
   // Older pins list their own packs. A damaged record is truncated, so only its entry still lists all packs.
-  const packs = isWhole ? packsOfRecord({ ...record, before: [] }) : lastEntry.packs;
+  const packs = isWhole ? packsToPin(record) : lastEntry.packs;
   // `start` is set if a mass deletion of keys began before the last backup. It is the backup before that deletion.
   const backup = history.start ?? {
     record: lastEntry.record,
@@ -156,7 +156,8 @@ function pinnedBackups(
   };
   // A memory stream keeps only the pin of its latest restart.
   const olderPins = history.pinned.isRestart ? record.before.filter((pin) => !pin.isRestart) : record.before;
-  return [{ ...backup, ...history.pinned }, ...olderPins];
+  const pinnedAt = history.pinned.restoredAt === undefined ? now : undefined;
+  return [{ ...backup, ...history.pinned, pinnedAt }, ...olderPins];
 }
 
 /** A mass deletion of keys can span several backups. It stays one loss, whose pin is updated. */

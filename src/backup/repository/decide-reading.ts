@@ -26,7 +26,7 @@ export interface StreamInspection extends ComparedStream, Omit<Positions, "readA
   readonly checked: CheckedBackup | undefined;
   /** The losses whose messages `max_age` would have removed by now, by the time of the backup before each. */
   readonly expired: ReadonlySet<string>;
-  /** The pins, which protect earlier backups from prunes, are past their time limit. Only with retention per stream. */
+  /** Some pins, which protect earlier backups from prunes, are past their time limit. Only with retention per stream. */
   readonly hasSpentPins?: boolean | undefined;
   /** The restores since the last backup. */
   readonly restores: readonly RestoreRecord[];

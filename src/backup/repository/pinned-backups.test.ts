@@ -10,7 +10,7 @@ import type { EarlierStream } from "../../repository/snapshots/stream-record.ts"
 import { dayMs } from "../../time/duration.ts";
 import { withoutExpiredHistory } from "./expired-history.ts";
 import { readIntact } from "./intact-record.ts";
-import { hasSpentPins } from "./spent-pins.ts";
+import { hasSpentPins, withoutSpentPins } from "./spent-pins.ts";
 
 const lost = ["APP/S messages-lost"];
 const pinAt = (hours: number, restoredAt?: string) =>
@@ -167,15 +167,18 @@ describe("a loss", () => {
 });
 
 describe("pins", () => {
-  it("are spent 30 days after the newest pin or its restore, unless a loss is open", () => {
-    const areSpent = (before: EarlierStream[], hours: number, entry = sketchEntry()): boolean =>
-      hasSpentPins({ entry, record: sketchRecord({ before }) }, hour(30 * 24 + hours));
-    assert.equal(areSpent([pinAt(5), pinAt(1)], 5), false);
-    assert.equal(areSpent([pinAt(5), pinAt(1)], 6), true);
-    assert.equal(areSpent([pinAt(5, hour(9))], 9), false);
-    assert.equal(areSpent([], 99), false);
-    assert.equal(areSpent([pinAt(5)], 99, sketchEntry({ beforeLosses: [hour(5)] })), false);
-    assert.equal(areSpent([pinAt(5)], 99, sketchEntry({ vanishedAt: hour(11) })), false);
+  it("RT-18: are spent 30 days after they were added, whatever is pinned later", () => {
+    const left = (pins: EarlierStream[], hours: number, losses: number[] = []): number =>
+      withoutSpentPins(pins, losses.map(hour), hour(30 * 24 + hours)).length;
+    const pins = [pinAt(5), pinAt(3), pinAt(1)];
+    assert.deepEqual([left(pins, 1), left(pins, 2), left(pins, 5), left(pins, 6)], [3, 2, 1, 0]);
+    for (const pin of [pinAt(5, hour(9)), { ...pinAt(5), pinnedAt: hour(9) }])
+      assert.deepEqual([left([pin], 9), left([pin], 10)], [1, 0]);
+    // An open loss keeps its pin and the later ones.
+    assert.deepEqual([left(pins, 99, [6]), left(pins, 99, [3])], [1, 2]);
+    const areSpent = (entry = sketchEntry()): boolean =>
+      hasSpentPins({ entry, record: sketchRecord({ before: [pinAt(5)] }) }, hour(31 * 24));
+    assert.deepEqual([areSpent(), areSpent(sketchEntry({ beforeLosses: [hour(5)] }))], [true, false]);
   });
 
   it("of an expired loss stay while an open loss shares them", () => {

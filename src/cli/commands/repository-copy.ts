@@ -42,7 +42,7 @@ export function registerCopy(parent: Command): void {
     .addHelpText(
       "after",
       `${examples("copy -r /backups/nats --to s3://vault/nats", "copy latest --to /mnt/offsite --to-password-file offsite.txt")}` +
-        "\nExit codes: 0 success, 1 all snapshots are damaged, 3 some snapshots are damaged, 10 repository not found,\n12 wrong password, 130 cancelled.\n",
+        "\nExit codes: 0 success, 1 all backups are damaged, 3 some backups are damaged, 10 repository not found,\n12 wrong password, 130 cancelled.\n",
     );
   command.action((snapshots: readonly string[], flags: Flags) => {
     const { dryRun = false } = flags;
@@ -81,11 +81,16 @@ export function registerCopy(parent: Command): void {
         const leftOut = copies.reduce((sum, copy) => sum + copy.leftOut, 0);
         return { results: copies.flatMap(({ results }) => results), there, leftOut, address: target.store.address };
       },
-      exitCode: ({ results }) => exitCodeOf(resultErrors(results), results.length),
+      exitCode: ({ results }) =>
+        exitCodeOf(resultErrors(results), results.length + results.filter(isPartlyCopied).length),
       renderer: copyRenderer(dryRun),
     });
   });
 }
+
+/** It counts as one failure and one success, so the command ends as incomplete. */
+const isPartlyCopied = (result: CopiedSnapshot): boolean =>
+  result.status === "failed" && result.partialId !== undefined;
 
 function copyRenderer(dryRun: boolean): Renderer<CopyResult & { readonly address: string }, CopiedSnapshot> {
   return {

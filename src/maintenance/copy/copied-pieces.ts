@@ -6,10 +6,16 @@ import type { Repository } from "../../repository/repository.ts";
 import { endNote } from "../../repository/runs/end-note.ts";
 import { pendingPrefix } from "../../repository/runs/prune-notes.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
-import { isOutOfReach, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf, unlessOutOfReach } from "../../repository/snapshots/latest-entries.ts";
+import { NeededRecords } from "../../repository/snapshots/needed-records.ts";
 import { sequencesInSegment } from "../../repository/snapshots/segment-sieve.ts";
-import { packsOf } from "../../repository/snapshots/snapshot.ts";
-import type { IndexPage, Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { packsOf, type Snapshot } from "../../repository/snapshots/snapshot.ts";
+import {
+  type IndexPage,
+  packsToPin,
+  type Segment,
+  type StreamRecord,
+} from "../../repository/snapshots/stream-record.ts";
 import { withoutWithdrawn } from "../../repository/store/deletions.ts";
 import { listOwn } from "../../repository/store/object-names.ts";
 
@@ -37,6 +43,17 @@ interface Progress {
   readonly segments: readonly (readonly [key: string, copy: Segment, only?: string | null])[];
 }
 
+/** A record of the source, and its copy. */
+interface RecordPair {
+  readonly place: PiecePlace;
+  readonly from: StreamRecord;
+  readonly copyPlace: PiecePlace;
+  readonly to: StreamRecord;
+}
+
+const isAt = (copied: CopiedRecord | undefined, place: PiecePlace): boolean =>
+  copied !== undefined && pieceLocationKey(copied.record) === pieceLocationKey(place);
+
 const progressPrefix = `${pendingPrefix}copy-`;
 
 /** Finds those of the packs that the target can use. */
@@ -47,7 +64,10 @@ export class CopiedPieces {
   readonly #source: Repository;
   readonly #target: Repository;
   readonly #findUsable: FindUsable;
-  readonly records = new Map<string, CopiedRecord>();
+  /** The records that a snapshot entry can name, because the backups that they pin are copied too. */
+  readonly backups = new Map<string, CopiedRecord>();
+  /** The records that another record can pin, each with its own packs only. */
+  readonly pinnable = new Map<string, CopiedRecord>();
   /** By {@link segmentKey}. */
   readonly segments = new Map<string, CopiedSegment>();
   /** Marks of messages are keyed hashes, so each repository has its own. */
@@ -63,37 +83,50 @@ export class CopiedPieces {
   }
 
   /**
-   * Fills the map from a snapshot that both repositories have. Both list the same pieces in the same order. A later call
-   * overrides an earlier one.
+   * Fills the map from a snapshot that both repositories have, or from its partial copy. Both list the same pieces in
+   * the same order. A later call overrides an earlier one. What is damaged in either repository is copied again.
    */
-  async compare(name: SnapshotName): Promise<void> {
-    // If the snapshot is damaged, its pieces are copied again.
-    await this.#compare(name).catch((error: unknown) => {
-      if (!isOutOfReach(error)) throw error;
-    });
-  }
-
-  async #compare(name: SnapshotName): Promise<void> {
-    const snapshot = await this.#target.readSnapshot(name);
+  async compare(name: SnapshotName, partial?: Snapshot): Promise<void> {
+    const snapshot = partial ?? (await this.#target.readSnapshot(name).catch(unlessOutOfReach));
+    const original = snapshot && (await this.#source.readSnapshot(name).catch(unlessOutOfReach));
+    if (!snapshot || !original) return;
     const usable = await this.#findUsable(packsOf(snapshot));
     const copies = new Map(snapshot.streams.map((entry) => [keyOf(entry), entry]));
-    for (const entry of (await this.#source.readSnapshot(name)).streams) {
+    // For these, a partial copy repeats other backups than the original has.
+    for (const key of partial?.partialCopy?.without ?? []) copies.delete(key);
+    for (const entry of original.streams) {
       const copy = copies.get(keyOf(entry));
       if (copy && [copy.record.pack, ...copy.packs].every((pack) => usable.has(pack)))
-        await this.#pair(entry.record, copy);
+        await this.#pairBackup(entry.record, copy);
     }
   }
 
-  async #pair(place: PiecePlace, copy: CopiedRecord): Promise<void> {
-    const known = this.records.get(pieceLocationKey(place));
-    if (known && pieceLocationKey(known.record) === pieceLocationKey(copy.record)) return;
-    const from = await this.#source.readRecord(place);
-    const to = await this.#target.readRecord(copy.record);
-    this.records.set(pieceLocationKey(place), { record: copy.record, packs: copy.packs });
-    for (const [index, earlier] of from.before.entries()) {
-      const copied = to.before[index];
-      if (copied) await this.#pair(earlier.record, copied);
-    }
+  async #pairBackup(backup: PiecePlace, copy: CopiedRecord): Promise<void> {
+    if (isAt(this.backups.get(pieceLocationKey(backup)), copy.record)) return;
+    const counterparts = new Map([[backup, copy.record]]);
+    const pairs: RecordPair[] = [];
+    const needed = new NeededRecords(async (place) => {
+      const copyPlace = counterparts.get(place);
+      if (!copyPlace) return undefined;
+      if (place !== backup && isAt(this.pinnable.get(pieceLocationKey(place)), copyPlace)) return { before: [] };
+      const from = await this.#source.readRecord(place).catch(unlessOutOfReach);
+      const to = from && (await this.#target.readRecord(copyPlace).catch(unlessOutOfReach));
+      if (!from || !to) return undefined;
+      for (const [index, pin] of from.before.entries()) {
+        const copiedPin = to.before[index];
+        if (copiedPin) counterparts.set(pin.record, copiedPin.record);
+      }
+      // Oldest first, because a repack may have moved the segments that the backup shares with its pins.
+      pairs.unshift({ place, copyPlace, from, to });
+      return from;
+    });
+    const isComplete = await needed.addBackup(backup);
+    for (const pair of pairs) this.#pairRecord(pair);
+    if (isComplete) this.backups.set(pieceLocationKey(backup), { record: copy.record, packs: copy.packs });
+  }
+
+  #pairRecord({ place, copyPlace, from, to }: RecordPair): void {
+    this.pinnable.set(pieceLocationKey(place), { record: copyPlace, packs: packsToPin(to) });
     for (const [index, segment] of from.segments.entries()) {
       const copied = to.segments[index] as Segment;
       const only = copied.messages < segment.messages ? sequencesInSegment(segment, from.live) : undefined;
@@ -109,7 +142,10 @@ export class CopiedPieces {
   /** Forgets the segments in these packs of the target, and these records of the source, so that they are copied again. */
   leave(packs: ReadonlySet<string>, records: readonly PiecePlace[]): void {
     for (const [key, { copy }] of this.segments) if (packs.has(copy.pack)) this.segments.delete(key);
-    for (const place of records) this.records.delete(pieceLocationKey(place));
+    for (const place of records) {
+      this.backups.delete(pieceLocationKey(place));
+      this.pinnable.delete(pieceLocationKey(place));
+    }
   }
 
   /** Loads the checkpoints of killed copies. */

@@ -9,18 +9,18 @@ import { Run } from "../../repository/runs/run.ts";
 import { isArchived } from "../../repository/runs/usable-packs.ts";
 import { copySiteRecords } from "../../repository/sites/site-upkeep.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
-import { findSnapshots } from "../../repository/snapshots/find-snapshots.ts";
 import { isDamage, mergeEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { SegmentSieve } from "../../repository/snapshots/segment-sieve.ts";
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
-import { lastVerification } from "../../repository/verify/verification-reports.ts";
 import type { Context } from "../../system/context.ts";
+import { chooseSnapshots } from "./choose-snapshots.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
 import { copyLog } from "./copy-log.ts";
 import { copyReleases } from "./copy-releases.ts";
+import { damagedStreamsError, PartialCopies, toPartialCopy } from "./partial-copies.ts";
 import { repackCopy, repackTurns } from "./repack-copy.ts";
-import { copyPieces, planSnapshotCopy, type SnapshotCopyPlan } from "./snapshot-copy.ts";
+import { type CopiedStreams, copyPieces, planSnapshotCopy, type SnapshotCopyPlan } from "./snapshot-copy.ts";
 import { findWantedBackups } from "./wanted-backups.ts";
 
 export interface CopyOptions extends Context {
@@ -44,14 +44,14 @@ export interface CopyOptions extends Context {
 
 export type CopiedSnapshot =
   | { readonly id: string; readonly status: "copied" | "planned"; readonly streams: number; readonly bytes: number }
-  /** The snapshot needs an object that is damaged or missing in the source. */
-  | { readonly id: string; readonly status: "failed"; readonly error: RelightError };
+  /** The snapshot needs an object that is damaged or missing in the source. `partialId`: the copy of its other streams. */
+  | { readonly id: string; readonly status: "failed"; readonly error: RelightError; readonly partialId?: string };
 
 export interface CopyResult {
   readonly results: readonly CopiedSnapshot[];
   /** Snapshots that the target had already. */
   readonly there: number;
-  /** Older snapshots that cannot be copied, because they have damage that a person has accepted. */
+  /** Older snapshots that cannot be copied in full, because they have damage that a person has accepted. */
   readonly leftOut: number;
 }
 
@@ -59,7 +59,8 @@ const defaultNoteAfterBytes = 128 * 1024 * 1024;
 
 /**
  * Copies snapshots to another repository, oldest first, and checks every message against its hash. Data that the target
- * already has is not read again, and a message that no copied snapshot has is left out.
+ * already has is not read again, and a message that no copied snapshot has is left out. Of a damaged snapshot, the intact
+ * streams are copied.
  *
  * Throws SNAPSHOT_NOT_FOUND, USAGE for the same repository, PACKS_PRUNED, CANCELLED, and the errors of both stores.
  */
@@ -72,13 +73,20 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   if (!options.dryRun) await copyCorrections(source, target);
   await using run = options.dryRun ? undefined : await Run.begin(target);
   const wanted = options.policy && (await findWantedBackups(source, options.policy, options.histories));
-  const { missing, there, near, leftOut } = await chooseSnapshots(source, target, options.snapshots, wanted?.snapshots);
+  const partials = new PartialCopies(target, await target.snapshots());
+  const selection = await chooseSnapshots({ source, target, partials }, options, wanted?.snapshots);
+  const { missing, there, near, accepted } = selection;
+  let { leftOut } = selection;
   const readWanted = async (name: SnapshotName): Promise<Snapshot> => {
     const snapshot = await source.readSnapshot(name);
     return wanted?.filter(snapshot) ?? snapshot;
   };
   const results: CopiedSnapshot[] = [];
   const settle = (result: CopiedSnapshot): void => {
+    if (result.status === "failed" && accepted.has(result.id)) {
+      leftOut++;
+      return;
+    }
     results.push(result);
     options.onResult?.(result);
   };
@@ -86,13 +94,14 @@ export async function copySnapshots(source: Repository, target: Repository, opti
     const usable = await run?.findUsable(packs);
     return new Set([...packs].filter((pack) => !usable || (usable.has(pack) && !isArchived(usable.get(pack)))));
   });
-  for (const name of near) await copied.compare(name);
+  for (const { name, partial } of near) await copied.compare(name, partial);
   await copied.continue();
   if (run === undefined) {
     for (const name of missing)
       await eachSnapshot(source, name, settle, async () => {
         const plan = await planSnapshotCopy(source, await readWanted(name), copied);
         markAsCopied(copied, plan);
+        if (plan.damaged.size > 0) throw damagedStreamsError(plan.damaged, undefined);
         return { id: name.id, status: "planned", streams: plan.snapshot.streams.length, bytes: plan.bytes };
       });
     return { results, there: there.length, leftOut };
@@ -115,13 +124,23 @@ export async function copySnapshots(source: Repository, target: Repository, opti
       const plan = await planSnapshotCopy(source, await readWanted(name), copied);
       if (plan.snapshot.expired) await target.enablePerStreamRetention();
       const onBytes = (done: number): void => options.onBytes?.({ id, done, total: plan.bytes });
-      const entries = await copyPieces({ ...context, onBytes }, plan);
+      const { snapshot } = plan;
+      let copy = await copyPieces({ ...context, onBytes }, plan);
+      const existing = copy.damaged.size > 0 ? await partials.covering(name, copy.damaged) : undefined;
+      if (existing) return partlyCopied(id, copy, existing);
       const turn = turns.get(id);
-      const streams = turn ? await repackCopy(context, { snapshot: plan.snapshot, entries }, turn) : entries;
-      const { siteRecord } = plan.snapshot;
+      if (turn) copy = await repackCopy(context, { snapshot, ...copy }, turn);
+      const isPartial = copy.damaged.size > 0;
+      if (isPartial && (copy.entries.length === 0 || (await isForgotten(source, id))))
+        throw damagedStreamsError(copy.damaged, undefined);
+      const { siteRecord } = snapshot;
       if (siteRecord !== undefined) await copySites([{ time: name.time, siteRecord }]);
-      const { addedBytes: bytes } = await publishEarlier(run, { ...plan.snapshot, streams }, dropped);
-      return { id, status: "copied", streams: streams.length, bytes };
+      if (isPartial) {
+        const partial = await toPartialCopy(context, { name, snapshot }, copy);
+        return partlyCopied(id, copy, await publishEarlier(run, partial, dropped));
+      }
+      const { addedBytes: bytes } = await publishEarlier(run, { ...snapshot, streams: copy.entries }, dropped);
+      return { id, status: "copied", streams: copy.entries.length, bytes };
     });
   // An older version copies snapshots without their site records.
   await copySites([...missing, ...there]);
@@ -159,66 +178,27 @@ async function eachSnapshot(
     settle(await copy());
   } catch (error) {
     if (!isDamage(error)) throw error;
-    // It was forgotten meanwhile.
-    if (!(await source.snapshots()).some((one) => one.id === id)) return;
-    settle({ id, status: "failed", error });
+    if (!(await isForgotten(source, id))) settle({ id, status: "failed", error });
   }
 }
 
-interface ChosenSnapshots {
-  /** Snapshots that the target lacks, oldest first. */
-  readonly missing: readonly SnapshotName[];
-  readonly there: readonly SnapshotName[];
-  /** Snapshots in both repositories that are next to a missing one, oldest first. They share the most data with it. */
-  readonly near: readonly SnapshotName[];
-  readonly leftOut: number;
-}
+/** What a snapshot lacks is no damage if a concurrent `forget` has deleted it. */
+const isForgotten = async (source: Repository, id: string): Promise<boolean> =>
+  !(await source.snapshots()).some((name) => name.id === id);
 
-async function chooseSnapshots(
-  source: Repository,
-  target: Repository,
-  wanted: CopyOptions["snapshots"],
-  kept: ReadonlySet<string> | undefined,
-): Promise<ChosenSnapshots> {
-  const all = await source.snapshots();
-  const copies = new Set((await target.snapshots()).map(({ id }) => id));
-  const named =
-    wanted && new Set((await Promise.all(wanted.map((one) => findSnapshots(source, one)))).flat().map(({ id }) => id));
-  const chosen = all.filter(({ id }) => (named?.has(id) ?? true) && (kept?.has(id) ?? true));
-  const lacking = chosen.filter(({ id }) => !copies.has(id));
-  const missing = named ? lacking : await withoutAcceptedDamage(source, lacking, newestCover(all).items);
-  const there = chosen.filter(({ id }) => copies.has(id));
-  const both = all.filter(({ id }) => copies.has(id));
-  const near = new Set(
-    missing.flatMap(({ time, shard }) => [
-      ...newestCover(
-        both.filter((one) => one.time <= time),
-        shard,
-      ).items,
-      ...newestCover(both.filter((one) => one.time > time).reverse(), shard).items,
-    ]),
-  );
-  return { missing, there, near: both.filter((one) => near.has(one)), leftOut: lacking.length - missing.length };
-}
-
-/**
- * Leaves out the snapshots with accepted damage, which would fail every copy.
- * The `newest` snapshots stay in, because a copy that lacks the last backup is no success.
- */
-async function withoutAcceptedDamage(
-  source: Repository,
-  names: readonly SnapshotName[],
-  newest: readonly SnapshotName[],
-): Promise<readonly SnapshotName[]> {
-  if (names.every((name) => newest.includes(name))) return names;
-  const damaged = new Set((await lastVerification(source))?.accepted?.flatMap(({ snapshots }) => snapshots));
-  return names.filter((name) => !damaged.has(name.id) || newest.includes(name));
-}
+const partlyCopied = (id: string, { damaged }: CopiedStreams, partial: Snapshot): CopiedSnapshot => ({
+  id,
+  status: "failed",
+  error: damagedStreamsError(damaged, partial.id),
+  partialId: partial.id,
+});
 
 /** Marks a plan's pieces as copied, so that a dry run does not count them again for the next snapshot. */
-function markAsCopied({ records, segments, marks }: CopiedPieces, plan: SnapshotCopyPlan): void {
-  for (const [place, record] of plan.records) {
-    records.set(place, { record: { pack: "", offset: 0, length: 0 }, packs: [] });
+function markAsCopied({ backups, pinnable, segments, marks }: CopiedPieces, plan: SnapshotCopyPlan): void {
+  const planned = { record: { pack: "", offset: 0, length: 0 }, packs: [] };
+  for (const { place, record, isPinned } of plan.records) {
+    pinnable.set(place, planned);
+    if (!isPinned) backups.set(place, planned);
     for (const { mark } of record.marks) marks.set(mark, mark);
   }
   for (const { key, segment, live, isThere } of plan.segments)

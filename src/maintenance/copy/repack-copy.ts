@@ -6,7 +6,7 @@ import type { PieceWriter, SnapshotName } from "../../repository/snapshots/catal
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { overlaps, shardKey } from "../../repository/snapshots/shard-cover.ts";
 import { type Snapshot, type StreamEntry, timeOf } from "../../repository/snapshots/snapshot.ts";
-import { copyPieces, planSnapshotCopy, type SnapshotCopyContext } from "./snapshot-copy.ts";
+import { type CopiedStreams, copyPieces, planSnapshotCopy, type SnapshotCopyContext } from "./snapshot-copy.ts";
 
 /**
  * Chooses the snapshots with which a copy leaves its packs with deleted messages: the newest one of each shard leaves
@@ -40,13 +40,14 @@ export async function repackTurns(
  */
 export async function repackCopy(
   context: SnapshotCopyContext,
-  { snapshot, entries }: { readonly snapshot: Snapshot; readonly entries: readonly StreamEntry[] },
+  { snapshot, entries, damaged: known }: CopiedStreams & { readonly snapshot: Snapshot },
   turn: RepackTurn,
-): Promise<readonly StreamEntry[]> {
+): Promise<CopiedStreams> {
   const { source, target, run, copied, signal } = context;
   const { packs, moves } = await planRepack({ repository: target, run, signal }, entries, turn);
   const originals = new Map(snapshot.streams.map((entry) => [keyOf(entry), entry]));
   const moved = new Map<string, StreamEntry>();
+  const damaged = new Map(known);
   let shared: PieceWriter | undefined;
   copied.leave(
     packs,
@@ -57,9 +58,11 @@ export async function repackCopy(
     shared ??= run.newWriter();
     const writer = needsOwnPacks(move) ? run.newWriter() : shared;
     const plan = await planSnapshotCopy(source, { ...snapshot, streams }, copied);
-    for (const entry of await copyPieces({ ...context, writer, onBytes: undefined }, plan))
-      moved.set(keyOf(entry), entry);
+    const result = await copyPieces({ ...context, writer, onBytes: undefined }, plan);
+    for (const entry of result.entries) moved.set(keyOf(entry), entry);
+    for (const [stream, error] of result.damaged) damaged.set(stream, error);
     if (writer !== shared) await writer.finish();
   }
-  return entries.map((entry) => moved.get(keyOf(entry)) ?? entry);
+  const intact = entries.filter((entry) => !damaged.has(keyOf(entry)));
+  return { entries: intact.map((entry) => moved.get(keyOf(entry)) ?? entry), damaged };
 }

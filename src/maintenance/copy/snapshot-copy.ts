@@ -1,30 +1,59 @@
+import type { RelightError } from "../../errors.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { byPlace, type PiecePlace, pieceLocationKey } from "../../repository/packs/pack-writer.ts";
+import { byPlace, pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/runs/run.ts";
 import type { PieceWriter } from "../../repository/snapshots/catalogue.ts";
 import { hashMessage } from "../../repository/snapshots/keyed-hash.ts";
-import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { NeededRecords } from "../../repository/snapshots/needed-records.ts";
 import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import { type SegmentSieve, sequencesInSegment } from "../../repository/snapshots/segment-sieve.ts";
 import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import type { MessageMark, Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import {
+  type MessageMark,
+  packsToPin,
+  type Segment,
+  type StreamRecord,
+} from "../../repository/snapshots/stream-record.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { type CopiedPieces, type CopiedRecord, type CopiedSegment, segmentKey } from "./copied-pieces.ts";
 
+/** By "ACCOUNT/STREAM", why a stream's backup cannot be read in the source. */
+export type DamagedStreams = ReadonlyMap<string, RelightError>;
+
+export interface CopiedStreams {
+  /** The target's entries of the intact streams. */
+  readonly entries: readonly StreamEntry[];
+  readonly damaged: DamagedStreams;
+}
+
 /** The pieces of a snapshot that the target lacks. */
 export interface SnapshotCopyPlan {
   readonly snapshot: Snapshot;
-  /** Keyed by location in the source. Records of earlier streams come before the records that refer to them. */
-  readonly records: ReadonlyMap<string, StreamRecord>;
+  /** Pinned records come before the records that pin them. */
+  readonly records: readonly WantedRecord[];
+  /** Streams with a damaged record. The plan has none of their pieces. */
+  readonly damaged: DamagedStreams;
   readonly segments: readonly WantedSegment[];
   /** The stored size of the segments in the source. */
   readonly bytes: number;
 }
 
+interface WantedRecord {
+  /** "ACCOUNT/STREAM". */
+  readonly stream: string;
+  /** Its location in the source, as a key. */
+  readonly place: string;
+  readonly record: StreamRecord;
+  /** The snapshot needs it only as a pinned backup, and so does not need its pins. */
+  readonly isPinned: boolean;
+}
+
 interface WantedSegment {
   readonly key: string;
+  readonly stream: string;
   readonly segment: Segment;
   /** The messages of it that the snapshot has. No other is copied. */
   readonly live: SequenceRanges;
@@ -42,16 +71,18 @@ export async function planSnapshotCopy(
   snapshot: Snapshot,
   copied: CopiedPieces,
 ): Promise<SnapshotCopyPlan> {
-  const records = new Map<string, StreamRecord>();
-  const visit = async (place: PiecePlace): Promise<void> => {
-    if (copied.records.has(pieceLocationKey(place)) || records.has(pieceLocationKey(place))) return;
-    const record = await source.readRecord(place);
-    for (const earlier of record.before) await visit(earlier.record);
-    records.set(pieceLocationKey(place), record);
-  };
-  for (const { record } of snapshot.streams) await visit(record);
+  const records: WantedRecord[] = [];
+  const damaged = new Map<string, RelightError>();
+  for (const entry of snapshot.streams) {
+    try {
+      records.push(...(await findMissingRecords(source, entry, copied)));
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      damaged.set(keyOf(entry), error);
+    }
+  }
   const named = new Map<string, WantedSegment>();
-  for (const record of records.values()) {
+  for (const { stream, record } of records) {
     for (const segment of record.segments) {
       const key = segmentKey(record, segment);
       const isInside = ({ sequence, mark }: MessageMark): boolean =>
@@ -61,14 +92,34 @@ export async function planSnapshotCopy(
       const live = earlier?.union(own) ?? own;
       const known = copied.segments.get(key);
       const isThere = known !== undefined && (known.only === undefined || live.difference(known.only).count === 0);
-      named.set(key, { key, segment, live, isThere, marks: [...marks, ...record.marks.filter(isInside)] });
+      named.set(key, { key, stream, segment, live, isThere, marks: [...marks, ...record.marks.filter(isInside)] });
     }
   }
   // Sort by pack, so that each pack is read once.
   const segments = [...named.values()]
     .filter(({ isThere, marks }) => !isThere || marks.length > 0)
     .sort((a, b) => byPlace(a.segment, b.segment));
-  return { snapshot, records, segments, bytes: segments.reduce((sum, { segment }) => sum + segment.length, 0) };
+  const bytes = segments.reduce((sum, { segment }) => sum + segment.length, 0);
+  return { snapshot, records, damaged, segments, bytes };
+}
+
+/** The records that a backup needs and the target lacks, oldest first. Throws the source's errors. */
+async function findMissingRecords(
+  source: Repository,
+  entry: StreamEntry,
+  copied: CopiedPieces,
+): Promise<readonly WantedRecord[]> {
+  const records: WantedRecord[] = [];
+  const needed = new NeededRecords(async (location) => {
+    const place = pieceLocationKey(location);
+    const isPinned = location !== entry.record;
+    if ((isPinned ? copied.pinnable : copied.backups).has(place)) return { before: [] };
+    const record = await source.readRecord(location);
+    records.unshift({ stream: keyOf(entry), place, record, isPinned });
+    return record;
+  });
+  await needed.addBackup(entry.record);
+  return records;
 }
 
 export interface SnapshotCopyContext extends Context {
@@ -84,29 +135,33 @@ export interface SnapshotCopyContext extends Context {
   readonly onBytes?: ((done: number) => void) | undefined;
 }
 
-/**
- * Copies the planned pieces, and returns the snapshot's stream entries for the target. Throws REPOSITORY_DAMAGED and
- * the errors of both stores.
- */
-export async function copyPieces(
-  context: SnapshotCopyContext,
-  { snapshot, records, segments }: SnapshotCopyPlan,
-): Promise<readonly StreamEntry[]> {
+/** Copies the planned pieces. Damage in the source stops only its own stream. Throws the other errors of both stores. */
+export async function copyPieces(context: SnapshotCopyContext, plan: SnapshotCopyPlan): Promise<CopiedStreams> {
   const { writer, copied, noteAfterBytes, signal, onBytes } = context;
+  const { snapshot, records, segments } = plan;
+  const damaged = new Map(plan.damaged);
   let done = 0;
   for (const group of groupsOf(segments, noteAfterBytes)) {
     await inParallel(group, concurrency, async (wanted) => {
       signal?.throwIfAborted();
-      await copySegment(context, wanted);
+      try {
+        if (!damaged.has(wanted.stream)) await copySegment(context, wanted);
+      } catch (error) {
+        if (!isDamage(error)) throw error;
+        damaged.set(wanted.stream, error);
+      }
       done += wanted.segment.length;
       onBytes?.(done);
     });
     if (group.at(-1) === segments.at(-1)) break;
     await writer.finish();
-    await copied.keep(group.filter(({ isThere }) => !isThere).map(({ key }) => key));
+    await copied.keep(group.filter(({ isThere, stream }) => !isThere && !damaged.has(stream)).map(({ key }) => key));
   }
-  for (const [place, record] of records) copied.records.set(place, await copyRecord(context, record));
-  return snapshot.streams.map((entry) => ({ ...entry, ...copyOf(copied, entry.record) }));
+  for (const wanted of records) if (!damaged.has(wanted.stream)) await copyRecord(context, wanted);
+  const entries = snapshot.streams
+    .filter((entry) => !damaged.has(keyOf(entry)))
+    .map((entry) => ({ ...entry, ...(copied.backups.get(pieceLocationKey(entry.record)) as CopiedRecord) }));
+  return { entries, damaged };
 }
 
 /** Splits segments into groups of at least `bytes` bytes. */
@@ -144,7 +199,10 @@ async function copySegment(
   copied.segments.set(key, { copy, only: about.messages < segment.messages ? live : undefined });
 }
 
-async function copyRecord({ run, copied }: SnapshotCopyContext, record: StreamRecord): Promise<CopiedRecord> {
+async function copyRecord(
+  { run, copied }: SnapshotCopyContext,
+  { place, record, isPinned }: WantedRecord,
+): Promise<void> {
   const copy: StreamRecord = {
     ...record,
     pages: copied.pages.get(keyOf(record)),
@@ -156,13 +214,13 @@ async function copyRecord({ run, copied }: SnapshotCopyContext, record: StreamRe
       const copiedMark = copied.marks.get(mark);
       return copiedMark === undefined ? [] : [{ sequence, mark: copiedMark }];
     }),
-    before: record.before.map((earlier) => ({ ...earlier, ...copyOf(copied, earlier.record) })),
+    // A pinned record keeps its own pins, because they say when the stream was replaced. Nobody follows them, so their
+    // backups need not be in the target.
+    before: record.before.map((pin) => ({ ...pin, packs: [], ...copied.pinnable.get(pieceLocationKey(pin.record)) })),
   };
   // The copy has index pages only where the original has them.
   const { pages, ...written } = await storeRecord(run, copy, record.pages ? 0 : Number.POSITIVE_INFINITY);
   copied.pages.set(keyOf(record), pages);
-  return written;
+  copied.pinnable.set(place, { record: written.record, packs: packsToPin({ ...copy, pages }) });
+  if (!isPinned) copied.backups.set(place, written);
 }
-
-const copyOf = (copied: CopiedPieces, place: PiecePlace): CopiedRecord =>
-  copied.records.get(pieceLocationKey(place)) as CopiedRecord;

@@ -3,9 +3,11 @@ import { byPlace, type PiecePlace, pieceLocationKey } from "../../repository/pac
 import type { Repository } from "../../repository/repository.ts";
 import { splitPacks } from "../../repository/retention/split-packs.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import { NeededRecords } from "../../repository/snapshots/needed-records.ts";
 import { withSegments } from "../../repository/snapshots/record-index.ts";
 import { decodeRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { currentDate } from "../../system/context.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { dayMs } from "../../time/duration.ts";
 import { DeletedCounter, type DeletedStats } from "./deleted-stats.ts";
 import { type StreamSize, StreamSizeCounter } from "./stream-sizes.ts";
@@ -41,6 +43,9 @@ export interface RepositoryStats {
   readonly log?: LogExtent | undefined;
 }
 
+/** Records that are read in parallel. */
+const concurrency = 16;
+
 /** Counts what is in a repository. Needs no key for messages. Throws what reading the catalogue throws. */
 export async function repositoryStats(repository: Repository, signal?: AbortSignal): Promise<RepositoryStats> {
   const names = await repository.snapshots();
@@ -73,17 +78,21 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
     signal,
     onChange: (change) => sizeOf(change).addChange(change),
   });
+  const readPiece = (place: PiecePlace): Promise<Uint8Array> => repository.readPiece(place);
   const lastBytes = new Map<string, number>();
-  const places = [...records.values()].map(({ place }) => place);
-  for await (const [place, record] of withEarlier(repository, places)) {
+  const neededRecords = new NeededRecords(async (place) => {
     signal?.throwIfAborted();
+    const record = await withSegments(decodeRecord(await readPiece(place)), readPiece);
     counter.add(place, record);
     sizeOf(record).addRecord(place, record);
     const lastPlace = latest.get(keyOf(record))?.record;
     if (lastPlace && pieceLocationKey(lastPlace) === pieceLocationKey(place))
       lastBytes.set(keyOf(record), record.state.bytes);
     fullBytes += record.state.bytes * (records.get(pieceLocationKey(place))?.uses ?? 0);
-  }
+    return record;
+  });
+  const places = [...records.values()].map(({ place }) => place).sort(byPlace);
+  await inParallel(places, concurrency, async (place) => void (await neededRecords.addBackup(place)));
   const { needed, spare } = await splitPacks(repository, currentDate());
   const [deleted, deletedOf] = await counter.finish({ needed, spare });
   const counted = Array.from(sizes, ([stream, size]): StreamStats => {
@@ -110,24 +119,6 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
     packs: needed.length + spare.length,
     storedBytes: total(needed) + spareBytes,
   };
-}
-
-/** Reads records, and then those from before their losses, which may be in no snapshot of their own. */
-async function* withEarlier(
-  repository: Repository,
-  places: readonly PiecePlace[],
-): AsyncGenerator<readonly [PiecePlace, StreamRecord]> {
-  const known = new Set(places.map(pieceLocationKey));
-  for (const wanted = [...places]; wanted.length > 0; ) {
-    for await (const [place, content] of repository.readPieces(wanted.splice(0).sort(byPlace))) {
-      const record = await withSegments(decodeRecord(content), (page) => repository.readPiece(page));
-      yield [place, record];
-      for (const { record: earlier } of record.before) {
-        if (!known.has(pieceLocationKey(earlier))) wanted.push(earlier);
-        known.add(pieceLocationKey(earlier));
-      }
-    }
-  }
 }
 
 const total = (sized: readonly { readonly bytes: number }[]): number =>

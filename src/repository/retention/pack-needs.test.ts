@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { entryOf, hourMs, hoursAgo, start } from "../../../test/support/plain-catalogue.ts";
-import { RepositoryScene, sequences } from "../../../test/support/repository-scene.ts";
+import { RepositoryScene } from "../../../test/support/repository-scene.ts";
 import { RelightError } from "../../errors.ts";
 import { dayMs } from "../../time/duration.ts";
 import { trimmedPrefix } from "../packs/trimmed-pack.ts";
 import { pendingName, pendingPrefix } from "../runs/prune-notes.ts";
 import { Run } from "../runs/run.ts";
 import { perStreamMarker } from "../snapshots/expiry-notes.ts";
-import { NeededPieces } from "../snapshots/needed-pieces.ts";
-import { encodeRecord, type Segment, type StreamRecord } from "../snapshots/stream-record.ts";
+import type { Segment } from "../snapshots/stream-record.ts";
 import { changedStore } from "../store/guarded-store.ts";
 import { RefusedWrites } from "../store/refused-writes.ts";
 import type { Store } from "../store/store.ts";
@@ -191,6 +190,19 @@ describe("trimming a pack", () => {
     assert.deepEqual(await generations(), []);
   });
 
+  it("RT-29: frees what only a pinned record pins, and lets a run pin such a record", async (context) => {
+    const { scene, unused, last, prune, readable } = await withSharedPack(context);
+    const before = [await scene.backup("B", 8, { segments: [unused] })];
+    const pinned = await scene.backup("B", 7, { segments: [last], before });
+    await scene.snapshot(4, [await scene.backup("B", 4, { before: [pinned] })]);
+    await prune();
+    await prune();
+    assert.deepEqual(await readable(), [false, true, true]);
+    await scene.snapshot(3, [await scene.backup("C", 3)]);
+    await using run = await Run.begin(scene.repository);
+    assert.equal(await run.canPin(pinned), true);
+  });
+
   it("skips the packs of a backup with an unreadable pinned record", async (context) => {
     const { scene, entry, used, prune, generations } = await withSharedPack(context);
     await scene.snapshot(4, [await scene.backup("B", 4, { before: [entry, entryOf("B", 8, { packs: [used.pack] })] })]);
@@ -224,25 +236,11 @@ describe("trimming a pack", () => {
     const trimmedAway = await scene.backup("A", 8, { segments: [used, last] });
     const intact = await scene.backup("B", 8, { segments: [used] });
     await using run = await Run.begin(scene.repository);
-    assert.deepEqual([await run.canReuse(intact), await run.canReuse(trimmedAway)], [true, false]);
+    assert.deepEqual([await run.canPin(intact), await run.canPin(trimmedAway)], [true, false]);
     await assert.rejects(run.commit({ tool: "", server: "", unexpected: [], streams: [trimmedAway] }), {
       code: "PACKS_PRUNED",
     });
     await scene.damage((await generations())[0] ?? "");
-    assert.equal(await run.canReuse(intact), false);
+    assert.equal(await run.canPin(intact), false);
   });
-});
-
-it("a backup needs both copies of its index pages, and the segments of each slice", async () => {
-  const piece = (pack: string) => ({ pack, offset: 10, length: 2 });
-  const page = [piece("page"), piece("copy")];
-  const record = { live: sequences(1, 1), before: [] } as unknown as StreamRecord;
-  const slice = (from: number, count: number) => encodeRecord(record, [{ page, from, count, length: 1 }]);
-  const records: Record<string, Uint8Array> = { r1: slice(0, 1), r2: slice(1, 1), r3: slice(1, 2) };
-  const pieces = new NeededPieces(
-    async ({ pack }) => records[pack] ?? Buffer.from(JSON.stringify(["s1", "s2", "s3"].map(piece))),
-  );
-  for (const pack of Object.keys(records)) assert.equal(await pieces.addBackup(piece(pack)), true);
-  assert.deepEqual(pieces.packs.toSorted(), ["copy", "page", "r1", "r2", "r3", "s1", "s2", "s3"]);
-  assert.deepEqual([...pieces.bytesIn("s1")], [[10, 11]]);
 });

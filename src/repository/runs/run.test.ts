@@ -49,7 +49,7 @@ describe("a run", () => {
     const recent = await scene.backup("C", 1);
     await scene.snapshot(5, [latest]);
     await using run = await Run.begin(scene.repository);
-    const reusable = () => Array.fromAsync([latest, old, recent], (entry) => run.canReuse(entry));
+    const reusable = () => Array.fromAsync([latest, old, recent], (entry) => run.canPin(entry));
     await scene.at(2, () => writePruneNote(scene.repository, old.packs, 2 * hourMs + 1));
     assert.deepEqual(await reusable(), [true, true, true]);
     scene.advance(1);

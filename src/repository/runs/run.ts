@@ -295,12 +295,12 @@ export class Run implements AsyncDisposable {
     return this.#repository.timeline?.expiry.isPerStream ?? false;
   }
 
-  /** Whether the snapshot may name an earlier backup, which retention may have removed. Throws the store's errors. */
-  async canReuse(backup: StoredBackup): Promise<boolean> {
+  /** Whether a record may pin an earlier backup, which retention may have removed. Throws the store's errors. */
+  async canPin(backup: StoredBackup): Promise<boolean> {
     const packs = packsOf({ streams: [backup] });
     const usable = await this.findUsable(packs);
     if (![...packs].every((pack) => usable.has(pack))) return false;
-    return (await findTrimmedAway(this.#repository, [backup], this.shard)).size === 0;
+    return (await findTrimmedAway(this.#repository, [{ ...backup, isPinned: true }], this.shard)).size === 0;
   }
 
   async #checkPacks(snapshot: Snapshot): Promise<void> {

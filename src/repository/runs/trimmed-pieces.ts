@@ -19,7 +19,10 @@ interface WithPieces extends Catalogue {
   readPiece(place: PiecePlace): Promise<Uint8Array>;
 }
 
-export type StoredBackup = Pick<StreamEntry, "account" | "stream" | "record" | "packs">;
+export interface StoredBackup extends Pick<StreamEntry, "account" | "stream" | "record" | "packs"> {
+  /** It is needed only as a pinned backup, so its own pins do not count. */
+  readonly isPinned?: true;
+}
 
 const concurrency = 8;
 
@@ -47,7 +50,9 @@ export function findTrimmedAway(
       const last = latest?.get(keyOf(backup))?.record;
       if ("record" in backup && last && pieceLocationKey(last) === pieceLocationKey(backup.record)) return;
       if (last) await vouched.addBackup(last);
-      await ("record" in backup ? wanted.addBackup(backup.record) : wanted.addRecord(backup));
+      if (!("record" in backup)) await wanted.addRecord(backup);
+      else if (backup.isPinned) await wanted.addPinned(backup.record);
+      else await wanted.addBackup(backup.record);
     });
     await inParallel(
       wanted.packs.filter((pack) => trimmed.has(pack)),

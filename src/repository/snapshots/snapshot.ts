@@ -99,6 +99,8 @@ export interface Snapshot {
   readonly streams: readonly StreamEntry[];
   /** Streams whose backups retention has removed from this snapshot. They existed, and are not in `streams`. */
   readonly expired?: readonly ExpiredEntry[] | undefined;
+  /** Set if a copy has made it of the intact streams of another snapshot. `without`: the others, as "ACCOUNT/STREAM". */
+  readonly partialCopy?: { readonly of: string; readonly without: readonly string[] } | undefined;
   readonly unexpected: readonly Unexpected[];
   /** Bytes that the run added to the repository. */
   readonly addedBytes: number;

@@ -1,11 +1,11 @@
 // A record is the stored description of one backup of one stream. Its field names must not change. Terms:
 // - The "follower" is continuous backup. A "followed state" is a record plus a "chain" of changes from the follower's log.
-// - A record "pins" the earlier records in `before`, which keeps their packs from being pruned.
+// - A record "pins" the earlier records in `before`, which keeps their packs from being pruned. See needed-records.ts.
 // - A "queue" is a stream that deletes acknowledged messages.
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
 import type { Limits } from "../../jetstream/limit-of.ts";
-import { type PiecePlace, pieceLocationKey } from "../packs/pack-writer.ts";
+import type { PiecePlace } from "../packs/pack-writer.ts";
 import { type SegmentOutline, withNeededOutlines } from "./segment-outline.ts";
 import type { StreamEntry } from "./snapshot.ts";
 
@@ -236,6 +236,8 @@ export interface EarlierStream {
   readonly reason: string;
   /** Set if a restore has changed the stream, and not an accident: the time of its record; RFC 3339. */
   readonly restoredAt?: string | undefined;
+  /** When a backup added the pin, unless `restoredAt` dates it; RFC 3339. An idle stream's record can be much older. */
+  readonly pinnedAt?: string | undefined;
   /** Set if the loss was found by a followed state: its chain, and its number in that. */
   readonly followed?: { readonly chain: string; readonly number: number } | undefined;
   /** Set if the loss is a mass deletion of keys or objects. */
@@ -314,19 +316,21 @@ export function decodeRecord(bytes: Uint8Array): StoredRecord {
   return { ...record, listed, live: SequenceRanges.fromBytes(bytes.subarray(border + 1)) };
 }
 
-/** Returns the packs that hold a stream's messages and index pages, also those of earlier streams with the same name. */
-export const packsOfRecord = ({ segments, pages = [], before }: StreamRecord): readonly string[] => [
-  ...new Set([
-    ...[...segments, ...pages.flatMap(({ copies }) => copies)].map(({ pack }) => pack),
-    ...before.flatMap(({ record, packs }) => [record.pack, ...packs]),
-  ]),
+/** A record's segments, and both copies of its index pages. */
+export const piecesOfRecord = ({
+  segments,
+  pages = [],
+}: Pick<StreamRecord, "segments" | "pages">): readonly PiecePlace[] => [
+  ...segments,
+  ...pages.flatMap(({ copies }) => copies),
 ];
 
-/** The packs that a new pin of `earlier` must list. Its own pins are skipped if `last` has them too, and so protects them. */
-export function packsToPin(earlier: StreamRecord, last: Pick<StreamRecord, "before">): readonly string[] {
-  const stillPinned = new Set(last.before.map(({ record }) => pieceLocationKey(record)));
-  return packsOfRecord({
-    ...earlier,
-    before: earlier.before.filter(({ record }) => !stillPinned.has(pieceLocationKey(record))),
-  });
-}
+/** The packs that a pin of this record lists. They do not cover the record's own pins: see needed-records.ts. */
+export const packsToPin = (record: Pick<StreamRecord, "segments" | "pages">): readonly string[] => [
+  ...new Set(piecesOfRecord(record).map(({ pack }) => pack)),
+];
+
+/** The packs that a snapshot entry of this record lists: its own, and those of the records that it pins. */
+export const packsOfRecord = (record: StreamRecord): readonly string[] => [
+  ...new Set([...packsToPin(record), ...record.before.flatMap((pin) => [pin.record.pack, ...pin.packs])]),
+];

@@ -2,6 +2,7 @@ import { asRelightError, type ErrorCode, isRelightError } from "../../errors.ts"
 import { countText } from "../../text/text.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
 import type { Repository } from "../repository.ts";
+import { NeededPieces } from "../snapshots/needed-pieces.ts";
 import { isStoreRefusal } from "../store/store.ts";
 
 interface Users {
@@ -61,7 +62,7 @@ export function toFinding(error: unknown, object: string): Finding {
 
 /** Tells damage from unavailable objects, and adds the streams and snapshots that need them. */
 export async function sortFindings(
-  catalogue: Pick<Repository, "snapshots" | "readSnapshot" | "readRecord">,
+  catalogue: Pick<Repository, "snapshots" | "readSnapshot" | "readPiece">,
   findings: readonly Finding[],
 ): Promise<{ readonly damages: readonly Damage[]; readonly unavailable: readonly Unavailable[] }> {
   // A lifecycle rule or a missing permission hits thousands of objects at once.
@@ -74,9 +75,8 @@ export async function sortFindings(
   const needs = async (place: PiecePlace, pack: string, offsets: readonly number[]): Promise<boolean> => {
     const key = `${place.pack} ${place.offset} ${pack}`;
     if (known.has(key)) return known.get(key) === true;
-    const record = await catalogue.readRecord(place).catch(() => undefined);
-    let isNeeded = record?.segments.some((one) => one.pack === pack && offsets.includes(one.offset)) ?? true;
-    for (const earlier of record?.before ?? []) isNeeded ||= await needs(earlier.record, pack, offsets);
+    const pieces = new NeededPieces((piece) => catalogue.readPiece(piece), { onFailure: () => {} });
+    const isNeeded = !(await pieces.addBackup(place)) || offsets.some((offset) => pieces.has({ pack, offset }));
     known.set(key, isNeeded);
     return isNeeded;
   };

@@ -147,7 +147,10 @@ describe("RP-30: verify, of a repository with a history", () => {
     for (const [at, copy] of page.copies.entries()) recordPacks.set(`copy ${at} of an index page`, objectOf(copy));
     const gone = { ...(await backup("of a vanished stream", "BILLS")), vanishedAt: hoursAgo(1) };
     await history.snapshot(2, [await backup("of an older snapshot", "ORDERS")]);
-    await history.snapshot(1, [gone, await backup("last", "ORDERS", { pages: [page], before: [third, second] })]);
+    await history.snapshot(1, [
+      gone,
+      await backup("last", "ORDERS", { pages: [page], before: [third, second, first] }),
+    ]);
     messagePacks.sort();
   });
 

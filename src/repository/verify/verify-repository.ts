@@ -7,7 +7,7 @@ import { groupDigits, timeText } from "../../text/text.ts";
 import { type DataSubset, isInSubset } from "../data-subset.ts";
 import { logChecks } from "../log/verify-log.ts";
 import { groupPacks, type PackObject, readAvailableBytes } from "../packs/pack-objects.ts";
-import { type PiecePlace, packPrefix, pieceLocationKey } from "../packs/pack-writer.ts";
+import { type PiecePlace, packPrefix } from "../packs/pack-writer.ts";
 import { isTrimmed, packBytesOf, packIdOf } from "../packs/trimmed-pack.ts";
 import { readDamageLog } from "../reports/damage-log.ts";
 import { ifWritable, listReports, readReport, reportPrefix, writeReport } from "../reports/reports.ts";
@@ -15,11 +15,11 @@ import type { Repository } from "../repository.ts";
 import { verifySiteRecords } from "../sites/site-upkeep.ts";
 import type { SnapshotName } from "../snapshots/catalogue.ts";
 import { isUnreadable, readableSnapshots } from "../snapshots/latest-entries.ts";
-import { withSegments } from "../snapshots/record-index.ts";
+import { NeededPieces } from "../snapshots/needed-pieces.ts";
 import { SegmentReader } from "../snapshots/segment-reader.ts";
 import { isInShard, realShard, type Shard } from "../snapshots/shard.ts";
 import { overlaps } from "../snapshots/shard-cover.ts";
-import { decodeRecord, isSlice, type Segment } from "../snapshots/stream-record.ts";
+import type { Segment } from "../snapshots/stream-record.ts";
 import { correctionPrefix } from "../snapshots/timeline.ts";
 import { readLifecycle } from "../store/lifecycle.ts";
 import { listOwn } from "../store/object-names.ts";
@@ -192,30 +192,21 @@ async function readCatalogue(
   readonly siteRecords: ReadonlySet<string>;
 }> {
   const siteRecords = new Set<string>();
-  const visited = new Set<string>();
   const segments = new Map<string, Map<number, Segment>>();
   const inPack = (pack: string): Map<number, Segment> => {
     const known = segments.get(pack) ?? new Map<number, Segment>();
     segments.set(pack, known);
     return known;
   };
-  const isNew = (place: PiecePlace): boolean =>
-    !visited.has(pieceLocationKey(place)) && Boolean(visited.add(pieceLocationKey(place)));
-  const checkPiece = async (place: PiecePlace): Promise<Uint8Array | undefined> =>
-    (await repository.readPiece(place).catch((error) => report(toFinding(error, `packs/${place.pack}`)))) ?? undefined;
-  const visit = async (place: PiecePlace): Promise<void> => {
-    const content = isNew(place) && (await checkPiece(place));
-    if (!content) return;
-    const stored = decodeRecord(content);
-    const copies = stored.listed.filter(isSlice).flatMap(({ page }) => page);
-    for (const copy of copies.filter(isNew)) await checkPiece(copy);
-    const record = await withSegments(stored, (page) => repository.readPiece(page)).catch((error: unknown) => {
-      // The copies of such a page were reported above.
-      if (!isUnreadable(error)) report(toFinding(error, `packs/${place.pack}`));
-    });
-    for (const segment of record?.segments ?? []) inPack(segment.pack).set(segment.offset, segment);
-    for (const earlier of stored.before) await visit(earlier.record);
-  };
+  const reportPiece = (error: unknown, { pack }: PiecePlace): void => report(toFinding(error, `packs/${pack}`));
+  const pieces = new NeededPieces((place) => repository.readPiece(place), {
+    onSegment: (segment) => inPack(segment.pack).set(segment.offset, segment),
+    onPageCopy: (copy) => repository.readPiece(copy).catch((error: unknown) => reportPiece(error, copy)),
+    onFailure: (error, record, part) => {
+      // The copies of an unreadable page were reported one by one.
+      if (part === "record" || !isUnreadable(error)) reportPiece(error, record);
+    },
+  });
   const names = (await repository.snapshots()).filter((name) => overlaps(name.shard, shard));
   let done = 0;
   const onUnreadable = ({ name }: SnapshotName, error: unknown): void => report(toFinding(error, name));
@@ -225,7 +216,7 @@ async function readCatalogue(
     onRead?.("snapshots", done++, names.length);
     for (const { record, packs } of streams.filter((entry) => isInShard(entry, shard))) {
       for (const pack of [record.pack, ...packs]) inPack(pack);
-      await visit(record);
+      await pieces.addBackup(record);
     }
   }
   return { snapshots: names.length, segments, siteRecords };

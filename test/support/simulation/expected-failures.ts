@@ -9,11 +9,6 @@ export interface ExpectedFailure {
 }
 
 export const expectedFailures: readonly ExpectedFailure[] = [
-  {
-    cause: "prune deletes a pack that a pin of a memory stream names",
-    codes: ["verify-failed", "copy-failed"],
-    after: ["memory-restart", "retention"],
-  },
   { cause: "a restore to a time whose backups have expired exits with 0", codes: ["time-lacks-messages"], after: [] },
   {
     cause: "before 2.14, a queue that turns over across two restarts looks like a recreated one",
