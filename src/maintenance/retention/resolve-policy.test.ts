@@ -111,6 +111,7 @@ describe("a file beside the agent's record", () => {
   it("binds a copy only by the stream rules of its source", () => {
     const record = { policy: keeping(9, { LEDGER: 5 }), copiedFrom: "source" };
     assert.deepEqual(counts(resolve({}, fileWith(keeping(2)), record)), [5, 2]);
+    assert.deepEqual(counts(resolve({}, fileWith(keeping(2)), { ...record, policy: keeping(9) })), [2, 2]);
     assert.deepEqual(counts(resolve({}, fileWith(keeping(2)), { ...record, isCopiedFromFile: true })), [2, 2]);
     assert.deepEqual(
       [counts(resolve({}, undefined, record)), origins(resolve({}, undefined, record))],
