@@ -313,7 +313,8 @@ const entries = {
   },
   BACKUP_EXPIRED: {
     exit: ExitCode.failed,
-    meaning: "The stream's backup for that snapshot or time was deleted by retention.",
+    meaning:
+      "The stream's backup for that snapshot or time was deleted by retention, and no other backup has all its messages.",
     hint: hintWith`Choose another snapshot or time. List the snapshots with: ${suggested`relight snapshots`}`,
   },
   STORE_FAILED: {

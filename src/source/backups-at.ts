@@ -23,11 +23,17 @@ export interface BackupsAround {
 
 /** Finds each stream's last backup up to a time, and its next one. Throws the repository's read errors. */
 export async function backupsAt(repository: Repository, at: Date, withSafety: boolean): Promise<BackupsAround> {
-  const search = new NextBackupSearch(repository, await lastBackupsAt(repository, at, withSafety), { at, withSafety });
+  const lastBackups = await lastBackupsAt(repository, at, withSafety);
+  const search = new NextBackupSearch(repository, lastBackups, { at, withSafety });
   await search.run();
   await dropUnusableNextBackups(repository, search, at);
   await dropBasesReplacedByRestore(repository, search, at);
-  const { bases, nextBackups, expiredBases, withExpiredNext } = search;
+  const { bases, nextBackups, expiredBases } = search;
+  const withExpiredNext = await search.findExpiredNext();
+  // Retention keeps a stream's last regular backup. If only safety backups follow it, nothing else can have expired.
+  for (const key of lastBackups.saved.keys()) {
+    if (bases.has(key) && !nextBackups.has(key) && !withExpiredNext.has(key)) expiredBases.delete(key);
+  }
   const states = new Map<string, StreamState>();
   for (const [key, base] of bases) states.set(key, stateFromBase(base, nextBackups.get(key), at));
   for (const [key, next] of nextBackups) if (!bases.has(key)) states.set(key, { entry: next, until: at });
@@ -77,18 +83,18 @@ function stateFromBase(base: StreamEntry, next: StreamEntry | undefined, at: Dat
   return base.takenAt === atIso ? { entry } : { entry, next, until: at };
 }
 
-type InitialBases = Pick<LastBackups, "entries" | "expired">;
+type InitialBases = Pick<LastBackups, "entries" | "expired" | "saved">;
 
 /** The last backups up to a time. The exact time of a safety snapshot names it, as its id does. */
 async function lastBackupsAt(repository: Repository, at: Date, withSafety: boolean): Promise<InitialBases> {
   const search = { until: at, isExact: true, withSafety, withDeleted: true };
   const { entries, saved: safetyBackups, expired } = await readLastBackups(repository, search);
-  if (safetyBackups.size === 0) return { entries, expired };
+  if (safetyBackups.size === 0) return { entries, expired, saved: safetyBackups };
   const name = (await repository.snapshots()).find(({ time }) => time.getTime() === at.getTime());
   const snapshot = name && (await repository.readSnapshot(name));
   const namedFrom = snapshot && isSafetySnapshot(snapshot) ? snapshot.started : at.toISOString();
   const namedSafetyBackups = [...safetyBackups].filter(([, { takenAt }]) => takenAt >= namedFrom);
-  return { entries: new Map([...entries, ...namedSafetyBackups]), expired };
+  return { entries: new Map([...entries, ...namedSafetyBackups]), expired, saved: safetyBackups };
 }
 
 /** After this many snapshots without a new backup of the remaining streams, a binary search is cheaper than a scan. */
@@ -104,8 +110,8 @@ class NextBackupSearch {
   readonly expiredBases: Map<string, ExpiredEntry>;
   /** The streams that no snapshot knows up to that time, and whose first backup after it has expired. */
   readonly expiredFirstBackups = new Map<string, ExpiredEntry>();
-  /** The streams for which the search has passed an expired backup before it found a next one. */
-  readonly withExpiredNext = new Set<string>();
+  /** For each stream, the last snapshot without its backup that the search has passed before it found a next one. */
+  readonly #lastExpiredIn = new Map<string, SnapshotName>();
   readonly #repository: Repository;
   readonly #at: Date;
   readonly #atIso: string;
@@ -136,7 +142,7 @@ class NextBackupSearch {
       const isFirstOfShard = shardsSeen.add(name.shard);
       const remainingInShard = remaining.filter((stream) => isInShard(stream, name.shard));
       if (!isFirstOfShard && remainingInShard.every((stream) => isNotedExpired(repository, name, stream))) {
-        for (const stream of remainingInShard) this.withExpiredNext.add(keyOf(stream));
+        for (const stream of remainingInShard) this.#lastExpiredIn.set(keyOf(stream), name);
         continue;
       }
       await this.#read(name, isFirstOfShard);
@@ -149,6 +155,19 @@ class NextBackupSearch {
       index = await lastRepeat(repository, snapshots, index, remaining);
       fruitlessReads = 0;
     }
+  }
+
+  /** The streams whose first backup after the time has expired. An expired repeat of an older backup is no loss. */
+  async findExpiredNext(): Promise<ReadonlySet<string>> {
+    const keys = new Set<string>();
+    for (const name of new Set(this.#lastExpiredIn.values())) {
+      for (const entry of (await this.#repository.readSnapshot(name)).expired ?? []) {
+        const key = keyOf(entry);
+        const isRepeat = entry.takenAt <= this.#atIso || entry.takenAt === this.nextBackups.get(key)?.takenAt;
+        if (this.#lastExpiredIn.get(key) === name && !isRepeat) keys.add(key);
+      }
+    }
+    return keys;
   }
 
   /** The streams whose next backup has not been found yet. */
@@ -175,7 +194,7 @@ class NextBackupSearch {
     }
     for (const key of snapshot.expired?.map(keyOf) ?? []) {
       const wasDeleted = Boolean(this.bases.get(key)?.vanishedAt);
-      if (!this.nextBackups.has(key) && !wasDeleted) this.withExpiredNext.add(key);
+      if (!this.nextBackups.has(key) && !wasDeleted) this.#lastExpiredIn.set(key, name);
     }
     if (!isFirstOfShard) return;
     for (const entry of snapshot.expired ?? []) this.#addExpiredBackup(entry);

@@ -8,13 +8,14 @@ import type { Repository } from "../repository/repository.ts";
 import { readMergeReports, unfinishedMerges } from "../repository/restores/merge-notes.ts";
 import { inEffect, readRestores, restoresSince } from "../repository/restores/restore-records.ts";
 import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
-import type { ExpiredEntry } from "../repository/snapshots/kept-backups.ts";
+import { type ExpiredEntry, findRepeatedBackups } from "../repository/snapshots/kept-backups.ts";
 import { readLastBackups } from "../repository/snapshots/last-backups.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { timeIn } from "../repository/snapshots/times.ts";
 import { timeText } from "../text/text.ts";
 import { type BackupsAround, backupsAt } from "./backups-at.ts";
+import { findShortfalls, type Shortfall } from "./find-shortfalls.ts";
 import { followedAt } from "./followed-moments.ts";
 import type { StreamState } from "./stream-state.ts";
 import { withRecreated } from "./with-recreated.ts";
@@ -40,17 +41,20 @@ export interface Moment {
   readonly finishesMerges?: boolean | undefined;
 }
 
+/** A stream that existed, and cannot be read. `shortfall`: the backups that remain are not enough for the time. */
+export type ExpiredStream = ExpiredEntry & { readonly shortfall?: Shortfall | undefined };
+
 /** The streams at a snapshot or a time. */
 export interface MomentStates {
   readonly states: ReadonlyMap<string, StreamState>;
   /** The streams that have no state, because their backups have expired. */
-  readonly expired: readonly ExpiredEntry[];
+  readonly expired: readonly ExpiredStream[];
 }
 
 /** Resolves "latest", a snapshot or a time to the state of each stream, by "ACCOUNT/STREAM". Throws SNAPSHOT_NOT_FOUND. */
 export async function resolveChoice(repository: Repository, moment: Moment): Promise<MomentStates> {
   const { snapshot, at = timeIn(snapshot), withSafety } = moment;
-  const chosen = await (at ? resolveTime(repository, at, moment) : resolveSnapshot(repository, moment));
+  const chosen = await (at ? resolveCompleteTime(repository, at, moment) : resolveSnapshot(repository, moment));
   const reports = await listReports(repository);
   let states: KeyedStates = [...chosen.states];
   if (at) {
@@ -140,7 +144,8 @@ function withExpiryWarning(state: StreamState): StreamState {
  * Finds the state of each stream at a given time. Between two backups or followed states, new messages are exact,
  * because the later one has them. Deletions are those that the earlier one knows.
  *
- * This is the plain lookup for internal searches. Unlike {@link resolveChoice}, it ignores recorded restores and mismatches.
+ * This is the plain lookup for internal searches. Unlike {@link resolveChoice}, it ignores recorded restores and
+ * mismatches, and returns a state even if the backups of that time have expired.
  */
 export async function statesAt(
   repository: Repository,
@@ -150,11 +155,23 @@ export async function statesAt(
   return (await resolveTime(repository, at, options)).states;
 }
 
+/** A stream whose remaining backups may lack messages of that time counts as expired. */
+async function resolveCompleteTime(repository: Repository, at: Date, moment: Moment): Promise<MomentStates> {
+  const { states, expired, withExpiredNeighbor } = await resolveTime(repository, at, moment);
+  const shortfalls = await findShortfalls(repository, at, states, withExpiredNeighbor);
+  const incomplete = [...states].flatMap(([key, { entry }]): ExpiredStream | [] => {
+    const { account, stream, takenAt } = entry;
+    const shortfall = shortfalls.get(key);
+    return shortfall ? { account, stream, takenAt, vanishedAt: null, shortfall } : [];
+  });
+  return { states: new Map([...states].filter(([key]) => !shortfalls.has(key))), expired: [...expired, ...incomplete] };
+}
+
 async function resolveTime(
   repository: Repository,
   at: Date,
   { withSafety = false }: Pick<Moment, "withSafety">,
-): Promise<MomentStates> {
+): Promise<MomentStates & { readonly withExpiredNeighbor: ReadonlySet<string> }> {
   const backups = await backupsAt(repository, at, withSafety);
   // `at` is on the server's clock and snapshots are on the store's. To correct for skew, `followedAt` also looks up
   // the snapshots at other times.
@@ -164,14 +181,19 @@ async function resolveTime(
   };
   const refinedByLog = await followedAt(repository, at, lookUpSnapshots);
   const states = new Map(await withRecreated(repository, refinedByLog));
+  const withExpiredNeighbor = new Set<string>();
   for (const [key, state] of states) {
     // The skew correction may have found a later backup, which must not stand in for an expired one.
     const hasOnlyLaterBackup = state.seenUntil !== undefined;
     const hasOnlyExpiredBase = backups.expired.has(key) && !backups.states.has(key);
     if (hasOnlyLaterBackup && hasOnlyExpiredBase) states.delete(key);
-    else if (hasCloserBackupExpired(backups, key, state)) states.set(key, withExpiryWarning(state));
+    else if (hasCloserBackupExpired(backups, key, state)) {
+      states.set(key, withExpiryWarning(state));
+      withExpiredNeighbor.add(key);
+    }
   }
-  return { states, expired: [...backups.expired].flatMap(([key, entry]) => (states.has(key) ? [] : entry)) };
+  const expired = [...backups.expired].flatMap(([key, entry]) => (states.has(key) ? [] : entry));
+  return { states, expired, withExpiredNeighbor };
 }
 
 /** Whether a backup on either side of the time has expired that would have given a more exact state. */
@@ -195,7 +217,7 @@ interface ListedEntries {
   readonly entries: ReadonlyMap<string, StreamEntry>;
   /** No snapshot has a newer entry. */
   readonly areLast: boolean;
-  /** Only for "latest" can `entries` have an older backup of such a stream. */
+  /** `entries` may have the same backup of such a stream from another snapshot, or for "latest" an older one. */
   readonly expired: readonly ExpiredEntry[];
 }
 
@@ -223,7 +245,8 @@ async function readEntries(repository: Repository, moment: Moment): Promise<List
     // There is no regular backup. Fall through: `findSnapshot` throws the right error, or finds a snapshot without any.
   }
   const snapshot = await repository.readSnapshot(await findSnapshot(repository, snapshotArgument));
-  const selected = snapshot.streams.filter(({ isSafety }) => snapshotArgument !== "latest" || !isSafety);
+  const backups = [...snapshot.streams, ...(await findRepeatedBackups(repository, snapshot))];
+  const selected = backups.filter(({ isSafety }) => snapshotArgument !== "latest" || !isSafety);
   return {
     entries: new Map(selected.map((entry) => [keyOf(entry), entry])),
     areLast: until === undefined,

@@ -1,8 +1,8 @@
 import type { ConsumerInfo } from "../jetstream/api-types.ts";
 import { timeText } from "../text/text.ts";
 import type { ConsumerOutcome } from "./backup-source.ts";
-import type { StreamState } from "./choose-state.ts";
 import type { StreamReader } from "./stream-reader.ts";
+import type { StreamState } from "./stream-state.ts";
 
 /**
  * The consumers that may not be where they were at a moment. Only backups know their positions, so a consumer is exact

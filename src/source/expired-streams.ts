@@ -13,7 +13,7 @@ import {
 import { keyOf, newestRuns, readableSnapshots } from "../repository/snapshots/latest-entries.ts";
 import { timeIn } from "../repository/snapshots/times.ts";
 import { shortNameList, timeText } from "../text/text.ts";
-import type { Moment } from "./choose-state.ts";
+import type { ExpiredStream, Moment } from "./choose-state.ts";
 
 /** These streams are left out, because their backups have expired. */
 export interface ExpiredEvent {
@@ -28,10 +28,12 @@ export const listCommand: BackupCommand = ({ snapshot, stream }) => suggested`re
 
 export const noBackupLeftHint: Hint = hintWith`Check for an off-site copy with longer retention. List the remaining streams with: ${suggested`relight show latest`}`;
 
+type UnreadableStream = StreamName & Pick<ExpiredStream, "shortfall">;
+
 /** BACKUP_EXPIRED, with the nearest backups of the first stream in its hint. Throws the store's errors. */
 export async function backupExpiredError(
   repository: Repository,
-  expired: readonly [StreamName, ...StreamName[]],
+  expired: readonly [UnreadableStream, ...UnreadableStream[]],
   { snapshot, at = timeIn(snapshot) }: Pick<Moment, "snapshot" | "at">,
   command: BackupCommand = listCommand,
 ): Promise<RelightError> {
@@ -39,10 +41,14 @@ export async function backupExpiredError(
   const time = name?.time ?? (at as Date);
   const streams = expired.map(keyOf);
   const where = name ? `in snapshot ${name.id}` : `for ${timeText(time.toISOString())}`;
-  const message =
-    streams.length === 1
-      ? `the backup of ${streams[0]} ${where} has expired`
-      : `the backups of ${shortNameList(streams)} ${where} have expired`;
+  const { shortfall } = expired[0];
+  const isSingle = streams.length === 1;
+  const subject = isSingle
+    ? `the backup of ${streams[0]} ${where} has expired`
+    : `the backups of ${shortNameList(streams)} ${where} have expired`;
+  const doubt = expired.some((stream) => stream.shortfall?.isBeforeOldest) ? " or never existed" : "";
+  const missing = shortfall ? `: ${shortfall.text}${isSingle ? "" : ` from ${streams[0]}`}` : "";
+  const message = `${subject}${doubt}${missing}`;
   const hint = await nearestBackupsHint(repository, expired[0], time, command);
   return new RelightError("BACKUP_EXPIRED", message, { context: { streams, snapshot: name?.id }, hint });
 }

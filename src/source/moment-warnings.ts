@@ -119,7 +119,7 @@ export function restoreWarnings(state: StreamState, reader: StreamReader): reado
 }
 
 /** "3 messages may be missing (sequences 4, 8 to 9)". */
-function describeSequences(sequences: SequenceRanges, what: string): string {
+export function describeSequences(sequences: SequenceRanges, what: string): string {
   const runs: string[] = [];
   for (const [first, last] of sequences) {
     if (runs.push(first === last ? `${first}` : `${first} to ${last}`) === maxRuns) break;

@@ -15,8 +15,9 @@ import { isOtherBranch, type Segment, type StreamRecord } from "../repository/sn
 import { freeMemory } from "../system/free-memory.ts";
 import { applyLimits, type BetweenBackups } from "./apply-limits.ts";
 import { type BetweenRecords, betweenRecords } from "./between-records.ts";
-import type { StreamState } from "./choose-state.ts";
+
 import { probeSegments } from "./probed-segments.ts";
+import type { StreamState } from "./stream-state.ts";
 
 export interface ReadStreamOptions extends ReadOptions {
   /** Only these sequences. Segments without them are not read. */

@@ -20,17 +20,23 @@ export async function withRecreated(repository: Repository, states: States): Pro
     try {
       const later = await repository.readRecord(next.record);
       const createdMs = Date.parse(later.created);
-      const hasPredecessor = later.before.length > 0;
-      if (!hasPredecessor || createdMs > until.getTime()) return;
+      if (createdMs > until.getTime()) return;
       const earlier = await repository.readRecord(entry.record);
       // Older servers change the time of creation at a restart, so the messages must differ too.
-      if (createdMs <= Date.parse(seenAt(earlier)) || !isOtherBranch(earlier, later)) return;
+      if (createdMs <= Date.parse(seenAt(earlier)) || !hasOtherMessages(earlier, later)) return;
       corrected.set(key, { entry: next, until, seenUntil: new Date(seenAt(later)).toISOString(), warnings });
     } catch (error) {
       ignoreUnreadableBase(error);
     }
   });
   return corrected;
+}
+
+/** A release or an expected deletion leaves no pin, but the sequences still show that they began again. Pure. */
+function hasOtherMessages(earlier: StreamRecord, later: StreamRecord): boolean {
+  if (isOtherBranch(earlier, later) || later.previous === null || later.through < earlier.through) return true;
+  const { messages, first_seq, first_ts } = later.state;
+  return messages > 0 && first_seq <= earlier.state.last_seq && Date.parse(first_ts) > Date.parse(seenAt(earlier));
 }
 
 const seenAt = ({ takenAt, serverTime = takenAt }: StreamRecord): string => serverTime;

@@ -254,7 +254,7 @@ describe("retention of one stream's changes in the log", () => {
     const reader = open(store);
     await reader.snapshots();
     await assert.rejects(reader.readRecord(followed.entry.record), { code: "OBJECT_MISSING" });
-    assert.equal((await stateOf(open(store), "ORDERS", times[1])).entry.record.followed, undefined);
+    await assert.rejects(stateOf(open(store), "ORDERS", times[1]), { code: "BACKUP_EXPIRED" });
     assert.equal((await momentOf(open(store), "KV_SETTINGS", times[1])).messages.length, 1);
   });
 });

@@ -88,6 +88,7 @@ describe("the new backup of a stream", () => {
       cluster: "east",
       consumers: [],
       through: 120,
+      previous: { created: "2026-01-01T00:00:00.000Z", through: 100 },
       marks: [{ sequence: 120, mark: "mark" }],
       segments: [segmentIn("merged")],
       before: [],

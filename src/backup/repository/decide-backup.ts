@@ -62,6 +62,7 @@ export function decideBackup(run: RunFacts, inspection: StreamInspection, readin
   const { stored, history, keys, purges, merged } = reading;
   const { info, takenAt, live, through, exactThrough, marks } = stored;
   const last = history?.isExpectedDeletion ? undefined : lastBackupOf(inspection);
+  const isFirstBackup = inspection.lastEntry === undefined || history?.isExpectedDeletion === true;
   const continued = sameStreamBackup(last, reading.checked);
   const { openLosses, pins } = decideLossesAndPins(inspection, reading, run.started);
   const consumersBefore = last && { record: last.record, takenAt: last.entry.takenAt, restores };
@@ -91,6 +92,7 @@ export function decideBackup(run: RunFacts, inspection: StreamInspection, readin
     serverTime: info.ts,
     live,
     through,
+    previous: isFirstBackup ? null : last && { created: last.record.created, through: last.record.through },
     exactThrough,
     marks,
     segments: merged.segments,

@@ -36,7 +36,9 @@ export async function storeFollowedState(
   // The new backup must sort after its base and before this run's next backup, even if the follower's clock is ahead.
   const ms = Math.min(Date.parse(entry.takenAt), Date.parse(now()) - 1);
   const takenAt = new Date(Math.max(ms, Date.parse(base.takenAt) + 1)).toISOString();
-  const record = { ...state, takenAt, exactThrough: undefined, segments: [...kept, ...(await store.finish())] };
+  const previous = { created: state.created, through: base.lastSequence };
+  const segments = [...kept, ...(await store.finish())];
+  const record = { ...state, takenAt, previous, exactThrough: undefined, segments };
   const { record: place, packs } = await storeRecord(run, record);
   // Flush, because this run reads the new record as its last backup.
   for (const writer of [run.messages, run.records, ...run.pages]) await writer.finish();

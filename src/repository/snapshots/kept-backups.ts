@@ -106,3 +106,19 @@ export async function findOlderBackups(
   }
   return new Map(searches.map(({ stream, result }) => [keyOf(stream), result]));
 }
+
+/**
+ * A run that fails or skips a stream repeats its last backup. Finds the backups that have expired from a snapshot only
+ * as such repeats, because an older snapshot still has them. Throws the store's errors.
+ */
+export async function findRepeatedBackups(
+  catalogue: Catalogue,
+  { expired = [], started, finished }: Snapshot,
+): Promise<readonly StreamEntry[]> {
+  const repeats = expired.filter(({ takenAt }) => takenAt < started);
+  const older = await findOlderBackups(catalogue, repeats, { until: new Date(finished), withSafety: true });
+  return repeats.flatMap((repeat) => {
+    const entry = older.get(keyOf(repeat))?.backup?.entry;
+    return entry?.takenAt === repeat.takenAt ? { ...entry, vanishedAt: repeat.vanishedAt } : [];
+  });
+}

@@ -67,6 +67,11 @@ export interface StreamRecord {
   readonly pages?: readonly IndexPage[] | undefined;
   /** The last sequence covered. The next run continues after it. */
   readonly through: number;
+  /**
+   * The backup before this one, by which a reader notices that retention has removed it. Null for a stream's first
+   * backup. Undefined if that one was unreadable, and in records of earlier releases.
+   */
+  readonly previous?: Pick<StreamRecord, "created" | "through"> | null | undefined;
   /** The messages that the stream had at that moment. */
   readonly live: SequenceRanges;
   /**

@@ -9,7 +9,6 @@ export interface ExpectedFailure {
 }
 
 export const expectedFailures: readonly ExpectedFailure[] = [
-  { cause: "a restore to a time whose backups have expired exits with 0", codes: ["time-lacks-messages"], after: [] },
   {
     cause: "before 2.14, a queue that turns over across two restarts looks like a recreated one",
     codes: ["false-queue-recreation"],

@@ -182,9 +182,13 @@ export async function audit(installation: Installation, { pick, of, byTime = fal
   const backup = candidates[(pick * 7) % candidates.length];
   if (!backup) return;
   const isListed = listed.includes(backup.snapshot);
+  // Once the next backup has expired, nothing shows that the stream was quiet just after this one.
+  const next = known[known.indexOf(backup) + 1];
+  const isBeforeGap = isListed && next !== undefined && !listed.includes(next.snapshot);
+  const time = isBeforeGap ? new Date(timeOfSnapshot(backup.snapshot)).toISOString() : backup.time;
   const { code, brief, view, faults } = await restoreOnSpare(installation, {
     spec,
-    words: [usesTime ? backup.time : backup.snapshot, address, "--repository", clone],
+    words: [usesTime ? time : backup.snapshot, address, "--repository", clone],
   });
   const failure: Finding[] = isListed && !mayBeDamaged ? [{ invariant: 5, code: "restore-failed", text: brief }] : [];
   // The spare server may be unable to restore these consumers, which the restore reports with code 3.
