@@ -55,6 +55,8 @@ async function start() {
       for (const command of commands) {
         const pasted = await run(...command.replaceAll("'", "").split(" "), "--yes");
         assert.equal(pasted.code, 0, `${output}\n${command}\n${pasted.output}`);
+        if (command.startsWith("restore"))
+          assert.doesNotMatch(pasted.output, /relight undo/, "needs the damaged backup");
       }
     },
   };

@@ -12,6 +12,7 @@ import { nanosecondsOf } from "../merge/keys/plan-keys.ts";
 import { classifyLoss, countDisplaced, givenUpByTime } from "./classify-loss.ts";
 import { countMissing } from "./count-missing.ts";
 import type { Loss } from "./find-losses.ts";
+import { isBackupDamaged } from "./is-backup-damaged.ts";
 import { type LeftHistory, startOf, withHistory } from "./left-history.ts";
 import type { JudgedLoss, Missing } from "./report-losses.ts";
 
@@ -40,7 +41,12 @@ export class LossComparer {
   }
 
   async compareAll(openLosses: readonly Loss[], streamBeforeRestore: StreamInfo | undefined): Promise<ComparedLoss[]> {
-    const losses = openLosses.map((loss) => ({ ...loss, isRead: this.#hasReadBackupOf(loss) }));
+    const losses = await Array.fromAsync(openLosses, async (loss) => {
+      const isRead = this.#hasReadBackupOf(loss);
+      const entry = isRead ? undefined : loss.states.at(-1)?.entry;
+      const isDamaged = entry && (await isBackupDamaged(this.#job, loss.repository, entry));
+      return { ...loss, isRead, ...(isDamaged && { isDamaged }) };
+    });
     const givenUpBackupTimes = this.#findGivenUpBackupTimes(losses, streamBeforeRestore);
     const filterHasEnd = this.#filter?.before !== undefined || this.#filter?.lastSequence !== undefined;
     const isPart = this.#isPartialRestore();

@@ -27,6 +27,8 @@ export interface JudgedLoss {
   readonly audit?: AuditEvidence | undefined;
   /** The restore has read that backup. */
   readonly isRead: boolean;
+  /** That backup was not restored, and cannot be read in full. */
+  readonly isDamaged?: boolean | undefined;
   readonly verdict: LossVerdict;
   /** What the comparison with the server has found. */
   readonly missing?: Missing | undefined;
@@ -109,9 +111,11 @@ function lacking(facts: StreamFacts): Part[] {
       : part;
   const parts = losses.flatMap((loss): Part | [] => {
     const { backup, verdict, missing, isRead, seenAt, isPartlyRestored, isOfTail, earlierTail } = loss;
-    if (verdict === "given-up")
-      return { reason: "later", backup, command: suggested`relight undo ${typedName} --at ${backup}` };
-    const isOpen = facts.isRecorded || seenAt !== undefined || isPartlyRestored === true;
+    const isGivenUp = verdict === "given-up";
+    const isOpen = !isGivenUp && (facts.isRecorded || seenAt !== undefined || isPartlyRestored === true);
+    // An undo would fail.
+    if (loss.isDamaged && missing?.count !== 0) return { reason: "damaged", backup, isOpen, command: null };
+    if (isGivenUp) return { reason: "later", backup, command: suggested`relight undo ${typedName} --at ${backup}` };
     if (!missing || missing.count === 0 || loss.lacksRoom) return [];
     const part: Part = {
       reason: "missing",
