@@ -50,10 +50,16 @@ async function start() {
     },
     /** Runs the indented restores and undos of an output. */
     paste: async (output: string): Promise<void> => {
-      const commands = Array.from(output.matchAll(/^ +relight ((?:restore|undo) .*)$/gm), ([, words = ""]) => words);
+      const commands = Array.from(
+        output.matchAll(/^ +relight ((?:restore|undo|backup) .*)$/gm),
+        ([, words = ""]) => words,
+      );
       assert.notEqual(commands.length, 0, output);
       for (const command of commands) {
-        const pasted = await run(...command.replaceAll("'", "").split(" "), "--yes");
+        const pasted = await run(
+          ...command.replaceAll("'", "").split(" "),
+          ...(command.startsWith("backup") ? [] : ["--yes"]),
+        );
         assert.equal(pasted.code, 0, `${output}\n${command}\n${pasted.output}`);
         if (command.startsWith("restore"))
           assert.doesNotMatch(pasted.output, /relight undo/, "needs the damaged backup");
@@ -148,6 +154,18 @@ describe("a damaged backup", { concurrency: 2 }, () => {
     await site.paste(output);
     const read = async (key: string) => (await nc.request(`$JS.API.DIRECT.GET.KV_conf.$KV.conf.${key}`)).string();
     assert.deepEqual([await read("host"), await read("port")], ["first", "new"]);
+  });
+
+  it("the undo of a consumer leads to its position in the intact backup", async () => {
+    await using site = await start();
+    const { nc } = site.story.server;
+    const config = { durable_name: "worker", ack_policy: "explicit" };
+    await nc.request("$JS.API.CONSUMER.CREATE.A.worker", JSON.stringify({ stream_name: "A", config }));
+    await site.backUp();
+    await site.losePack(entryOf(await site.backUp("A"), "A").record.pack);
+    await nc.request("$JS.API.CONSUMER.DELETE.A.worker");
+    await site.paste((await site.run("undo", "A", "--consumer", "worker", ...site.locations)).output);
+    assert.equal((await nc.request("$JS.API.CONSUMER.INFO.A.worker")).json<{ name?: string }>().name, "worker");
   });
 
   it("calls no backup intact whose messages were not read", async () => {

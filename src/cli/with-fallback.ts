@@ -14,21 +14,18 @@ import {
   type WithFallback,
 } from "./output/fallback-report.ts";
 
-interface StreamResult {
-  /** "ORDERS" or "APP/ORDERS". */
-  readonly name: string;
-  readonly error?: RelightError | undefined;
-}
-
-export const namedResults = (results: readonly StreamRestoreResult[]): readonly StreamResult[] =>
-  results.map((result) => ({ name: result.stream, error: "error" in result ? result.error : undefined }));
+/** The streams that have failed because of damage. */
+export const damagedStreams = (results: readonly StreamRestoreResult[]): readonly string[] =>
+  results.flatMap((result) => ("error" in result && isDamage(result.error) ? result.stream : []));
 
 interface Attempt<Result> {
   readonly repository: Repository;
   readonly request: FailedRequest;
   readonly signal: AbortSignal;
-  readonly resultsOf: (result: Result) => readonly StreamResult[];
+  /** The streams that have failed because of damage, as "ORDERS" or "APP/ORDERS". */
+  readonly damagedIn: (result: Result) => readonly string[];
   readonly command?: FallbackWords["command"];
+  readonly firstCommand?: FallbackWords["firstCommand"];
 }
 
 /** These choose the backups or the streams, which the suggested command does by itself, or only shape the output. */
@@ -45,18 +42,18 @@ export async function withFallback<Result>(
   attempt: Attempt<Result>,
   run: () => Promise<Result>,
 ): Promise<Result & WithFallback> {
-  const { request, resultsOf } = attempt;
+  const { request, damagedIn } = attempt;
   const result = await run().catch(async (error: unknown) => {
     const steps = isDamage(error) ? await findSteps(attempt, request) : [];
     throw isDamage(error) && steps.length > 0 ? withSteps(error, steps) : error;
   });
-  const failed = resultsOf(result).flatMap(({ name, error }) => (isDamage(error) ? name : []));
+  const failed = damagedIn(result);
   return { ...result, fallback: failed.length > 0 ? await findSteps(attempt, { ...request, failed }) : undefined };
 }
 
 /** A search that fails must not hide the error that led to it. */
 async function findSteps(
-  { repository, signal, command }: Omit<Attempt<unknown>, "resultsOf">,
+  { repository, signal, command, firstCommand }: Omit<Attempt<unknown>, "damagedIn">,
   request: FailedRequest,
 ): Promise<readonly FallbackStep[]> {
   const { planFallback } = await import("../maintenance/verify/plan-fallback.ts");
@@ -64,7 +61,7 @@ async function findSteps(
     signal.aborted ? undefined : ignoring()(error),
   );
   const mode = request.purpose === "undo" ? suggested`--if-exists merge`.words : [];
-  return fallbackSteps(fallbacks ?? [], { flags: [...mode, ...repeatedFlags()], command });
+  return fallbackSteps(fallbacks ?? [], { flags: [...mode, ...repeatedFlags()], command, firstCommand });
 }
 
 function withSteps(error: RelightError, steps: readonly FallbackStep[]): RelightError {

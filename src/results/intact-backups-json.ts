@@ -13,6 +13,8 @@ export interface IntactBackupJson {
   readonly verified: boolean;
   /** The command that restores them. */
   readonly command: string | null;
+  /** Set if another command has to precede it. */
+  readonly first_command?: string | undefined;
   /** The commands that accept the loss of what only the damaged backups had. */
   readonly release: readonly string[];
 }

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { isDamage } from "../../repository/snapshots/latest-entries.ts";
 import type { AccountEvent, RestoredAccount } from "../../restore/site/restore-account.ts";
 import type { RestoredAccounts, SiteEvent } from "../../restore/site/restore-all-accounts.ts";
 import { exitCodeOfRestore } from "../../results/restore-result-json.ts";
@@ -44,7 +45,7 @@ import { type CommandContext, performCommand } from "../perform-command.ts";
 import { restoreSites } from "../restore-sites.ts";
 import { withSession } from "../run-command.ts";
 import { tool } from "../version.ts";
-import { namedResults, withFallback } from "../with-fallback.ts";
+import { damagedStreams, withFallback } from "../with-fallback.ts";
 
 interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags, RestoreShardFlags, SiteRestoreFlags {
   readonly at?: Date;
@@ -218,8 +219,8 @@ async function restoreIntoAccount(
           ...chooseSafetyLocation(flags, { usesSystemAccount: usesSite(command), safetyDirectory }),
         }),
       });
-    const resultsOf = ({ results }: RestoredAccount) => namedResults(results);
-    return await withFallback({ repository, request, signal: context.signal, resultsOf }, restore);
+    const damagedIn = ({ results }: RestoredAccount) => damagedStreams(results);
+    return await withFallback({ repository, request, signal: context.signal, damagedIn }, restore);
   });
 }
 
@@ -268,6 +269,13 @@ async function restoreIntoSite(
         agree: () => confirmSiteRestore(flags, signal),
       },
     });
-  const resultsOf = ({ results }: RestoredAccounts) => results.map(({ key, error }) => ({ name: key, error }));
-  return await withFallback({ repository, request, signal, resultsOf }, restore);
+  return await withFallback({ repository, request, signal, damagedIn: damagedInSite }, restore);
+}
+
+/** The plan rejects a stream whose record is damaged. Damaged messages show only when they are sent. */
+function damagedInSite({ plan, results }: RestoredAccounts): readonly string[] {
+  const isAboutDamage = ({ code }: { readonly code: string }): boolean =>
+    code === "object-missing" || code === "repository-damaged";
+  const rejected = plan.streams.filter(({ refusals }) => refusals.some(isAboutDamage));
+  return [...rejected, ...results.filter(({ error }) => isDamage(error))].map(({ key }) => key);
 }

@@ -27,7 +27,7 @@ import type { UndoEvent, UndoneStream } from "../output/undo-report.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import { restoreSites } from "../restore-sites.ts";
 import { type SessionContext, withSession } from "../run-command.ts";
-import { namedResults, repeatedFlags, withFallback } from "../with-fallback.ts";
+import { damagedStreams, repeatedFlags, withFallback } from "../with-fallback.ts";
 
 interface Flags extends RepositoryFlags {
   readonly at?: Date;
@@ -187,8 +187,10 @@ async function undoAttempt({ session, signal }: SessionContext, repository: Repo
     repository,
     signal,
     request: { purpose: "undo", snapshot: "latest", at, streams: [stream], account } as const,
-    resultsOf: ({ results }: UndoneStream) => namedResults(results),
+    damagedIn: ({ results }: UndoneStream) => damagedStreams(results),
     command: at || key || consumer !== undefined ? undoAt : undefined,
+    // The undo of a consumer reads the stream's last record, whatever the time.
+    firstCommand: consumer === undefined ? undefined : suggested`relight backup ${stream}`,
   };
 }
 

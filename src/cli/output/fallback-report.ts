@@ -14,6 +14,7 @@ export interface FallbackStep {
   readonly fallbacks: readonly Fallback[];
   readonly usable: UsableBackup | undefined;
   readonly command: SuggestedCommand | undefined;
+  readonly firstCommand: SuggestedCommand | undefined;
   readonly releases: readonly SuggestedCommand[];
 }
 
@@ -29,6 +30,8 @@ export interface FallbackWords {
   readonly site?: string | undefined;
   /** Builds another command than `relight restore`. */
   readonly command?: ((usable: UsableBackup) => SuggestedCommand) | undefined;
+  /** A command that has to precede it. */
+  readonly firstCommand?: SuggestedCommand | undefined;
 }
 
 /** With more names than this, a command uses a pattern if that selects the same streams. */
@@ -48,7 +51,7 @@ export function fallbackSteps(fallbacks: readonly Fallback[], words: FallbackWor
         suggested`relight restore ${usable.snapshot.id} ${streamArguments(members, usable)} ${{ typed: flags }} --site ${site}`);
     const withOpenLoss = namesOf(members.filter(({ isDamaged, precedesLoss }) => isDamaged && precedesLoss));
     const releases = withOpenLoss.map((name) => suggested`relight release ${name} --site ${site}`);
-    return { fallbacks: members, usable, command, releases };
+    return { fallbacks: members, usable, command, firstCommand: usable && words.firstCommand, releases };
   });
 }
 
@@ -75,7 +78,7 @@ export function fallbackHint(steps: readonly FallbackStep[]): Hint {
   return [...steps.flatMap(stepHint), ...(releases.length > 0 ? releaseHint : [])];
 }
 
-function stepHint({ fallbacks, usable, command }: FallbackStep): Hint {
+function stepHint({ fallbacks, usable, command, firstCommand }: FallbackStep): Hint {
   const names = shortNameList(namesOf(fallbacks));
   if (!usable || !command) {
     return hintWith`No intact backup of ${names} can replace the damaged one. Restore from a copy of the repository, or try ${Flag.salvage}.\n`;
@@ -88,7 +91,8 @@ function stepHint({ fallbacks, usable, command }: FallbackStep): Hint {
   const isLater = fallbacks.some(({ takenAt, usable }) => (usable?.entry.takenAt ?? "") > takenAt);
   const lacking = isEarlier ? " It lacks all later changes." : "";
   const caveat = isLater ? " It is newer than the requested backup." : lacking;
-  return hintWith`${title}: snapshot ${usable.snapshot.id} (${time}).${caveat} To restore it:\n  ${command}\n`;
+  const first = firstCommand ? hintWith`  ${firstCommand}\n` : [];
+  return hintWith`${title}: snapshot ${usable.snapshot.id} (${time}).${caveat} To restore it:\n${first}  ${command}\n`;
 }
 
 /** Follows the errors of the streams, on stderr. */
@@ -99,11 +103,12 @@ export function printFallback({ fallback = [] }: WithFallback): void {
 export function fallbackJson({ fallback: steps = [] }: WithFallback): IntactBackupsJson {
   if (steps.length === 0) return {};
   return {
-    intact_backups: steps.map(({ fallbacks, usable, command, releases }) => ({
+    intact_backups: steps.map(({ fallbacks, usable, command, firstCommand, releases }) => ({
       streams: namesOf(fallbacks),
       snapshot: usable?.snapshot.id ?? null,
       verified: usable?.isVerified ?? false,
       command: command ? suggest([command]) : null,
+      first_command: firstCommand && suggest([firstCommand]),
       release: releases.map((release) => suggest([release])),
     })),
   };
