@@ -168,6 +168,21 @@ describe("a damaged backup", { concurrency: 2 }, () => {
     assert.equal((await nc.request("$JS.API.CONSUMER.INFO.A.worker")).json<{ name?: string }>().name, "worker");
   });
 
+  for (const mode of ["merge", "replace"]) {
+    it(`an earlier backup can ${mode} a live stream whose last record is missing`, async () => {
+      await using site = await start();
+      const config = { durable_name: "worker", ack_policy: "explicit" };
+      const { nc } = site.story.server;
+      await nc.request("$JS.API.CONSUMER.CREATE.A.worker", JSON.stringify({ stream_name: "A", config }));
+      await site.backUp();
+      await site.losePack(entryOf(await site.backUp("A"), "A").record.pack);
+      await nc.request("$JS.API.STREAM.PURGE.A");
+      await site.story.publish("A", 3);
+      await site.paste((await site.run("restore", "latest", "A", "--if-exists", mode, ...site.locations)).output);
+      assert.equal(await site.count("A"), mode === "merge" ? 67 : 64);
+    });
+  }
+
   it("calls no backup intact whose messages were not read", async () => {
     await using site = await start();
     const entry = entryOf(await site.backUp(), "A");

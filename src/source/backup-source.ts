@@ -33,7 +33,7 @@ export interface BackupSource {
    */
   read(take: (batch: EntryBatch) => void, options: ReadOptions): AsyncGenerator<void, StreamEnd>;
 
-  /** Describes the newest backup of the same stream. Undefined: that is this one, or the source knows no others. */
+  /** Describes the newest backup of the same stream. Undefined: that is this one or is damaged, or the source knows no others. */
   newest?(signal?: AbortSignal): Promise<BackupDescription | undefined>;
 
   /** Frees memory and temporary files. The source can still be used afterwards. */

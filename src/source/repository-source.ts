@@ -13,7 +13,7 @@ import { suggested } from "../hints/shell-command.ts";
 import { newestEntries } from "../repository/log/latest-followed.ts";
 import type { Repository } from "../repository/repository.ts";
 import { countUnrecordedAcks, storedState } from "../repository/snapshots/carried-state.ts";
-import { isDamage, keyOf } from "../repository/snapshots/latest-entries.ts";
+import { isDamage, keyOf, unlessDamaged } from "../repository/snapshots/latest-entries.ts";
 import { slicesOf } from "../repository/snapshots/segment-outline.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import type { StoredConsumer } from "../repository/snapshots/stream-record.ts";
@@ -169,7 +169,7 @@ export class RepositorySource implements BackupSource {
     const { entry: current, until } = this.state;
     const entry = (await this.#latest()).get(keyOf(current));
     if (!entry || (entry.takenAt === current.takenAt && !until)) return undefined;
-    return await new RepositorySource(this.repository, { entry }).describe();
+    return await new RepositorySource(this.repository, { entry }).describe().catch(unlessDamaged);
   }
 
   /** The stream's last backup or followed state. */

@@ -2,7 +2,7 @@ import { stillValid } from "../../../backup/loss/former-consumers.ts";
 import type { ServerVersion } from "../../../jetstream/server-version.ts";
 import type { ConsumerMoves } from "../../../repository/restores/consumer-move.ts";
 import { readRestores, restoresSince } from "../../../repository/restores/restore-records.ts";
-import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
+import { keyOf, unlessDamaged } from "../../../repository/snapshots/latest-entries.ts";
 import type { FormerConsumer } from "../../../repository/snapshots/stream-record.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import { applyMerge, type Merge } from "../../../source/merge/merge-histories.ts";
@@ -142,9 +142,10 @@ const readBackupRecord = async ({ repository, state: { entry } }: RepositorySour
 async function readUnresolvedPositions(source: RepositorySource): Promise<readonly FormerConsumer[]> {
   const { repository } = source;
   const entry = await source.newestEntry();
-  const record = await repository.readRecord(entry.record);
+  // An earlier backup is merged precisely because the newest one is damaged.
+  const record = await repository.readRecord(entry.record).catch(unlessDamaged);
   // The backups of another site describe other consumers.
-  if (repository.target !== repository || !record.former?.some(({ cause }) => cause === "ahead")) return [];
+  if (repository.target !== repository || !record?.former?.some(({ cause }) => cause === "ahead")) return [];
   const restores = restoresSince(await readRestores(repository))(entry);
   return stillValid({ record, takenAt: entry.takenAt, restores }, { isContinued: true, at: entry.takenAt });
 }
