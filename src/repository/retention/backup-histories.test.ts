@@ -39,6 +39,12 @@ describe("RT-23: retention counts backups", () => {
     assert.deepEqual(await agesAfter(catalogue, 2), [6, 5]);
   });
 
+  it("counts a backup that was stored again in place of its earlier form", async () => {
+    const catalogue = withBackups([9, 8], [7]);
+    catalogue.addSnapshot(6, { streams: [entryOf("ORDERS", 8, { record: { pack: "new", offset: 0, length: 1 } })] });
+    assert.deepEqual(await agesAfter(catalogue, 1), [6]);
+  });
+
   it("does not count the state that a restore has saved", async () => {
     const catalogue = withBackups([9, 8]);
     catalogue.addSnapshot(7, { streams: [entryOf("ORDERS", 7, { isSafety: true })] });

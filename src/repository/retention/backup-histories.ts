@@ -15,7 +15,9 @@ export interface StreamHistory extends Pick<StreamEntry, "account" | "stream"> {
   readonly stored: Positions;
   readonly expired: Positions;
   /** See `StreamBackups.uncounted`. */
-  readonly uncounted: Positions;
+  uncounted: Positions;
+  /** The position that counts for its last backup. */
+  lastCountedAt?: number;
   /** The `takenAt` of its oldest stored backup. */
   firstTakenAt?: string;
   last?: LastBackup;
@@ -63,8 +65,15 @@ export class BackupHistories {
       const lastTakenAt = history.last?.entry.takenAt ?? "";
       // A repeat stands for the backup if no earlier snapshot has it: that one is gone, or its run was killed.
       const isKnown = isRepeat(entry, snapshot) && entry.takenAt <= lastTakenAt;
-      if (isKnown || entry.isSafety) addPosition(history.uncounted, position);
-      else hasBackup = true;
+      // A release or a repack stores the last backup again without the data to erase, and replaces its earlier form.
+      const isRewritten = entry.takenAt === lastTakenAt && entry.record.pack !== history.last?.entry.record.pack;
+      if (entry.isSafety || (isKnown && !isRewritten)) addPosition(history.uncounted, position);
+      else {
+        const replaced = isRewritten ? history.lastCountedAt : undefined;
+        if (replaced) history.uncounted = history.uncounted.union(SequenceRanges.from([[replaced, replaced]]));
+        if (lastTakenAt <= entry.takenAt) history.lastCountedAt = position;
+        hasBackup = true;
+      }
       addPosition(history.stored, position);
       if (entry.takenAt <= (history.firstTakenAt ?? entry.takenAt)) history.firstTakenAt = entry.takenAt;
       if (lastTakenAt <= entry.takenAt) history.last = { entry, id };
@@ -74,7 +83,7 @@ export class BackupHistories {
 
   #historyOf({ account, stream }: Pick<StreamEntry, "account" | "stream">): StreamHistory {
     const key = keyOf({ account, stream });
-    const history = this.streams.get(key) ?? {
+    const history: StreamHistory = this.streams.get(key) ?? {
       account,
       stream,
       stored: new SequenceRanges(),

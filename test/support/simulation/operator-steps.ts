@@ -176,8 +176,9 @@ export async function change(
   const running = relight.run(isVerification ? words : [...words, "--yes"]);
   const ran = await (hasTraffic ? whilePublishing(installation, running) : running);
   installation.note("recovery");
-  // The state that a restore saves is no backup.
-  if (!installation.parts.agent) await installation.registerRuns([]);
+  // The state that a restore saves is no backup, but a bucket is backed up again after its keys are reverted.
+  const buckets = installation.parts.setup.streams.filter(isBucket).map(streamKey);
+  if (!installation.parts.agent) await installation.registerRuns(buckets);
   if (JSON.stringify(ran.summary).includes('"maxPayload"')) installation.note("too-large-for-link");
   noteRefusedMirrors(installation, ran);
   await installation.observeCommand(read(ran));
