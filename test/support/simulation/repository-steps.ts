@@ -66,8 +66,11 @@ export async function forget(installation: Installation, { using }: Of<"forget">
   installation.note("retention");
   retention.mayHaveRun(keys, policy, relight.now());
   await installation.observeCommand();
-  for (const key of keys)
-    installation.report(await judgeRetention(installation, key, { isExact: using === "file" }), key);
+  for (const key of keys) {
+    // Flags replace the global rules, so they are the whole policy of a stream without rules of its own.
+    const isExact = using === "file" || !policy.perStream[key.split("/")[1] as string];
+    installation.report(await judgeRetention(installation, key, { isExact }), key);
+  }
   if (!mayKeepMore(installation)) await judgePayloads(installation);
 }
 
