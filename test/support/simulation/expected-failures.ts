@@ -37,6 +37,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["mirror-of-reverted-origin"],
   },
   {
+    cause: "on 2.10, a server fails its health check after the restore of a replicated stream",
+    codes: ["cannot-continue"],
+    after: ["stopped-monitor"],
+  },
+  {
     cause: "a merge refuses a mirror whose origin was recreated and then rolled back",
     codes: ["alarm-stays"],
     after: ["mirror-not-renumbered", "lose-disk", "rollback"],

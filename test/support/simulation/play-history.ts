@@ -55,7 +55,11 @@ export async function playHistory(history: History, options: PlayOptions): Promi
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
     transcript.push(`    ! ${error instanceof Error ? error.stack : text}`);
-    violations.push({ invariant: 0, code: "cannot-continue", text, circumstances: [] });
+    const hasRestoredOn210 =
+      history.setup.versions.includes("2.10") &&
+      transcript.some((line) => /relight (?:undo|restore) .*--yes/.test(line));
+    const circumstances = hasRestoredOn210 && text.includes("monitor goroutine not running") ? ["stopped-monitor"] : [];
+    violations.push({ invariant: 0, code: "cannot-continue", text, circumstances });
   }
   return { history, violations, failure: findFailure(), playedSteps, transcript };
 }
