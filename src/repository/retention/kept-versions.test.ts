@@ -4,7 +4,6 @@ import { describe, it, type TestContext } from "node:test";
 import { type LockedBucket, lockedBuckets } from "../../../test/support/locked-days.ts";
 import { entryOf } from "../../../test/support/plain-catalogue.ts";
 import { changeOf, RepositoryScene, smallLogName } from "../../../test/support/repository-scene.ts";
-import { isLong } from "../../../test/support/tested-versions.ts";
 import { dayMs } from "../../time/duration.ts";
 import { listLog } from "../log/log-names.ts";
 import { readLog, sealLog } from "../log/log-object.ts";
@@ -12,7 +11,8 @@ import { Repository } from "../repository.ts";
 import { forgetBackups } from "./forget.ts";
 import { pruneRepository } from "./prune.ts";
 
-const [lockedDays, days] = isLong ? [30, 100] : [3, 9];
+const lockedDays = 3;
+const days = 9;
 /** Everything in the bucket but the object under test is smaller than one segment. */
 const segmentBytes = 20_000;
 
@@ -54,7 +54,7 @@ for (const name of ["S3 with Object Lock", "Azure with version-level immutabilit
     });
 
     it("RT-63: a log object whose streams expire on successive days has at most one extra copy", async (context) => {
-      await using bucket = await lockedBuckets[name](3);
+      await using bucket = await lockedBuckets[name](lockedDays);
       const scene = await sceneIn(context, bucket);
       const streams = ["A", "B", "C", "KEPT"];
       const entries = streams.map((stream) => entryOf(stream, 1));

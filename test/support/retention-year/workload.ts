@@ -15,7 +15,8 @@ const volume = {
   tenant: { messages: 32, bytes: 2048 },
 } as const;
 const keyCount = 500;
-const logDays = 7;
+/** The log keeps the messages of 7 days. */
+export const logMessages = 7 * volume.logs.messages;
 const daysBetweenTenants = 5;
 const tenantDays = { min: 10, max: 60 };
 
@@ -38,14 +39,15 @@ export class Workload {
     return ["LOGS_APP", "LEDGER", bucket, ...this.#tenants.keys()];
   }
 
-  async start(): Promise<void> {
+  async start(): Promise<readonly Outgoing[]> {
     // The server's clock is real, so a limit on messages stands in for `max_age`.
-    await createStream(this.#nc, { name: "LOGS_APP", subjects: ["logs.>"], max_msgs: logDays * volume.logs.messages });
+    await createStream(this.#nc, { name: "LOGS_APP", subjects: ["logs.>"], max_msgs: logMessages });
     await createStream(this.#nc, { name: "LEDGER", subjects: ["ledger.>"] });
     const asBucket = { max_msgs_per_subject: 1, discard: "new", allow_rollup_hdrs: true, deny_delete: true } as const;
     await createStream(this.#nc, { name: bucket, subjects: ["$KV.SETTINGS.>"], allow_direct: true, ...asBucket });
     const values = Array.from({ length: keyCount }, (_, key) => this.#message(`$KV.SETTINGS.key${key}`, volume.bucket));
     await publishAll(this.#nc, values);
+    return values;
   }
 
   /** Creates and deletes the tenants of a day. Returns those that have left. */
@@ -64,16 +66,18 @@ export class Workload {
   }
 
   /** Publishes what arrives between two backups. */
-  async publish(): Promise<void> {
+  async publish(): Promise<readonly Outgoing[]> {
     const batch = (kind: (typeof volume)[keyof typeof volume], subject: () => string): Outgoing[] =>
       Array.from({ length: kind.messages / backupsPerDay }, () => this.#message(subject(), kind));
     const entries = batch(volume.ledger, () => `ledger.account${this.#below(100)}`);
-    await publishAll(this.#nc, [
+    const messages = [
       ...batch(volume.logs, () => `logs.service${this.#below(8)}`),
       ...entries.map((entry): Outgoing => ({ ...entry, headers: [["Entry-Id", String(this.#below(2 ** 30))]] })),
       ...batch(volume.bucket, () => `$KV.SETTINGS.key${this.#below(keyCount)}`),
       ...[...this.#tenants.keys()].flatMap((name) => batch(volume.tenant, () => `${name}.event`)),
-    ]);
+    ];
+    await publishAll(this.#nc, messages);
+    return messages;
   }
 
   /** Returns the key. */
