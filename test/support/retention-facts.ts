@@ -12,6 +12,7 @@ export const retentionFacts = (
   holds: [],
   damaged: new Set(),
   failedRuns: new SequenceRanges(),
+  restatements: new SequenceRanges(),
   beforeClaims: [],
   followed: new Map(),
   ...facts,

@@ -55,7 +55,7 @@ it("RT-17: a copy wants what `forget` keeps, except for holds", async (context) 
     scene.snapshot(age, [entryOf("ORDERS", age), ...(age >= 7 ? [entryOf("TENANT", age)] : [])]),
   );
   for (const age of [4, 3])
-    ids.push(await scene.snapshot(age, [entryOf("ORDERS", 5, { beforeLosses: [hoursAgo(9)] })]));
+    ids.push(await scene.snapshot(age, [entryOf("ORDERS", 5, { beforeLosses: [hoursAgo(9)] })], { server: "n1" }));
   await writeRelease(repository, { account: "APP", stream: "TENANT", until: hoursAgo(7), isExpectedDeletion: true });
   await holdSnapshot(repository, ids[1] ?? "");
 

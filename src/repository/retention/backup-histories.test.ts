@@ -4,11 +4,13 @@ import { damaged, entryOf, hoursAgo, PlainCatalogue } from "../../../test/suppor
 import { BackupHistories } from "./backup-histories.ts";
 import { forgetBackups } from "./forget.ts";
 
+const server = "n1";
+
 /** ORDERS is backed up so many hours ago, and each later snapshot in `repeats` only lists the last of those backups. */
 function withBackups(ages: readonly number[], repeats: readonly number[] = []): PlainCatalogue {
   const catalogue = new PlainCatalogue();
   for (const age of ages) catalogue.addSnapshot(age);
-  for (const age of repeats) catalogue.addSnapshot(age, { streams: [entryOf("ORDERS", ages.at(-1) ?? 0)] });
+  for (const age of repeats) catalogue.addSnapshot(age, { server, streams: [entryOf("ORDERS", ages.at(-1) ?? 0)] });
   return catalogue;
 }
 
@@ -28,7 +30,7 @@ describe("RT-23: retention counts backups", () => {
 
   it("counts a repeat once if the snapshot of its backup is gone", async () => {
     const catalogue = withBackups([9, 8]);
-    for (const age of [5, 4, 3]) catalogue.addSnapshot(age, { streams: [entryOf("ORDERS", 6)] });
+    for (const age of [5, 4, 3]) catalogue.addSnapshot(age, { server, streams: [entryOf("ORDERS", 6)] });
     catalogue.addSnapshot(1);
     assert.deepEqual(await agesAfter(catalogue, 3), [8, 5, 1]);
   });
@@ -39,10 +41,12 @@ describe("RT-23: retention counts backups", () => {
     assert.deepEqual(await agesAfter(catalogue, 2), [6, 5]);
   });
 
-  it("counts a backup that was stored again in place of its earlier form", async () => {
-    const catalogue = withBackups([9, 8], [7]);
-    catalogue.addSnapshot(6, { streams: [entryOf("ORDERS", 8, { record: { pack: "new", offset: 0, length: 1 } })] });
-    assert.deepEqual(await agesAfter(catalogue, 1), [6]);
+  it("lets the snapshot of a release replace the one before it, but not for that one's day", async () => {
+    const catalogue = withBackups([30, 20]);
+    for (const age of [9, 8]) catalogue.addSnapshot(age, { server: "", streams: [entryOf("ORDERS", 20)] });
+    await forgetBackups(catalogue, { last: 2, daily: 1 });
+    assert.deepEqual(catalogue.ages(), [30, 20, 8]);
+    assert.deepEqual(await agesAfter(catalogue, 1), [8]);
   });
 
   it("does not count the state that a restore has saved", async () => {

@@ -15,9 +15,7 @@ export interface StreamHistory extends Pick<StreamEntry, "account" | "stream"> {
   readonly stored: Positions;
   readonly expired: Positions;
   /** See `StreamBackups.uncounted`. */
-  uncounted: Positions;
-  /** The position that counts for its last backup. */
-  lastCountedAt?: number;
+  readonly uncounted: Positions;
   /** The `takenAt` of its oldest stored backup. */
   firstTakenAt?: string;
   last?: LastBackup;
@@ -34,6 +32,8 @@ export class BackupHistories {
   damaged = new Set<string>();
   /** The positions of the runs that had streams and backed up none of them. */
   failedRuns: Positions = new SequenceRanges();
+  /** See `RetentionFacts.restatements`. */
+  restatements: Positions = new SequenceRanges();
   #names: readonly SnapshotName[] = [];
   #expiryNotes = "";
 
@@ -43,7 +43,7 @@ export class BackupHistories {
     const hasOnlyGrown = this.#names.every(({ id, time }, at) => names[at]?.id === id && +names[at].time === +time);
     const canContinue = hasOnlyGrown && expiryNotes === this.#expiryNotes && this.damaged.size === 0;
     let position = canContinue ? this.#names.length : 0;
-    if (position === 0) [this.streams, this.damaged, this.failedRuns] = [new Map(), new Set(), new SequenceRanges()];
+    if (position === 0) this.#clear();
     // If a read fails, the next call starts over.
     this.#names = [];
     const read = async (name: SnapshotName) => [name.id, await readUndamaged(catalogue, name)] as const;
@@ -56,34 +56,39 @@ export class BackupHistories {
     return this;
   }
 
+  #clear(): void {
+    this.streams = new Map();
+    this.damaged = new Set();
+    this.failedRuns = new SequenceRanges();
+    this.restatements = new SequenceRanges();
+  }
+
   #add(snapshot: Snapshot, position: number): void {
     const { id, streams, expired = [] } = snapshot;
     for (const name of expired) addPosition(this.#historyOf(name).expired, position);
     let hasBackup = expired.some((entry) => !isRepeat(entry, snapshot));
+    let repeatsOnlyLastBackups = true;
     for (const entry of streams) {
       const history = this.#historyOf(entry);
       const lastTakenAt = history.last?.entry.takenAt ?? "";
+      repeatsOnlyLastBackups &&= entry.takenAt === lastTakenAt;
       // A repeat stands for the backup if no earlier snapshot has it: that one is gone, or its run was killed.
       const isKnown = isRepeat(entry, snapshot) && entry.takenAt <= lastTakenAt;
-      // A release or a repack stores the last backup again without the data to erase, and replaces its earlier form.
-      const isRewritten = entry.takenAt === lastTakenAt && entry.record.pack !== history.last?.entry.record.pack;
-      if (entry.isSafety || (isKnown && !isRewritten)) addPosition(history.uncounted, position);
-      else {
-        const replaced = isRewritten ? history.lastCountedAt : undefined;
-        if (replaced) history.uncounted = history.uncounted.union(SequenceRanges.from([[replaced, replaced]]));
-        if (lastTakenAt <= entry.takenAt) history.lastCountedAt = position;
-        hasBackup = true;
-      }
+      if (isKnown || entry.isSafety) addPosition(history.uncounted, position);
+      else hasBackup = true;
       addPosition(history.stored, position);
       if (entry.takenAt <= (history.firstTakenAt ?? entry.takenAt)) history.firstTakenAt = entry.takenAt;
       if (lastTakenAt <= entry.takenAt) history.last = { entry, id };
     }
-    if (!hasBackup && streams.length + expired.length > 0) addPosition(this.failedRuns, position);
+    if (hasBackup || streams.length + expired.length === 0) return;
+    addPosition(this.failedRuns, position);
+    const isFromRelease = snapshot.server === "" && snapshot.unexpected.length === 0 && !snapshot.shard;
+    if (isFromRelease && repeatsOnlyLastBackups) addPosition(this.restatements, position);
   }
 
   #historyOf({ account, stream }: Pick<StreamEntry, "account" | "stream">): StreamHistory {
     const key = keyOf({ account, stream });
-    const history: StreamHistory = this.streams.get(key) ?? {
+    const history = this.streams.get(key) ?? {
       account,
       stream,
       stored: new SequenceRanges(),

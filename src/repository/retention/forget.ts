@@ -41,7 +41,8 @@ interface StateAndPlan {
  * Removes the backups that `planRetention` does not keep. A prune frees their space. Idempotent and crash-safe.
  *
  * A snapshot that the store refuses to delete is returned as kept. If reading the snapshots fails, it throws before it
- * deletes anything. If the store refuses a write, it deletes what it can, and then throws that error. Throws USAGE for a policy with an unknown key, a wrong value or no rule.
+ * deletes anything. If the store refuses a write, it deletes what it can, and then throws that error.
+ * Throws USAGE for a policy with an unknown key, a wrong value or no rule.
  */
 export async function forgetBackups(
   catalogue: Catalogue | Repository,

@@ -43,6 +43,11 @@ export interface RetentionFacts {
   readonly damaged: ReadonlySet<string>;
   /** The runs that backed up no stream. They age no backup, not even of a stream that is gone. */
   readonly failedRuns: Positions;
+  /**
+   * Those of them that a release wrote: the previous snapshot without the released data. Under `last` such a snapshot
+   * takes the previous one's place, so that the data can be erased at once. It cannot stand for that one's hour or day.
+   */
+  readonly restatements: Positions;
   /** Ids of the last snapshots of servers that claim the site back. */
   readonly beforeClaims: readonly string[];
   /** For each `momentsMs` of the policy, the ids of the snapshots that the log of that time builds on. */
@@ -159,7 +164,8 @@ class Planner {
     const held = this.#positionsOf((this.#safetyHolds.get(keyOf(backups)) ?? []).map(({ snapshot }) => snapshot));
     const selected = this.#selectedBackups(backups);
     // A slow run can repeat an older backup after the last one. `latest` would take its removal for an expired backup.
-    const newestId = lastBackups.length > 0 ? this.#facts.snapshots[stored.last - 1]?.id : undefined;
+    const isInLatest = lastBackups.length > 0 && isPerStream(this.#policy);
+    const newestId = isInLatest ? this.#facts.snapshots[stored.last - 1]?.id : undefined;
     return {
       rules: within(stored, selected, this.#finalBackups(backups, selected), [["held", held]]),
       needs: within(stored, this.#followedFor(this.#policies.momentsMsOf(backups)), [
@@ -172,7 +178,7 @@ class Planner {
   #selectedBackups(backups: StreamBackups): Reasons {
     if (!this.#policies.appliesTo(backups)) return [["not named", backups.stored]];
     if (this.#policy.only) return [["not named", this.#unnamed]];
-    const skipped = backups.expired.union(backups.uncounted).difference(this.#facts.failedRuns);
+    const skipped = backups.expired.union(backups.uncounted.difference(this.#facts.failedRuns));
     return this.#policies.rulesOf(backups).flatMap((rules) => {
       const shared = this.#selection(rules);
       const counted = shared.filter(([reason]) => reason !== "within");
@@ -199,15 +205,23 @@ class Planner {
   #selection(rules: KeepRules, skipped: Positions = new SequenceRanges()): Reasons {
     const cache = this.#selections.get(rules) ?? new Map<string, Reasons>();
     const key = [...skipped].join();
-    const selection = cache.get(key) ?? this.#select(rules, skipped.union(this.#facts.failedRuns));
+    const selection = cache.get(key) ?? this.#select(rules, skipped);
     this.#selections.set(rules, cache.set(key, selection));
     return selection;
   }
 
   #select(rules: KeepRules, skipped: Positions): Reasons {
-    const isCounted = ({ id }: SnapshotName): boolean => !skipped.has(this.#positions.get(id) as number);
-    const selected = [...selectSnapshots(this.#readable, rules, this.#facts.now, isCounted)];
-    const pairs = selected.flatMap(([{ id }, reasons]) => reasons.map((reason) => ({ id, reason })));
+    const { now, snapshots, failedRuns, restatements } = this.#facts;
+    const uncounted = skipped.union(failedRuns);
+    const isCounted = ({ id }: SnapshotName): boolean => !uncounted.has(this.#positions.get(id) as number);
+    const latestFormOf = (id: string): string => {
+      let position = this.#positions.get(id) as number;
+      while (restatements.has(position + 1) && !skipped.has(position + 1)) position++;
+      return (snapshots[position - 1] as SnapshotName).id;
+    };
+    const pairs = [...selectSnapshots(this.#readable, rules, now, isCounted)].flatMap(([{ id }, reasons]) =>
+      reasons.map((reason) => ({ id: reason === "last" ? latestFormOf(id) : id, reason })),
+    );
     return [...Map.groupBy(pairs, ({ reason }) => reason)].map(([reason, own]) => [
       reason,
       this.#positionsOf(own.map(({ id }) => id)),

@@ -277,10 +277,11 @@ describe("per-stream retention", () => {
     assert.deepEqual(scene.deleted(), []);
   });
 
-  it("deletes nothing before the format marker is stored, and no expiry note before its successor", async (context) => {
+  it("expires nothing before the format marker is stored, and deletes no expiry note before its successor", async (context) => {
     const { scene } = await withSnapshots(context);
     scene.fail("put", perStreamMarker, "STORE_FAILED");
-    await assert.rejects(forgetBackups(scene.repository, { last: 1, streams: ["*"] }), { code: "STORE_FAILED" });
+    await assert.rejects(forgetBackups(scene.repository, perStream), { code: "STORE_FAILED" });
+    assert.deepEqual(await agesOf(scene, "APP/A"), [8, 6, 4, 2]);
     scene.heal();
     await forgetBackups(scene.repository, { last: 2, streams: ["A"] });
     scene.fail("put", expiryNotePrefix, "STORE_FAILED");

@@ -37,7 +37,7 @@ export async function readRetentionState(
 ): Promise<RetentionState> {
   const snapshots = await catalogue.snapshots();
   const { notes: expiryNotes = [], backups: expiredBackups = new ExpiredBackups() } = catalogue.timeline?.expiry ?? {};
-  const { damaged, failedRuns } = await histories.update(catalogue, snapshots);
+  const { damaged, failedRuns, restatements } = await histories.update(catalogue, snapshots);
   const now = await earlierClock(catalogue);
   const holds = await readHolds(catalogue, now);
   const releases = await readReleases(catalogue);
@@ -85,6 +85,7 @@ export async function readRetentionState(
     holds,
     damaged,
     failedRuns,
+    restatements,
     beforeClaims: policy.only ? [] : await findSnapshotsBeforeClaims(catalogue, readable),
     followed,
     expiredLog: log?.expired ?? [],

@@ -225,6 +225,7 @@ export async function release(installation: Installation): Promise<void> {
   const before = await openAlarms(installation);
   const ran = await installation.parts.relight.run(command);
   installation.note("release");
+  await installation.registerRuns();
   await installation.observeCommand();
   const after = await openAlarms(installation);
   // The command of an incident releases all of its streams.
