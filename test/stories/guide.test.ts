@@ -111,7 +111,7 @@ describe("the guide", { concurrency: true }, () => {
     await damagePacks(story.path("backups/nats/packs"));
     assert.match(await follow("damaged-backup", "Find the damage", 13), /AUDIT/);
     await session.api.deleteStream("AUDIT");
-    await follow("damaged-backup", "If no intact copy exists", 3);
+    await follow("damaged-backup", "If you need the rest of the damaged backup", 3);
     const { length: salvaged } = (await readStream(nc, "AUDIT")).messages;
     assert.ok(salvaged > 0 && salvaged < audit.messages.length, `${salvaged} messages`);
     await session.api.deleteStream("AUDIT");

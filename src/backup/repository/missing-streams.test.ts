@@ -155,7 +155,7 @@ describe("an expected deletion", () => {
     scene.server.create("S");
     scene.server.purge("PURGED");
     assert.deepEqual(await scene.backUp({ expectDeletions: ["S", "PURGED"] }), ["APP/PURGED messages-lost"]);
-    assert.deepEqual([await scene.pins(), await scene.releasedStreams()], [[], []]);
+    assert.deepEqual([await scene.pins(), await scene.releasedStreams()], [[], ["APP/S"]]);
     const { takenAt } = scene.entry();
     scene.server.restart();
     scene.server.create("S");
