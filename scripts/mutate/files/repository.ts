@@ -7,6 +7,7 @@ export const repositoryFiles: readonly string[] = [
   "src/repository/retention/policy.ts",
   "src/repository/retention/backup-histories.ts",
   "src/maintenance/retention/resolve-policy.ts",
+  "src/repository/retention/fallback-backups.ts",
   "src/repository/retention/holds.ts",
   "src/repository/retention/spent-notes.ts",
   "src/repository/retention/unfinished-restores.ts",

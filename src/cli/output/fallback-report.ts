@@ -81,7 +81,7 @@ export function fallbackHint(steps: readonly FallbackStep[]): Hint {
 function stepHint({ fallbacks, usable, command, firstCommand }: FallbackStep): Hint {
   const names = shortNameList(namesOf(fallbacks));
   if (!usable || !command) {
-    return hintWith`No intact backup of ${names} can replace the damaged one. Restore from a copy of the repository, or try ${Flag.salvage}.\n`;
+    return hintWith`No intact backup of ${names} can replace the damaged one. Restore from a copy of the repository, or with ${Flag.salvage} if you have not tried that.\n`;
   }
   const title = usable.isVerified
     ? `Newest intact backup of ${names}`

@@ -120,6 +120,9 @@ function explainExtraBackups(
       "Unresolved data loss prevents removing an earlier backup of",
       (example) => `Restore the lost data, or accept the loss: ${release(keyOf(example))}`,
     ),
+    ...explain("last undamaged backup", "A later backup is damaged, so retention keeps an earlier one of", () =>
+      suggest(hintWith`List the damage and the ways to recover: ${suggested`relight verify`}`),
+    ),
     ...explain("last backup of a stream", "Retention never removes the last backup of", (example) =>
       goneStreams?.has(keyOf(example))
         ? `If the stream was deleted or excluded on purpose: ${release(keyOf(example))}`

@@ -20,7 +20,7 @@ const listOf = (set: SequenceRanges): readonly number[] => [1, 2, 3, 4, 5, 6].fi
 function backupsOf(key: string, fields: Partial<StreamBackups> = {}): StreamBackups {
   const [stream = "", account = "APP"] = key.split("/").reverse();
   const stored = positions(1, 2, 3, 4, 5, 6);
-  const none = { expired: positions(), uncounted: positions(), beforeLosses: [], beforeDeletions: [] };
+  const none = { expired: positions(), uncounted: positions(), beforeLosses: [], beforeDeletions: [], fallbacks: [] };
   return { account, stream, stored, lastBackups: ["6"], ...none, ...fields };
 }
 

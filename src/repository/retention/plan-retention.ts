@@ -28,6 +28,8 @@ export interface StreamBackups {
   readonly lastBackups: readonly string[];
   /** Ids of the snapshots with the last backup before each open loss. */
   readonly beforeLosses: readonly string[];
+  /** Ids of the snapshots with the newest undamaged backups, if one of the above is damaged. */
+  readonly fallbacks: readonly string[];
   /** Ids of the snapshots with the last backup before each expected deletion. A name can have many lifetimes. */
   readonly beforeDeletions: readonly string[];
 }
@@ -160,7 +162,7 @@ class Planner {
   }
 
   claimsOf(backups: StreamBackups): Claims {
-    const { stored, stream, lastBackups, beforeLosses } = backups;
+    const { stored, stream, lastBackups, beforeLosses, fallbacks } = backups;
     const held = this.#positionsOf((this.#safetyHolds.get(keyOf(backups)) ?? []).map(({ snapshot }) => snapshot));
     const selected = this.#selectedBackups(backups);
     // A slow run can repeat an older backup after the last one. `latest` would take its removal for an expired backup.
@@ -169,6 +171,7 @@ class Planner {
     return {
       rules: within(stored, selected, this.#finalBackups(backups, selected), [["held", held]]),
       needs: within(stored, this.#followedFor(this.#policies.momentsMsOf(backups)), [
+        ["last undamaged backup", this.#positionsOf(fallbacks)],
         ["last backup of a stream", this.#positionsOf([...lastBackups, newestId ?? []].flat())],
         [`before a loss of ${stream}`, this.#positionsOf(beforeLosses)],
       ]),
@@ -258,7 +261,8 @@ function withMqttGroups(claims: ReadonlyMap<StreamBackups, Claims>): ReadonlyMap
 /** The order in which a snapshot's rules are listed, and its needs are preferred. Losses come last. */
 const reasonOrder = [
   ...["dated in the future", "last", "hourly", "daily", "weekly", "monthly", "yearly", "within", "not named", "held"],
-  ...["damaged", "MQTT state", "followed moments", "last of a shard", "open claim", "last backup of a stream"],
+  ...["damaged", "MQTT state", "followed moments", "last of a shard", "open claim"],
+  ...["last undamaged backup", "last backup of a stream"],
 ];
 
 /** A snapshot lists all rules that keep something in it. If there is none, it lists the most important need. */

@@ -12,6 +12,7 @@ import { newestCover } from "../snapshots/shard-cover.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { isInFuture } from "../snapshots/times.ts";
 import { BackupHistories, type StreamHistory } from "./backup-histories.ts";
+import { findFallbackBackups } from "./fallback-backups.ts";
 import { readHolds } from "./holds.ts";
 import type { RetentionFacts, StreamBackups } from "./plan-retention.ts";
 import { type ForgetPolicy, isPerStream, StreamPolicies } from "./policy.ts";
@@ -59,10 +60,12 @@ export async function readRetentionState(
     return isExpectedDeletion ? { account, stream, takenAt } : [];
   });
   const beforeDeletions = await findHolders(catalogue, { snapshots, histories }, deletionTimes);
+  const fallbacks = await findFallbackBackups(catalogue, snapshots, [...lastEntries.values()]);
   const streams = [...histories.streams].map(([key, { last: _last, ...history }]) => ({
     ...history,
     lastBackups: [lastSnapshots.get(key) ?? [], beforeSafety?.saved.has(key) ? [...beforeSafety.holders] : []].flat(),
     beforeLosses: beforeLosses.get(key) ?? [],
+    fallbacks: fallbacks.get(key) ?? [],
     beforeDeletions: beforeDeletions.get(key) ?? [],
   }));
   const policies = new StreamPolicies(policy);

@@ -27,6 +27,7 @@ export class RetentionModel {
   /** By stream: the last backup before a deletion that no backup has seen yet, and those before expected deletions. */
   readonly #unseenDeletions = new Map<string, string>();
   readonly #finalBackups = new Map<string, string[]>();
+  readonly #fallbacks = new Map<string, string>();
 
   addDeletion(stream: string, lastSnapshot: string): void {
     this.#unseenDeletions.set(stream, lastSnapshot);
@@ -39,8 +40,15 @@ export class RetentionModel {
     this.#unseenDeletions.delete(stream);
   }
 
+  /** For the backup before a damaged one. */
+  keepUntilNextRun(stream: string, snapshot: string): void {
+    this.#fallbacks.set(stream, snapshot);
+  }
+
   addRun(snapshot: string, streams: readonly string[]): void {
-    if (!this.#runs.has(snapshot)) this.#runs.set(snapshot, streams);
+    if (this.#runs.has(snapshot)) return;
+    this.#runs.set(snapshot, streams);
+    this.#fallbacks.clear();
   }
 
   selected(stream: string, { global, perStream }: Policy, nowMs: number): Set<string> {
@@ -50,7 +58,11 @@ export class RetentionModel {
     // Each lifetime of a name keeps its last backup for that day.
     const days = rules.keep_daily ? [...new Set(ids.map((id) => id.slice(0, 8)))].slice(-rules.keep_daily) : [];
     const finals = this.#finalBackups.get(stream)?.filter((id) => days.includes(id.slice(0, 8))) ?? [];
-    return new Set([...selectSnapshots(ids, rules, nowMs), ...finals].filter((id) => !gone?.has(id)));
+    return new Set(
+      [...selectSnapshots(ids, rules, nowMs), ...finals, this.#fallbacks.get(stream) ?? []]
+        .flat()
+        .filter((id) => !gone?.has(id)),
+    );
   }
 
   /** Retention may have run now. A backup that it was free to remove is never required again. */
