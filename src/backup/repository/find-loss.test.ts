@@ -65,6 +65,7 @@ describe("a stream that has fewer messages than at its last backup", () => {
     assert.equal((await story.restored({ snapshot: id })).messages.length, 70);
     await releaseStream(story.repository, "S", { tool: "relight test" });
     await story.forgetAll();
-    assert.equal((await story.restored({ snapshot })).messages.length, 60);
+    await assert.rejects(story.restored({ snapshot }), { code: "BACKUP_EXPIRED" });
+    assert.equal((await story.restored({ snapshot: "latest" })).messages.length, 61);
   });
 });

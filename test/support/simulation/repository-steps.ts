@@ -117,7 +117,8 @@ async function judgeRetention(
   const known = installation.backups
     .filter(({ world, addresses }) => world.has(key) && addresses.get(key) === address)
     .map(({ snapshot }) => snapshot);
-  const removed = known.filter((id) => retention.isRequired(key, id) && !listed.includes(id));
+  const lacksLast = installation.backups.at(-1)?.world.has(key) && !listed.some((id) => id >= (known.at(-1) ?? ""));
+  const removed = known.filter((id) => !listed.includes(id) && (retention.isRequired(key, id) || lacksLast));
   if (removed.length > 0)
     return [
       {

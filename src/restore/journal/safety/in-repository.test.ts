@@ -31,15 +31,17 @@ describe("the read-back of a safety snapshot", () => {
   });
 
   it("fails for a corrupt message, unless an earlier safety snapshot has verified that sequence", async () => {
-    using scene = await BackupScene.start();
-    const upTo10 = await save(scene);
-    await addCorruptMessage(scene);
-    const upTo11 = { ...upTo10, streamLastSequence: 11 };
+    // A failed read records the damage, and the next snapshot stores the message again. So each case has its own scene.
+    const saveAfter = async (earlier: Partial<SavedStream> | undefined): Promise<SavedStream> => {
+      using scene = await BackupScene.start();
+      const upTo10 = await save(scene);
+      await addCorruptMessage(scene);
+      return await save(scene, earlier && { ...upTo10, ...earlier });
+    };
+    const upTo11 = { streamLastSequence: 11 };
     const inDirectory = { ...upTo11, entry: undefined };
-    for (const earlier of [undefined, upTo10, inDirectory]) {
-      await assert.rejects(save(scene, earlier), { code: "REPOSITORY_DAMAGED" });
-      scene.wait();
-    }
-    assert.equal((await save(scene, upTo11)).messages, 11);
+    for (const earlier of [undefined, {}, inDirectory])
+      await assert.rejects(saveAfter(earlier), { code: "REPOSITORY_DAMAGED" });
+    assert.equal((await saveAfter(upTo11)).messages, 11);
   });
 });

@@ -11,12 +11,7 @@ export function selectSnapshots(ids: readonly string[], rules: Rules, nowMs: num
   const lastOfEachDay = [...new Map(ids.map((id) => [id.slice(0, 8), id])).values()];
   const newest = (list: readonly string[], count = 0): readonly string[] => (count > 0 ? list.slice(-count) : []);
   const within = ids.filter((id) => timeOfSnapshot(id) > nowMs - (rules.keep_within ?? 0) * dayMs);
-  return new Set([
-    ...newest(ids, 1),
-    ...newest(ids, rules.keep_last),
-    ...newest(lastOfEachDay, rules.keep_daily),
-    ...within,
-  ]);
+  return new Set([...newest(ids, rules.keep_last), ...newest(lastOfEachDay, rules.keep_daily), ...within]);
 }
 
 /** Which backups the policy requires. Streams are named by their keys. */
@@ -54,12 +49,14 @@ export class RetentionModel {
   selected(stream: string, { global, perStream }: Policy, nowMs: number): Set<string> {
     const gone = this.#dispensable.get(stream);
     const ids = [...this.#runs].flatMap(([id, streams]) => (streams.includes(stream) ? id : [])).sort();
+    // The last backup always stays, but possibly as a repeat in the newest snapshot.
+    const last = ids.filter((id) => id === [...this.#runs.keys()].sort().at(-1));
     const rules = perStream[stream.split("/")[1] as string] ?? global;
     // Each lifetime of a name keeps its last backup for that day.
     const days = rules.keep_daily ? [...new Set(ids.map((id) => id.slice(0, 8)))].slice(-rules.keep_daily) : [];
     const finals = this.#finalBackups.get(stream)?.filter((id) => days.includes(id.slice(0, 8))) ?? [];
     return new Set(
-      [...selectSnapshots(ids, rules, nowMs), ...finals, this.#fallbacks.get(stream) ?? []]
+      [...selectSnapshots(ids, rules, nowMs), ...last, ...finals, this.#fallbacks.get(stream) ?? []]
         .flat()
         .filter((id) => !gone?.has(id)),
     );
