@@ -23,7 +23,7 @@ const order: Readonly<Record<string, string>> = {
   hints: "flags",
   jetstream: "accounts copies capture connection wire",
   maintenance: "server-configs check retention overview sites release copy verify inspect",
-  repository: "verify retention runs restores sites log reports leases keys snapshots packs store",
+  repository: "retention verify runs restores sites log reports leases keys snapshots packs store",
   "repository/store": "azure gcs s3 disk remote",
   restore: "site target mqtt versions losses choose merge create job swap journal send plan",
   "restore/job": "around",

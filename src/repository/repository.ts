@@ -62,7 +62,7 @@ export class Repository implements Catalogue {
   readonly target: Repository;
   readonly #whole: Store;
   readonly #packs: PackReader;
-  #damageLog: DamageLog | undefined = new DamageLog(this);
+  #damageLog: DamageLog | undefined = new DamageLog(() => this.withoutDamageLog());
 
   private constructor(whole: Store, config: Config, keyRing: KeyRing, site?: KnownSite, target?: Repository) {
     const store = site ? siteStore(whole, site) : whole;

@@ -25,13 +25,14 @@ export async function readDamageLog(catalogue: Catalogue, listed?: readonly Repo
  * builds only on the latest backups, so other packs are left out. That also keeps out the packs that a prune has deleted.
  */
 export class DamageLog {
-  readonly #catalogue: Catalogue;
+  readonly #openCatalogue: () => Catalogue;
   readonly #recordings = new Map<string, Promise<void>>();
   readonly #pending = new Set<string>();
   #lastWrite: Promise<void> = Promise.resolve();
 
-  constructor(catalogue: Catalogue) {
-    this.#catalogue = catalogue;
+  /** Its catalogue must not report to this log. A listing can read packs, and would then deadlock on its own recording. */
+  constructor(openCatalogue: () => Catalogue) {
+    this.#openCatalogue = openCatalogue;
   }
 
   /** Call it with the error of a read. Never throws: the caller must fail in the same way with read-only access. */
@@ -50,12 +51,13 @@ export class DamageLog {
     this.#pending.clear();
     if (packs.length === 0) return;
     try {
-      const inUse = packsOf({ streams: [...(await latestEntries(this.#catalogue)).values()] });
-      const known = await readDamageLog(this.#catalogue);
+      const catalogue = this.#openCatalogue();
+      const inUse = packsOf({ streams: [...(await latestEntries(catalogue)).values()] });
+      const known = await readDamageLog(catalogue);
       const added = packs.filter((pack) => inUse.has(pack) && !known.includes(pack));
       if (added.length === 0) return;
       const report: DamageReport = { packs: [...known.filter((pack) => inUse.has(pack)), ...added] };
-      await writeReport(this.#catalogue, damageKind, report);
+      await writeReport(catalogue, damageKind, report);
     } catch {
       // In a long-running process, a later read may find the store writable.
       for (const pack of packs) this.#recordings.delete(pack);

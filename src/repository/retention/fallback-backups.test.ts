@@ -24,10 +24,11 @@ async function keptAges(catalogue: PlainCatalogue): Promise<readonly number[]> {
 
 describe("RT-24: while a needed backup is damaged, retention keeps the newest undamaged one", () => {
   it("past missing and corrupt packs and a safety backup, until the next backup", async () => {
-    const catalogue = withBackups([9, 8, 7, 6, 5], { 7: { isSafety: true } });
+    const catalogue = withBackups([10, 9, 8, 7, 6, 5], { 7: { isSafety: true } });
+    await writeReport(catalogue, "verification", { damages: [{ object: "packs/8" }] });
     catalogue.objects.delete("packs/5");
     await writeReport(catalogue, "damaged-packs", { packs: ["6"] });
-    assert.deepEqual(await keptAges(catalogue), [8, 5]);
+    assert.deepEqual(await keptAges(catalogue), [9, 5]);
     catalogue.addSnapshot(4);
     assert.deepEqual(await keptAges(catalogue), [4]);
   });

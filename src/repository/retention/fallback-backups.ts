@@ -1,7 +1,7 @@
-import { readDamageLog } from "../reports/damage-log.ts";
 import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
 import { keyOf, readableSnapshots } from "../snapshots/latest-entries.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
+import { damagedPacks } from "../verify/verification-reports.ts";
 
 /**
  * Keeping a stream's last backup protects nothing if that one is damaged. So for each damaged last backup, and each one
@@ -15,7 +15,7 @@ export async function findFallbackBackups(
   lastEntries: readonly StreamEntry[],
 ): Promise<ReadonlyMap<string, readonly string[]>> {
   const existing = new Set((await catalogue.packs()).map(({ id }) => id));
-  const corrupt = new Set(await readDamageLog(catalogue));
+  const corrupt = await damagedPacks(catalogue);
   const isDamaged = ({ record, packs }: StreamEntry): boolean =>
     [record.pack, ...packs].some((pack) => !existing.has(pack) || corrupt.has(pack));
   // An entry also lists the packs of the backups before its losses.

@@ -1,6 +1,6 @@
 import { readDamageLog } from "../reports/damage-log.ts";
 import { listReports, type ReportName, readIntactReport } from "../reports/reports.ts";
-import type { Repository } from "../repository.ts";
+import type { Catalogue } from "../snapshots/catalogue.ts";
 import { parseShard, realShard, type Shard } from "../snapshots/shard.ts";
 import { newestCover } from "../snapshots/shard-cover.ts";
 import type { Lifecycle } from "../store/lifecycle.ts";
@@ -33,7 +33,7 @@ export function verificationKind(shard?: Shard): string {
  * this user does not count, because new packs would be refused too.
  */
 export async function damagedPacks(
-  repository: Repository,
+  repository: Catalogue,
   listed?: readonly ReportName[],
   shard?: Shard,
 ): Promise<ReadonlySet<string>> {
@@ -58,7 +58,7 @@ export function lastVerificationReports(reports: readonly ReportName[], shard?: 
 
 /** The last verification, or the sum of the last ones of all shards. Throws the store's errors. */
 export async function lastVerification(
-  repository: Repository,
+  repository: Catalogue,
   listed?: readonly ReportName[],
   shard?: Shard,
 ): Promise<VerifiedRepository | undefined> {
