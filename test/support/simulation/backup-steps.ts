@@ -57,9 +57,7 @@ export async function backUp(installation: Installation, only?: string): Promise
   const status = await readStatus(installation);
   const world = new Map([...installation.world].filter(([key]) => only === undefined || key === only));
   for (const key of world.keys()) installation.ledgers.get(key)?.backedUp();
-  const rows = status.streams.filter(
-    ({ account }) => account.startsWith(relight.accountOf({ place: "APP" })) || account === "SHOP",
-  );
+  const rows = currentRows(installation, status);
   const addresses = new Map(
     rows.map(({ account, stream }) => [installation.keyOf(account, stream) ?? "", `${account}/${stream}`]),
   );
@@ -72,6 +70,10 @@ export async function backUp(installation: Installation, only?: string): Promise
     installation.report(judgeStream(installation, { key, ledger, status, rows }), key);
   await judgeAlarms(installation, status);
 }
+
+/** Without those of an account's former name. */
+const currentRows = ({ parts: { relight } }: Installation, { streams }: Status): Status["streams"] =>
+  streams.filter(({ account }) => account.startsWith(relight.accountOf({ place: "APP" })) || account === "SHOP");
 
 /** A run counts for the streams that it backs up, and for those that may be gone for good. A lost one keeps its history. */
 function agesBackups(installation: Installation, key: string, only: string | undefined): boolean {
@@ -99,7 +101,10 @@ async function resolveSiteConflict(installation: Installation): Promise<void> {
   if (status.alarms.some(({ kind }) => kind === "site"))
     installation.report([{ invariant: 3, code: "alarm-stays", text: `${moved.brief} left the site conflict open` }]);
   for (const [key, ledger] of installation.ledgers)
-    installation.report(judgeStream(installation, { key, ledger, status, rows: status.streams }), key);
+    installation.report(
+      judgeStream(installation, { key, ledger, status, rows: currentRows(installation, status) }),
+      key,
+    );
 }
 
 /** A backup reports a tenth of a stream, or ten deleted keys. Only limits and rewrites leave so few missing. */

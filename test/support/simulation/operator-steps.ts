@@ -223,6 +223,8 @@ export async function release(installation: Installation): Promise<void> {
   if (!alarm) return;
   const command = printedCommands(alarm.cure).find(([verb]) => verb === "release") as Command;
   const before = await openAlarms(installation);
+  // A release writes the last snapshot again, and that one can take its place.
+  installation.retention.restated.add((await installation.snapshotIds()).at(-1) ?? "");
   const ran = await installation.parts.relight.run(command);
   installation.note("release");
   await installation.registerRuns();

@@ -22,6 +22,8 @@ export class RetentionModel {
   /** By stream: the last backup before a deletion that no backup has seen yet, and those before expected deletions. */
   readonly #unseenDeletions = new Map<string, string>();
   readonly #finalBackups = new Map<string, string[]>();
+  /** The snapshots whose backups may survive under another id. */
+  readonly restated = new Set<string>();
   readonly #fallbacks = new Map<string, string>();
 
   addDeletion(stream: string, lastSnapshot: string): void {
@@ -71,6 +73,6 @@ export class RetentionModel {
   }
 
   isRequired(stream: string, snapshot: string): boolean {
-    return !this.#dispensable.get(stream)?.has(snapshot);
+    return !this.#dispensable.get(stream)?.has(snapshot) && !this.restated.has(snapshot);
   }
 }
