@@ -31,6 +31,27 @@ const payloads = async (repository: Repository, at?: Date): Promise<Record<strin
 };
 
 describe("the server's word for a chain", () => {
+  it("FO-18: a chain that lags behind a backup does not continue it after a rollback", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const { server, session, nc } = story.server;
+    await createStream(nc, { name: "S", subjects: ["S"] });
+    await publish(session, "a", 10);
+    const older = story.server.path("older");
+    await cp(server.storeDirectory, older, { recursive: true });
+    await using following = await Following.prepare(story.repository, session);
+    await publish(session, "b", 50);
+    await following.snapshot();
+
+    await server.kill();
+    await rm(server.storeDirectory, { recursive: true });
+    await cp(older, server.storeDirectory, { recursive: true });
+    await server.launch();
+    await eventually(() => session.api.streamInfo("S"));
+    await publish(session, "c", 80);
+    assert.match(await following.run().interrupted("S"), /message at sequence .* has changed/);
+    assert.deepEqual(await payloads(story.repository), { a: 10, b: 50 });
+  });
+
   for (const [refill, key] of testedCases<readonly [number, string]>(
     [[50, "full"]],
     [0, "write-only"],

@@ -150,6 +150,7 @@ export class FollowedStream {
   /** A later backup has confirmed the stream. */
   absorb(record: StreamRecord): void {
     this.#live.absorb(record);
+    this.#buffer.expect(record);
     // The backup may have met a rollback that has left the counts as they were.
     if (hasGaps(record.state)) this.#lookAgain();
   }

@@ -27,6 +27,8 @@ export class MessageBuffer {
   last: number;
   /** Of the last messages that were cut. */
   marks: readonly MessageMark[];
+  /** Of a later backup, for messages that have not arrived here yet. */
+  #marksAhead: readonly MessageMark[] = [];
   hasBatches: boolean;
   /** A marked message has arrived again, unchanged. */
   isConfirmed = false;
@@ -44,11 +46,24 @@ export class MessageBuffer {
     return this.#entries.bytes;
   }
 
+  /**
+   * Readers continue the last backup with this chain, even if the chain lagged behind that backup. After a rollback they
+   * would then join two histories, so the messages must match that backup's marks when they arrive.
+   */
+  expect({ marks }: Pick<StreamRecord, "marks">): void {
+    this.#marksAhead = marks.filter(({ sequence }) => sequence > this.last);
+  }
+
   /** Takes the new messages, and compares the others. Returns the size it took. Throws HISTORY_DIVERGED. */
   take(batch: EntryBatch): number {
     const { rows, count } = batch;
     const fresh = this.compare(batch);
     if (fresh === count) return 0;
+    for (const ahead of this.#marksAhead) {
+      const row = firstRowAfter(batch, ahead.sequence - 1);
+      if (row < count && rows.sequence[row] === ahead.sequence) this.#assertSame(batch, row, ahead);
+    }
+    this.#marksAhead = this.#marksAhead.filter(({ sequence }) => sequence > (rows.sequence[count - 1] as number));
     for (let row = fresh; this.hasBatches && row < count; row++) {
       if (placeInBatch(batch, row).isOpen) this.#open.append(rows.sequence[row] as number);
     }
@@ -68,11 +83,14 @@ export class MessageBuffer {
   #compare(batch: EntryBatch, row: number): void {
     const known = this.marks.find(({ sequence }) => sequence === batch.rows.sequence[row]);
     if (known === undefined) return;
-    if (known.mark !== hashMessage(batch, row, this.#hash)) {
-      const message = `the message at sequence ${known.sequence} of "${this.#stream}" has changed`;
-      throw new RelightError("HISTORY_DIVERGED", message, { context: { wentBack: true } });
-    }
+    this.#assertSame(batch, row, known);
     this.isConfirmed = true;
+  }
+
+  #assertSame(batch: EntryBatch, row: number, { sequence, mark }: MessageMark): void {
+    if (mark === hashMessage(batch, row, this.#hash)) return;
+    const message = `the message at sequence ${sequence} of "${this.#stream}" has changed`;
+    throw new RelightError("HISTORY_DIVERGED", message, { context: { wentBack: true } });
   }
 
   /** The last sequence up to this one that ends no atomic batch halfway. */
