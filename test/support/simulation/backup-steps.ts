@@ -45,6 +45,7 @@ export async function backUp(installation: Installation, only?: string): Promise
     const selection = onlySpec ? [onlySpec.name, "--context", relight.contextOf(onlySpec.place)] : ["--allow-empty"];
     const ran = await relight.run(["backup", ...selection]);
     isComplete = ran.code === 0 || ran.code === 16;
+    if (JSON.stringify(ran.summary).includes("max_msg_size")) installation.note("too-large-for-link");
     if (!isComplete && !installation.isDisturbed)
       installation.report([{ invariant: 7, code: "backup-failed", text: ran.brief }]);
   }

@@ -35,6 +35,9 @@ export async function playApplicationStep(installation: Installation, step: Appl
     if (consumer && ledger.view?.consumers[consumer])
       ledger.acknowledged(consumer, await application.work(spec, consumer, step));
   }
+  const isRolledBack = installation.has("rollback") || installation.has("disk-returns");
+  if (step.do === "work" && isQueue(spec) && isRolledBack && ledger.missing("lost").length > 0)
+    installation.note("finished-after-rollback", step.stream);
   if (step.do === "tidy-bucket") await tidyBucket(installation, ledger);
   if (step.do === "tenant-leaves") {
     await application.request(spec, "DELETE");

@@ -27,9 +27,19 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["rename-account"],
   },
   {
-    cause: "a merge into a large queue behind a leaf link is refused, and needs a direct connection",
-    codes: ["not-restored", "alarm-stays"],
+    cause: "a backup or merge of a large queue behind a leaf link is refused, and needs a direct connection",
+    codes: ["not-restored", "alarm-stays", "backup-failed"],
     after: ["too-large-for-link"],
+  },
+  {
+    cause: "a queue's rollback leaves no evidence once workers have finished the jobs that reused its sequences",
+    codes: ["missing-silently"],
+    after: ["finished-after-rollback"],
+  },
+  {
+    cause: "before 2.12.9, the server empties a mirror whose origin was recreated",
+    codes: ["mirror-reset"],
+    after: [],
   },
   {
     cause: "before 2.12.9, a lost mirror cannot be restored if its origin was replaced with an earlier backup",

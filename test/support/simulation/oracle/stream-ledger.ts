@@ -139,6 +139,8 @@ export class StreamLedger {
     for (const id of removed) {
       // A restart makes an interest stream remove the messages that no consumer needs.
       if (view && view.lastSequence >= (this.view?.lastSequence ?? 0) && this.#isConsumed(id)) continue;
+      // A replacement can bring back jobs that were finished once. Losing them again loses no work.
+      if (this.spec.kind === "workqueue" && [...this.#acknowledged.values()].some((ids) => ids.has(id))) continue;
       // A copy gets its messages from its origin again, and a short max_age would have removed them anyway.
       if (isAccident && !isCopy(this.spec) && !expiresQuickly(this.spec)) this.#absent.set(id, "lost");
       if (!isAccident && hasLimits && unreceived.has(id) && view?.created === this.view?.created)
@@ -191,7 +193,11 @@ export class StreamLedger {
     if (expiresQuickly(spec)) return;
     const removed = without(before, after).filter((id) => !this.#isSuperseded(id, after) && !this.#isConsumed(id));
     if (removed.length > 0 && !announcement?.removesMessages)
-      yield { invariant: 1, code: "removed-messages", text: `live messages were removed: ${listIds(removed)}` };
+      yield {
+        invariant: 1,
+        code: spec.kind === "mirror" && !announcement ? "mirror-reset" : "removed-messages",
+        text: `live messages were removed: ${listIds(removed)}`,
+      };
     if (isCopy(spec)) return;
     const dropped = without(
       this.#attempts.flatMap(({ id, isAcknowledged }) => (isAcknowledged ? id : [])),
