@@ -34,8 +34,9 @@ export async function readBaseline(context: Context, last: StreamEntry): Promise
     const earlier = await readIntact(repository, entry.record, unusable);
     if (!earlier) continue;
     if (await isGivenUp(repository, entry, last)) break;
-    // Only the last entry knows which of the losses are still open.
-    const beforeLosses = entry.beforeLosses?.filter((time) => last.beforeLosses?.includes(time));
+    // Only the damaged backup has seen a loss undone, so the run decides that again from the server.
+    const releases = entry.beforeLosses ? await readReleases(repository) : [];
+    const beforeLosses = entry.beforeLosses?.filter((takenAt) => !isReleased(releases, { ...entry, takenAt }));
     return { entry: { ...entry, beforeLosses: beforeLosses?.length ? beforeLosses : undefined }, intact: earlier };
   }
   return { entry: last, intact: undefined };
