@@ -12,6 +12,8 @@ export class Agent implements AsyncDisposable {
   readonly #hooks: HookServer;
   #process: AgentProcess | undefined;
   #cookie = "";
+  /** Set when a server restarts. Only the next backup shows that the agent is connected again. */
+  mayBeDisconnected = false;
 
   constructor(host: RelightHost, hooks: HookServer) {
     this.#host = host;
@@ -29,7 +31,7 @@ export class Agent implements AsyncDisposable {
   /** Whether it says that it receives the events by which it detects purges. */
   get hearsPurges(): boolean {
     const lastWord = this.log.findLast((line) => /purge detection/i.test(line));
-    return this.isRunning && !/\boff\b/.test(lastWord ?? "");
+    return this.isRunning && !this.mayBeDisconnected && !/\boff\b/.test(lastWord ?? "");
   }
 
   /** Everything that the webhook has received, oldest first. */
@@ -81,6 +83,7 @@ export class Agent implements AsyncDisposable {
     const linesBefore = agent.lines.length;
     await this.pressBackup();
     await whenIdle(countBefore + 1);
+    this.mayBeDisconnected = false;
     return !agent.lines.slice(linesBefore).some(({ type }) => type === "backup-failed" || type === "paused");
   }
 

@@ -35,6 +35,9 @@ export async function playApplicationStep(installation: Installation, step: Appl
     if (consumer && ledger.view?.consumers[consumer])
       ledger.acknowledged(consumer, await application.work(spec, consumer, step));
   }
+  const startsBySequence = spec.consumers.some(({ policy }) => policy === "by_start_sequence");
+  if (step.do === "work" && step.isStuck && startsBySequence && installation.parts.setup.versions.includes("2.10"))
+    installation.note("stuck-before-start", step.stream);
   const isRolledBack = installation.has("rollback") || installation.has("disk-returns");
   if (step.do === "work" && isQueue(spec) && isRolledBack && ledger.missing("lost").length > 0)
     installation.note("finished-after-rollback", step.stream);
@@ -74,6 +77,7 @@ async function afterRestart(
   isLost: (spec: StreamSpec) => boolean = () => false,
 ): Promise<void> {
   const before = installation.world;
+  if (installation.parts.agent) installation.parts.agent.mayBeDisconnected = true;
   await installation.parts.application.reconnect();
   await installation.observe((spec) => !spec.isInMemory && isLost(spec));
   for (const [key, ledger] of installation.ledgers) {

@@ -19,6 +19,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     codes: ["changed-start"],
     after: ["recovery"],
   },
+  {
+    cause: "a message before the start sequence, which 2.10 has delivered, is not redelivered after a restore",
+    codes: ["skipped-messages"],
+    after: ["stuck-before-start"],
+  },
   { cause: "an account's alarm resolves those of its streams", codes: ["ended-early"], after: [] },
   { cause: "a limit removes an unprocessed backlog without a warning", codes: ["expired-silently"], after: [] },
   {
