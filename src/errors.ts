@@ -233,7 +233,7 @@ const entries = {
   REPOSITORY_NOT_FOUND: {
     exit: ExitCode.noRepository,
     meaning: "No repository was found at this location.",
-    hint: hintWith`Check -r or RELIGHT_REPOSITORY. If the repository is on a network share, check that it is mounted. To create a new repository, run: ${suggested`relight init`}.`,
+    hint: hintWith`Check -r or RELIGHT_REPOSITORY. If the repository is on a network share, check that it is mounted. To create a new repository, run: ${suggested`relight init`}`,
   },
   PASSWORD_COMMAND_FAILED: {
     exit: ExitCode.failed,
@@ -351,7 +351,7 @@ const entries = {
   OBJECT_MISSING: {
     exit: ExitCode.damaged,
     meaning: "An object is missing from the repository.",
-    hint: hintWith`To list the affected backups, run: ${suggested`relight verify`}.`,
+    hint: hintWith`To list the affected backups, run: ${suggested`relight verify`}`,
   },
   OBJECT_ARCHIVED: {
     exit: ExitCode.unreachable,
