@@ -109,6 +109,7 @@ export class MergeSteps {
     const { history: older, taken } = await extendByTwins(mergedSoFar, newer, this.#hasRenumbered ? [] : twins, {
       ...options,
       until,
+      live: step === "last" ? undefined : live,
       staysWithin: step !== "last",
     });
     this.taken.push(...taken);

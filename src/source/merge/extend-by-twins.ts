@@ -18,6 +18,8 @@ export interface Twin {
 export interface TwinOptions extends AlignOptions {
   /** Take nothing after the last sequence of a newer history that continues the older one. */
   readonly staysWithin: boolean;
+  /** The live stream, if `newer` is a backup. */
+  readonly live?: History | undefined;
   /** Take nothing that was stored later; nanoseconds since 1970. */
   readonly until?: bigint | undefined;
 }
@@ -46,7 +48,9 @@ export async function extendByTwins(
     return { history: older, taken: [] };
   const isContinued = alignment.relation === "continued";
   const since = (await firstFrom(older, older.sequences.last))?.time ?? timeOf(older.description.created) ?? 0n;
-  const parting = isContinued ? undefined : await partingTime(newer, alignment.fork, since);
+  const parting = isContinued
+    ? undefined
+    : ((await partingTime(newer, alignment.fork, since)) ?? (await regrowthTime(options.live, alignment.fork, since)));
   const layers: (Part & { readonly stream: string; readonly history: History })[] = [];
   let found = new SequenceRanges();
   for (const { stream, lastSequence, open } of further) {
@@ -85,6 +89,15 @@ async function partingTime(newer: History, fork: number, since: bigint): Promise
   const forkTime = (await firstFrom(newer, fork))?.time;
   if (!isNewStream) return forkTime;
   return forkTime !== undefined && since < forkTime && forkTime < created ? forkTime : created;
+}
+
+/**
+ * A backup from just after a rollback has no new message that dates it, but the live stream may have. Without that time,
+ * a mirror's copies of the new messages would extend the old history, and the live stream would seem to continue it.
+ */
+async function regrowthTime(live: History | undefined, fork: number, since: bigint): Promise<bigint | undefined> {
+  const time = live && (await firstFrom(live, fork))?.time;
+  return time !== undefined && time > since ? time : undefined;
 }
 
 /** A stream that was set back goes on from the backup too, but with later messages than the twin has there. */

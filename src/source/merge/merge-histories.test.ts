@@ -203,6 +203,19 @@ describe("merged histories", () => {
     );
   });
 
+  it("MG-11: take no message from a mirror that was written after a rollback, and after the next backup", async () => {
+    const [backup, afterRollback] = [streamOf(0, [1, 2, 3, 4]), streamOf(0, [1, 2])];
+    const takenFrom = async (mirrored: readonly number[], live: readonly number[]): Promise<number> => {
+      const mirror = { stream: "M", lastSequence: mirrored.length, open: async () => streamOf(0, mirrored) };
+      const options = { staysWithin: true, live: streamOf(0, live) };
+      return (await extendByTwins(backup, afterRollback, [mirror], options)).history.sequences.count - 4;
+    };
+    const regrown = [1, 2, 11, 12, 13, 14];
+    assert.equal(await takenFrom(regrown, regrown), 0);
+    assert.equal(await takenFrom([1, 2, 3, 4, 5, 14], regrown), 1);
+    assert.equal(await takenFrom([1, 2, 3, 4, 5, 6], [1, 2, 3, 4]), 2, "an earlier merge is no regrowth");
+  });
+
   it("MG-03, MG-04: have each message once and in its order, whatever happened between the backups", async () => {
     const property = fc.asyncProperty(steps, fc.boolean(), async (all, keepOrder) => {
       let now: Moment = { created: 1, messages: [], last: 0, floor: 0 };
