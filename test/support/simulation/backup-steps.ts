@@ -155,7 +155,9 @@ async function judgeAlarms(installation: Installation, status: Status): Promise<
   const critical = status.alarms.filter((alarm) => isCritical(alarm) && !installation.ignoredAlarms.has(alarm.id));
   const sent = agent?.notifications.flatMap(({ began = [] }) => began).filter(isCritical) ?? [];
   for (const alarm of [...critical, ...sent]) {
-    const isExplained = installation.isDisturbed || (isAboutLateBackups(alarm) && installation.has("pause"));
+    const isRealDamage = alarm.kind === "damaged" && installation.has("lost-packs");
+    const isExplained =
+      installation.isDisturbed || isRealDamage || (isAboutLateBackups(alarm) && installation.has("pause"));
     const key = installation.keyOf(alarm.account, alarm.stream);
     const spec = installation.ledgers.get(key ?? "")?.spec;
     const isAmbiguous = spec && isQueue(spec) && alarm.text.includes("two server restarts");
