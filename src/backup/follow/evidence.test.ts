@@ -30,6 +30,15 @@ const payloads = async (repository: Repository, at?: Date): Promise<Record<strin
   );
 };
 
+/** Restarts the server with an earlier copy of its store. */
+async function rollBack({ server: { server, session } }: RepositoryStory, storeCopy: string): Promise<void> {
+  await server.kill();
+  await rm(server.storeDirectory, { recursive: true });
+  await cp(storeCopy, server.storeDirectory, { recursive: true });
+  await server.launch();
+  await eventually(() => session.api.streamInfo("S"));
+}
+
 describe("the server's word for a chain", () => {
   it("FO-18: a chain that lags behind a backup does not continue it after a rollback", async () => {
     await using story = await RepositoryStory.start("2.15");
@@ -42,11 +51,7 @@ describe("the server's word for a chain", () => {
     await publish(session, "b", 50);
     await following.snapshot();
 
-    await server.kill();
-    await rm(server.storeDirectory, { recursive: true });
-    await cp(older, server.storeDirectory, { recursive: true });
-    await server.launch();
-    await eventually(() => session.api.streamInfo("S"));
+    await rollBack(story, older);
     await publish(session, "c", 80);
     assert.match(await following.run().interrupted("S"), /message at sequence .* has changed/);
     assert.deepEqual(await payloads(story.repository), { a: 10, b: 50 });
@@ -72,11 +77,7 @@ describe("the server's word for a chain", () => {
 
       // The follower sees the server again only when that has its other history.
       far.proxy.stall();
-      await server.kill();
-      await rm(server.storeDirectory, { recursive: true });
-      await cp(older, server.storeDirectory, { recursive: true });
-      await server.launch();
-      await eventually(() => session.api.streamInfo("S"));
+      await rollBack(story, older);
       await publish(session, "c", refill);
       far.proxy.resume();
 

@@ -2,7 +2,7 @@ import { pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/runs/run.ts";
 import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
-import { isReleased, readReleases } from "../../repository/snapshots/releases.ts";
+import { isReleased, type Release, readReleases } from "../../repository/snapshots/releases.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type IntactRecord, readIntact } from "./intact-record.ts";
 
@@ -33,9 +33,9 @@ export async function readBaseline(context: Context, last: StreamEntry): Promise
   for await (const entry of earlierBackups(context, last)) {
     const earlier = await readIntact(repository, entry.record, unusable);
     if (!earlier) continue;
-    if (await isGivenUp(repository, entry, last)) break;
+    const releases = await readReleases(repository);
+    if (isGivenUp(releases, entry, last)) break;
     // Only the damaged backup has seen a loss undone, so the run decides that again from the server.
-    const releases = entry.beforeLosses ? await readReleases(repository) : [];
     const beforeLosses = entry.beforeLosses?.filter((takenAt) => !isReleased(releases, { ...entry, takenAt }));
     return { entry: { ...entry, beforeLosses: beforeLosses?.length ? beforeLosses : undefined }, intact: earlier };
   }
@@ -43,8 +43,7 @@ export async function readBaseline(context: Context, last: StreamEntry): Promise
 }
 
 /** Whether the operator has accepted a loss that may have followed `earlier`. */
-async function isGivenUp(repository: Repository, earlier: StreamEntry, last: StreamEntry): Promise<boolean> {
-  const releases = await readReleases(repository);
+function isGivenUp(releases: readonly Release[], earlier: StreamEntry, last: StreamEntry): boolean {
   const wasDeleted = earlier.vanishedAt !== null;
   return isReleased(wasDeleted ? releases : releases.filter(({ writtenAt = "" }) => writtenAt > last.takenAt), earlier);
 }

@@ -4,7 +4,7 @@ import { readAhead } from "../../system/in-parallel.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
 import { keyOf, readUndamaged } from "./latest-entries.ts";
 import { isInShard } from "./shard.ts";
-import type { ExpiredEntry, Snapshot, StreamEntry } from "./snapshot.ts";
+import { type ExpiredEntry, isRepeat, type Snapshot, type StreamEntry } from "./snapshot.ts";
 
 export type { ExpiredEntry };
 
@@ -115,7 +115,7 @@ export async function findRepeatedBackups(
   catalogue: Catalogue,
   { expired = [], started, finished }: Snapshot,
 ): Promise<readonly StreamEntry[]> {
-  const repeats = expired.filter(({ takenAt }) => takenAt < started);
+  const repeats = expired.filter((entry) => isRepeat(entry, { started }));
   const older = await findOlderBackups(catalogue, repeats, { until: new Date(finished), withSafety: true });
   return repeats.flatMap((repeat) => {
     const entry = older.get(keyOf(repeat))?.backup?.entry;
