@@ -23,7 +23,7 @@ const order: Readonly<Record<string, string>> = {
   hints: "flags",
   jetstream: "accounts copies capture connection wire",
   maintenance: "server-configs check retention overview sites release copy verify inspect",
-  repository: "retention verify runs restores sites log reports leases keys snapshots packs store",
+  repository: "retention verify runs losses restores sites log reports leases keys snapshots packs store",
   "repository/store": "azure gcs s3 disk remote",
   restore: "site target mqtt versions losses choose merge create job swap journal send plan",
   "restore/job": "around",
@@ -233,6 +233,37 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
       "jetstream/restore-leftovers.ts",
       "jetstream/set-aside-config.ts",
     ]);
+  });
+
+  it("asks repository/losses/ what a stream has lost, because an entry is outdated once a restore has run", () => {
+    const filesWith = (pattern: RegExp): readonly string[] => [
+      ...new Set(linesWith(pattern).map((line) => line.split(":")[0] as string)),
+    ];
+    // These write entries, or read them as of a point in time.
+    const isAboutEntries = (file: string): boolean => /^(?:repository|backup|source)\//.test(file);
+    const interpreting = filesWith(/\.beforeLosses\b|\blosses(?:ToCarry|IgnoringRestores)\(/);
+    assert.deepEqual(interpreting.filter((file) => !isAboutEntries(file)).sort(), [
+      "cluster/apply/find-in-repository.ts",
+      "cluster/apply/replaced-backups.ts",
+      // A release rewrites the entry, and a fallback replaces what the entry names.
+      "maintenance/release/release-stream.ts",
+      "maintenance/verify/plan-fallback.ts",
+      // Which of the open losses have a pin, and when a stream was recreated.
+      "restore/choose/earlier-accidents.ts",
+      "restore/site/lost-with-site.ts",
+    ]);
+    const viewsOfToday = filesWith(/\bwas(?:Present|Missing)\b/).filter((file) =>
+      /^(?:agent|web|library|maintenance\/overview)\//.test(file),
+    );
+    // Each of these describes a backup.
+    assert.deepEqual(viewsOfToday.sort(), [
+      "maintenance/overview/last-drills.ts",
+      "maintenance/overview/site-facts.ts",
+      "maintenance/overview/unfinished-alarms.ts",
+      "web/server/documents/backups-document.ts",
+    ]);
+    const readers = filesWith(/\bvanishedAt\b/);
+    assert.ok(readers.length <= 25, `use wasPresent or the loss status instead of vanishedAt:\n${readers.join("\n")}`);
   });
 
   it("requests snapshots only through the guard for replicated queues", () => {

@@ -316,7 +316,7 @@ export class Backups {
     const { view, settings } = this.#context;
     const since = this.#troubled.get(one)?.since ?? view.now.getTime();
     const streams = partOfShard(view, settings.shard).overview.streams.filter(
-      ({ account, vanishedAt }) => account === one.name && vanishedAt === null,
+      ({ account, isPresent }) => account === one.name && isPresent,
     );
     const strictest = Math.min(settings.targets.loseAtMostMs, ...streams.map(({ target }) => target.loseAtMostMs));
     const lost = Math.max(view.now.getTime() - since, ...streams.map(({ lossMs }) => lossMs));

@@ -67,7 +67,7 @@ export function dueWork(
   const { verification: verified, retention: retained } = facts.newest;
   const unfinished = unfinishedDrills(facts);
   const drilled = overview.streams
-    .filter(({ vanishedAt }) => vanishedAt === null)
+    .filter(({ isPresent }) => isPresent)
     .filter((stream) => isDrillDue(drill, stream, facts.drills.get(keyOf(stream)), now))
     .map((stream) => ({ name: keyOf(stream), last: facts.drills.get(keyOf(stream))?.lastAt }))
     .sort((a, b) => ((a.last ?? "") < (b.last ?? "") ? -1 : 1))
@@ -152,7 +152,7 @@ function attemptFinder(
 ): (account: DueAccount) => string | undefined {
   const now = Date.parse(at);
   const takenAt = new Map(entries.map((entry) => [keyOf(entry), entry.takenAt]));
-  const present = streams.filter(({ vanishedAt }) => vanishedAt === null);
+  const present = streams.filter(({ isPresent }) => isPresent);
   const byAccount = Map.groupBy(present, ({ account }): string | null => account);
   const ofAccounts = unexpected.filter(({ stream }) => stream === "*");
   return ({ label, name, triedAt }) => {

@@ -3,6 +3,7 @@ import type { AuditedSnapshots, Named } from "../backup/follow/follower-options.
 import { laneBytes, WaitingSnapshots, type WaitingStream } from "../backup/follow/waiting-snapshots.ts";
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
 import { inEachAccount } from "../jetstream/accounts/in-each-account.ts";
+import { presentStreams } from "../repository/losses/loss-status.ts";
 import { coverage, streamMatcher } from "../repository/reports/targets.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../repository/snapshots/shard.ts";
@@ -140,14 +141,14 @@ export class PurgeWatch implements AuditedSnapshots {
   }
 
   get #selection(): Selection {
-    const { streams, site } = this.#context.view.facts;
+    const { streams, restores, site } = this.#context.view.facts;
     const cached = this.#cachedSelection;
     if (cached?.streams === streams && cached.site === site) return cached;
     const targets = targetsOf(this.#context);
     this.#cachedSelection = {
       streams,
       site,
-      backedUp: new Set(streams.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf)),
+      backedUp: new Set(presentStreams({ streams, restores }).map(keyOf)),
       isCovered: coverage(targets),
       expectsPurges: streamMatcher(targets.expectPurges ?? []),
     };

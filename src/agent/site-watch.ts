@@ -13,6 +13,7 @@ import {
   storedAccounts,
   wholeSite,
 } from "../maintenance/overview/site-facts.ts";
+import { presentStreams } from "../repository/losses/loss-status.ts";
 import { ifWritable } from "../repository/reports/reports.ts";
 import { coverage } from "../repository/reports/targets.ts";
 import { writeSiteRecord } from "../repository/sites/site-records.ts";
@@ -153,10 +154,7 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
     const isCovered = coverage(targets);
     const wanted = new Set([
       ...coveredAccounts(site, targets),
-      ...storedAccounts(
-        site,
-        view.facts.streams.filter((one) => one.vanishedAt === null && isCovered(one)),
-      ),
+      ...storedAccounts(site, presentStreams(view.facts).filter(isCovered)),
     ]);
     const what = accounts.all.length > 0 ? "discovered new accounts" : "discovered accounts";
     const added = await accounts.follow(this.#access as SiteAccess, wanted);

@@ -11,7 +11,7 @@ import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
 import { type ExpiredEntry, findRepeatedBackups } from "../repository/snapshots/kept-backups.ts";
 import { readLastBackups } from "../repository/snapshots/last-backups.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { asPresent, type StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { timeIn } from "../repository/snapshots/times.ts";
 import { timeText } from "../text/text.ts";
 import { type BackupsAround, backupsAt } from "./backups-at.ts";
@@ -162,7 +162,7 @@ async function resolveCompleteTime(repository: Repository, at: Date, moment: Mom
   const incomplete = [...states].flatMap(([key, { entry }]): ExpiredStream | [] => {
     const { account, stream, takenAt } = entry;
     const shortfall = shortfalls.get(key);
-    return shortfall ? { account, stream, takenAt, vanishedAt: null, shortfall } : [];
+    return shortfall ? asPresent({ account, stream, takenAt, shortfall }) : [];
   });
   return { states: new Map([...states].filter(([key]) => !shortfalls.has(key))), expired: [...expired, ...incomplete] };
 }

@@ -8,7 +8,7 @@
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import { limitOf } from "../jetstream/limit-of.ts";
 import type { Repository } from "../repository/repository.ts";
-import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasMissing } from "../repository/snapshots/snapshot.ts";
 import { isOtherBranch, type StreamRecord } from "../repository/snapshots/stream-record.ts";
 import { inParallel } from "../system/in-parallel.ts";
 import { timeText } from "../text/text.ts";
@@ -56,7 +56,7 @@ export async function findShortfalls(
 async function findShortfall(search: Search, state: StreamState): Promise<Shortfall | undefined> {
   const { entry, next, until, seenUntil } = state;
   const isExactOrInLog = until === undefined || next?.record.followed !== undefined;
-  if (isExactOrInLog || entry.vanishedAt !== null) return undefined;
+  if (isExactOrInLog || wasMissing(entry)) return undefined;
   let shortfall: Shortfall | undefined;
   if (seenUntil !== undefined) shortfall = await checkLaterBackup(search, entry);
   else if (next === undefined) shortfall = await checkLastBackup(search, entry);

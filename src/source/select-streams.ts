@@ -8,7 +8,7 @@ import { withAccountKeys } from "../repository/sites/site-records.ts";
 import type { ExpiredEntry, StreamName } from "../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { readReleases } from "../repository/snapshots/releases.ts";
-import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasMissing, wasPresent } from "../repository/snapshots/snapshot.ts";
 import { suspectedList } from "../text/comma-list.ts";
 import { didYouMean } from "../text/nearest-name.ts";
 import type { Moment } from "./choose-state.ts";
@@ -83,11 +83,11 @@ export async function matchStreams(
   }
   const isSelected = (entry: ExpiredEntry, includesGone = false): boolean => {
     // A deleted stream can always be selected by its exact name.
-    const isIncluded = includesGone || entry.vanishedAt === null;
+    const isIncluded = includesGone || wasPresent(entry);
     if (names.length === 0) return isIncluded;
     return names.some((name) => matchesStreamName(entry, name) && (isIncluded || !isPattern(name)));
   };
-  const gone = states.map(({ entry }) => entry).filter(({ vanishedAt }) => vanishedAt !== null);
+  const gone = states.map(({ entry }) => entry).filter(wasMissing);
   if (!withGone && names.length === 0 && gone.length > 0) onGone?.(gone);
   return {
     states: states.filter(({ entry }) => isSelected(entry, withGone)),

@@ -71,7 +71,7 @@ export class Metrics {
     const ofStream = ["account", "stream"] as const;
     const streamGauge = (name: string, help: string, value: (stream: Row) => number | null): void => {
       gauge(name, help, ofStream, (one) => {
-        for (const row of view.overview.streams.filter(({ vanishedAt }) => vanishedAt === null)) {
+        for (const row of view.overview.streams.filter(({ isPresent }) => isPresent)) {
           const number = value(row);
           if (number !== null) one.set(labelsOf(row), number);
         }

@@ -1,5 +1,6 @@
 import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { wasMissing, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import type { Clock } from "../../system/clock.ts";
 import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
 import { TokenBucket } from "./token-bucket.ts";
@@ -78,8 +79,8 @@ export class AuditOutbox {
   learn({ results, snapshot }: RepositoryBackup, began: number): void {
     if (this.#waiting.size === 0) return;
     const stored = results.filter(({ status }) => status === "stored");
-    const existing = new Set(snapshot.streams.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
-    const gone = snapshot.streams.filter(({ vanishedAt }) => vanishedAt !== null);
+    const existing = new Set(snapshot.streams.filter(wasPresent).map(keyOf));
+    const gone = snapshot.streams.filter(wasMissing);
     // After an expected deletion, the snapshot has no entry.
     const dropped = this.waiting.filter(({ key, isGone }) => isGone && !existing.has(key)).map(({ key }) => key);
     for (const key of [...[...stored, ...gone].map(keyOf), ...dropped]) {

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Repository } from "../../repository/repository.ts";
 import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { clockOf } from "../../system/context.ts";
 import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
 import type { FollowedAccount } from "./followed-account.ts";
@@ -94,7 +94,7 @@ export class Chains {
   }
 
   dropVanished(entries: readonly StreamEntry[]): void {
-    const present = new Set(entries.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
+    const present = new Set(entries.filter(wasPresent).map(keyOf));
     for (const [account, { streams }] of this.#accounts) {
       for (const [stream, { end }] of streams)
         if (end && !present.has(keyOf({ account, stream }))) streams.delete(stream);

@@ -2,7 +2,7 @@ import { ignoring } from "../../errors.ts";
 import { streamMatcher } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { type BackupSelection, isSelected } from "../repository/account-streams.ts";
 import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
 import type { NamedSession } from "../repository/named-accounts.ts";
@@ -37,7 +37,10 @@ export class FollowerAudit {
       sessions: () => this.#sessions,
       isCovered: (stream) => isSelected(stream, selection()),
       expectsPurges: (stream) => streamMatcher(selection().expectPurges ?? [])(stream),
-      hasBackup: (stream) => this.#entries?.get(keyOf(stream))?.vanishedAt === null,
+      hasBackup: (stream) => {
+        const entry = this.#entries?.get(keyOf(stream));
+        return entry !== undefined && wasPresent(entry);
+      },
     });
   }
 

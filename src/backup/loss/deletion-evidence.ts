@@ -1,7 +1,7 @@
 import type { StreamServer } from "../../jetstream/stream-server.ts";
+import { clockMarginMs } from "../../repository/losses/record-losses.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
-import { clockMarginMs } from "../../repository/snapshots/record-losses.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 

@@ -3,7 +3,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { keyOf, readUndamaged, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
-import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { observedAt, type Snapshot, type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 
 export const loadFailureWarning =
@@ -39,7 +39,7 @@ export async function possibleLoadFailures(
     const backupRun = await readFirstRunAfter(entry, backupTime);
     // If the backup's snapshot was forgotten, this is a later run, which may have started after the restart.
     if (!backupRun || backupRun.started > backupTime) return false;
-    const lossRun = entry.vanishedAt === null ? undefined : await readFirstRunAfter(entry, entry.vanishedAt);
+    const lossRun = wasPresent(entry) ? undefined : await readFirstRunAfter(entry, observedAt(entry));
     const idAfterLoss = lossRun?.streamServers?.[entry.account] ?? currentServer(entry.account)?.id;
     // Older snapshots have only the run's first connection. A match still proves that this process was running.
     const idAtBackup = backupRun.streamServers ? backupRun.streamServers[entry.account] : backupRun.serverIds?.[0];

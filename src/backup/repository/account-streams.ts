@@ -11,11 +11,11 @@ import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type UnfinishedRestore, unfinishedRestores } from "../../jetstream/unfinished-restore.ts";
 import { isUnusedName } from "../../jetstream/unused-name.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../../repository/losses/unreleased-losses.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
-import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { inShard, isInShard, type Shard } from "../../repository/snapshots/shard.ts";
-import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
+import { type Presence, type StreamEntry, type Unexpected, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { matchesStreamName } from "../../source/select-streams.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
@@ -173,7 +173,7 @@ async function listStreams(
 
 /** An empty account is normally an error, because it suggests the wrong credentials. */
 function mayBeEmpty(entries: readonly StreamEntry[], { allowEmpty = false, shard }: BackupSelection): boolean {
-  const hasLossToReport = entries.some(({ vanishedAt }) => vanishedAt === null);
+  const hasLossToReport = entries.some(wasPresent);
   const isLeftToFirstShard = shard !== undefined && shard.index > 0;
   return allowEmpty || hasLossToReport || isLeftToFirstShard;
 }
@@ -181,11 +181,11 @@ function mayBeEmpty(entries: readonly StreamEntry[], { allowEmpty = false, shard
 /** The names to request if the account cannot be listed. `entries`: its last backups. Pure. */
 export function knownStreamsOf(
   account: string,
-  entries: readonly Pick<StreamEntry, "stream" | "vanishedAt">[],
+  entries: readonly (Pick<StreamEntry, "stream"> & Presence)[],
   { streams: wanted = [], knownStreams }: Pick<BackupSelection, "streams" | "knownStreams">,
 ): KnownStreams {
-  const { existing = [], vanished = [] } = Object.groupBy(entries, ({ vanishedAt }) =>
-    vanishedAt === null ? "existing" : "vanished",
+  const { existing = [], vanished = [] } = Object.groupBy(entries, (entry) =>
+    wasPresent(entry) ? "existing" : "vanished",
   );
   const resolvedNames = wanted
     .map((name) => ({ name, stream: name.slice(name.lastIndexOf("/") + 1) }))
@@ -227,5 +227,5 @@ async function findOrphanedNames(
 
 function lacksBackedUpStream(entries: readonly StreamEntry[], { streams, missing }: StreamList): boolean {
   const names = new Set([...streams.map(({ config }) => config.name), ...missing]);
-  return entries.some(({ stream, vanishedAt }) => vanishedAt === null && !names.has(stream));
+  return entries.some((entry) => wasPresent(entry) && !names.has(entry.stream));
 }

@@ -4,12 +4,12 @@
 import { tmpdir } from "node:os";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
+import type { UnreleasedLoss } from "../../repository/losses/unreleased-losses.ts";
 import { readAuditEvents } from "../../repository/reports/audit-events.ts";
 import { readSuspects } from "../../repository/reports/differences.ts";
 import { reportRepack } from "../../repository/reports/repacks.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";

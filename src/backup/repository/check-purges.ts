@@ -6,12 +6,12 @@
 // `receivedAt` is when Relight received the event.
 
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { mayHaveCaused } from "../../repository/losses/record-losses.ts";
 import { readAuditEvents } from "../../repository/reports/audit-events.ts";
 import { streamMatcher } from "../../repository/reports/targets.ts";
 import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
 import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { auditText, summarizeEvents } from "../../repository/snapshots/loss-record.ts";
-import { mayHaveCaused } from "../../repository/snapshots/record-losses.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type EarlierStream, packsToPin, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { stateBeforePurge } from "../../source/state-before-purge.ts";

@@ -12,7 +12,7 @@ import {
   type RestoredState,
   type RestoreRecord,
 } from "../../repository/restores/restore-records.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { type ExpectedStream, evaluateStream, expectEnds, type JudgedStream } from "../../source/evaluate-stream.ts";
 import { timeText } from "../../text/text.ts";
@@ -72,7 +72,7 @@ function selectRestores(
   const onThisSite = onAnySite.filter(({ site }) => !isOtherSite(site, siteOf(context.session.api)));
   if (onThisSite.length > 0) return { restores: inEffect(onThisSite), areOnThisSite: true };
   // Servers can be renamed, so restores under another name count too, unless the stream was evidently not restored.
-  const isUninterrupted = isContinued && entry.vanishedAt === null && info.created === record.created;
+  const isUninterrupted = isContinued && wasPresent(entry) && info.created === record.created;
   return { restores: isUninterrupted ? [] : inEffect(onAnySite), areOnThisSite: false };
 }
 

@@ -4,12 +4,12 @@
 // A loss is identified by the time of the last backup before it. That backup is pinned, which protects it from prunes,
 // and the loss stays open until a restore undoes it or the operator releases it.
 
+import { lossesToCarry } from "../../repository/losses/loss-status.ts";
 import type { Difference } from "../../repository/reports/differences.ts";
-import { openLosses } from "../../repository/restores/open-losses.ts";
 import { onlyPublishes, type RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { tailText } from "../../repository/restores/restore-text.ts";
 import { type RestoredTail, tailOf } from "../../repository/restores/restored-tails.ts";
-import { hasOpenLoss } from "../../repository/snapshots/snapshot.ts";
+import { asPresent, mayHaveLoss, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
 import type { LossKind } from "../loss/compare-states.ts";
@@ -66,7 +66,7 @@ export interface HistoryFacts extends ObservedStream {
  * and later runs ignore restores that are older than the last backup. Pure.
  */
 export const needsRefresh = (backup: LastBackup, facts: HistoryFacts): boolean =>
-  hasAnomaly(withoutRestores(backup, facts), facts) || hasOpenLoss(backup.entry);
+  hasAnomaly(withoutRestores(backup, facts), facts) || mayHaveLoss(backup.entry);
 
 const hasAnomaly = ({ notes }: History, { isContinued }: HistoryFacts): boolean => notes.length > 0 || !isContinued;
 
@@ -104,7 +104,7 @@ function historyAfterRestore(
   const { entry } = backup;
   // A vanished stream counts as recovered if this run finds nothing missing, unless the restore recorded otherwise.
   const isNothingMissing = unexplained.pinned === undefined;
-  const beforeLosses = openLosses(isNothingMissing ? { ...entry, vanishedAt: null } : entry, confirmedRestores);
+  const beforeLosses = lossesToCarry(isNothingMissing ? asPresent(entry) : entry, confirmedRestores);
   const isLossStillOpen = beforeLosses.includes(entry.takenAt);
   const needsPin = hasAnomaly(unexplained, facts) || restore.action === "merge" || isLossStillOpen;
   if (!needsPin) return { notes: [], beforeLosses };
@@ -139,14 +139,14 @@ function findMessageLoss({ record }: LastBackup, facts: HistoryFacts): Loss | un
   return lostFromLastBackup ?? lostFromContinuousBackup;
 }
 
-/** A memory stream is expected to lose its messages when its server restarts, so that opens no loss. */
+/** A memory stream is expected to lose its messages when its server restarts, so that raises no alarm. */
 function explainByRestart(
   { entry, record }: LastBackup,
   { restores, serverId, now }: HistoryFacts,
   messageLoss: Loss,
 ): History | undefined {
   const { isRestart: isRestartReported, beforeLosses } = entry;
-  const wasDeleted = entry.vanishedAt !== null && !isRestartReported;
+  const wasDeleted = wasMissing(entry) && !isRestartReported;
   if (wasDeleted || restores.length > 0) return undefined;
   const notes = lostAtRestart(record, { serverId, now, kind: messageLoss.code as LossKind });
   if (!notes) return undefined;

@@ -3,7 +3,7 @@
 // entry.
 
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
-import { hasOpenLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { asPresent, mayHaveLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { CheckedBackup, LastBackup } from "./check-backup.ts";
 import type { ComparedStream } from "./compare-with-backup.ts";
@@ -43,7 +43,7 @@ type Compared = Pick<StreamInspection, "lastEntry" | "disagrees">;
 
 /** Whether a running restore postpones the backup, because a half-restored stream would be misjudged. Pure. */
 export const waitsForRestore = ({ lastEntry, disagrees }: Compared): boolean =>
-  disagrees || (lastEntry !== undefined && hasOpenLoss(lastEntry));
+  disagrees || (lastEntry !== undefined && mayHaveLoss(lastEntry));
 
 /** Whether all stored messages have to be compared with the server. Pure. */
 export const hasDoubt = ({ lastEntry, disagrees }: Compared, isSuspect: StoreContext["isSuspect"]): boolean =>
@@ -70,7 +70,7 @@ export function unchangedEntry(
   const hasExpiredLoss = lastEntry.beforeLosses?.some((time) => expired.has(time));
   const wasRestored = restores.length > 0;
   if (hasExpiredLoss || inspection.hasSpentPins || wasRestored) return undefined;
-  return { ...lastEntry, takenAt: started, vanishedAt: null, compared: checked.compared, isSafety };
+  return { ...asPresent(lastEntry), takenAt: started, compared: checked.compared, isSafety };
 }
 
 /** Whether the stream has to be asked for its state again, because a comparison with the server has taken time. Pure. */

@@ -1,15 +1,21 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { StreamServer } from "../../jetstream/stream-server.ts";
+import { lossesToCarry } from "../../repository/losses/loss-status.ts";
 import { readAuditEvents } from "../../repository/reports/audit-events.ts";
 import { streamMatcher } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { openLosses } from "../../repository/restores/open-losses.ts";
 import { type RestoreRecord, readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
-import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import {
+  asPresent,
+  type Snapshot,
+  type StreamEntry,
+  wasMissing,
+  wasPresent,
+} from "../../repository/snapshots/snapshot.ts";
 import {
   hasDeletionEvent,
   type LastState,
@@ -85,11 +91,11 @@ export class ExpectedDeletions {
     const restores = this.#options.restores.since(entry);
     const events = await this.#eventsOf(entry);
     // A loss that an earlier run has reported is closed only by an event that was stored too late for that run.
-    const isReported = entry.vanishedAt !== null && restores.length === 0;
+    const isReported = wasMissing(entry) && restores.length === 0;
     const usableEvents = isReported ? lateEvents(entry, events) : events;
     if (isReported && usableEvents.length === 0) return "the data loss was already reported";
     // The release of a deleted stream would end its other losses too.
-    if (!isReported && openLosses(entry, restores).length > 0) return "an earlier data loss is unresolved";
+    if (!isReported && lossesToCarry(entry, restores).length > 0) return "an earlier data loss is unresolved";
 
     const record = await this.#repository.readRecord(entry.record).catch(unlessUnreadable);
     if (!record) return "the last backup cannot be read";
@@ -107,8 +113,8 @@ export class ExpectedDeletions {
    */
   async #restoresSinceBackup(entry: StreamEntry): Promise<readonly RestoreRecord[]> {
     const { since, reports } = this.#options.restores;
-    if (entry.vanishedAt === null) return since(entry);
-    const backup = { ...entry, vanishedAt: null };
+    if (wasPresent(entry)) return since(entry);
+    const backup = asPresent(entry);
     return restoresSince(await readRestores(this.#repository, { after: [backup], reports }))(backup);
   }
 
@@ -155,7 +161,7 @@ export class ExpectedDeletions {
     const entries = new Map(ofAccount.map((entry) => [entry.stream, entry]));
     const candidates = streams.flatMap((info) => {
       const entry = entries.get(info.config.name);
-      if (entry === undefined || entry.vanishedAt !== null) return [];
+      if (entry === undefined || wasMissing(entry)) return [];
       const wasRolledBack = info.state.last_seq < entry.lastSequence;
       const wasRestored = this.#options.restores.since(entry).length > 0;
       if (wasRolledBack || wasRestored) return [];

@@ -5,7 +5,7 @@
 
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { writeRelease } from "../../repository/snapshots/releases.ts";
-import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, type Unexpected, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { possibleLoadFailures } from "../loss/possible-load-failures.ts";
 import type { AccountInRun } from "./account-backup.ts";
@@ -13,7 +13,7 @@ import type { AccountServers } from "./account-servers.ts";
 import type { FollowedLosses } from "./followed-losses.ts";
 import { type AccountsOfRun, type Visited, vanishedSince } from "./named-accounts.ts";
 import type { RunContext } from "./store-context.ts";
-import { vanishedAtRestart } from "./vanished-at-restart.ts";
+import { markRestarts } from "./vanished-at-restart.ts";
 
 export interface MissingStreams {
   /** The last backups of the lost streams, including those that earlier runs have reported. */
@@ -51,7 +51,7 @@ export async function classifyMissingStreams(
   const lost = await restores.findLostStreams(missing, isExpectedDeletion);
 
   const lastBackups = await Array.fromAsync(lost, (entry) => followed.lastBackupOfVanished(context, entry));
-  const { vanished, warnings: restartWarnings } = await vanishedAtRestart(repository, lastBackups, {
+  const { vanished, warnings: restartWarnings } = await markRestarts(repository, lastBackups, {
     serverId: connection?.info?.server_id,
     now: now(),
   });
@@ -67,7 +67,7 @@ export async function classifyMissingStreams(
 /** The newly missing streams for which no health check has ruled out that the server merely failed to load them. */
 function withoutHealthCheck({ done, vanished }: Visited<AccountInRun>): readonly StreamEntry[] {
   const unchecked = done.filter(({ isLoadChecked }) => !isLoadChecked).flatMap((account) => account.vanished);
-  return [...unchecked, ...vanished].filter(({ vanishedAt }) => vanishedAt === null);
+  return [...unchecked, ...vanished].filter(wasPresent);
 }
 
 /**

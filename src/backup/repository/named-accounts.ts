@@ -8,7 +8,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
-import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, type Unexpected, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { matchesStreamName } from "../../source/select-streams.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
@@ -124,7 +124,7 @@ export const vanishedSince = (
   maybeNotLoaded?: ReadonlySet<string>,
 ): readonly Unexpected[] =>
   vanished
-    .filter(({ vanishedAt, isRestart }) => vanishedAt === null && !isRestart)
+    .filter((entry) => wasPresent(entry) && !entry.isRestart)
     .map(({ account, stream }) => {
       const warning = maybeNotLoaded?.has(keyOf({ account, stream })) ? `. ${loadFailureWarning}` : "";
       const text = `the stream no longer exists on the server. Its last backup was kept${warning}`;

@@ -2,7 +2,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/runs/run.ts";
 import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
-import { packsOf } from "../../repository/snapshots/snapshot.ts";
+import { packsOf, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
 
 /** A segment or a pack is sparse if less than this share of it is needed. */
@@ -59,7 +59,7 @@ export class PackUsage {
       const record = await this.#repository.readRecord(entry.record).catch(() => undefined);
       addBytes(used, record?.segments ?? []);
       // Packs of pinned backups and vanished streams cannot be freed, so they count as fully used.
-      const held = record && entry.vanishedAt === null ? record.before.flatMap(({ packs }) => packs) : entry.packs;
+      const held = record && wasPresent(entry) ? record.before.flatMap(({ packs }) => packs) : entry.packs;
       for (const pack of held) used.set(pack, Number.POSITIVE_INFINITY);
     }
     return used;

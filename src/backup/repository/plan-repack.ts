@@ -9,7 +9,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/runs/run.ts";
 import { keyOf, latestEntries, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { countIn } from "../../repository/snapshots/segment-sieve.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { StoredObject } from "../../repository/store/store.ts";
 import type { Context } from "../../system/context.ts";
@@ -64,7 +64,7 @@ export async function planRepack(
 ): Promise<RepackPlan> {
   const { repository, run } = context;
   const usage = await findDuePacks(context, entries, turn);
-  const vanished = entries.filter((entry) => !isOnServer(entry));
+  const vanished = entries.filter((entry) => !wasPresent(entry));
   if (usage.size === 0)
     return { packs: new Set(), moves: [], unread: [], late: [], kept: isFullRepack(turn) ? vanished : [] };
 
@@ -151,7 +151,7 @@ async function findDuePacks(
   // state from before a purge.
   if (isFullRepack(turn)) await context.run.flush();
   const isRequestedByOperator = (pack: string): boolean => turn.asked?.has(pack) ?? false;
-  const referenced = [...new Set(entries.filter(isOnServer).flatMap(({ packs }) => packs))];
+  const referenced = [...new Set(entries.filter(wasPresent).flatMap(({ packs }) => packs))];
   const objects = await findPackObjects(
     context,
     referenced.filter((pack) => isRequestedByOperator(pack) || hasTurn(pack, turn)),
@@ -164,7 +164,6 @@ async function findDuePacks(
 }
 
 /** The last backup of a vanished stream stays as it is, because `forget` keeps the snapshot that first had it. */
-const isOnServer = ({ vanishedAt }: StreamEntry): boolean => vanishedAt === null;
 
 /** Looks up the size and age of packs. Missing packs are left out. */
 async function findPackObjects(
@@ -193,7 +192,7 @@ async function forEachRecordUsing(
   packs: UsageByPack,
   take: (entry: StreamEntry, record: StreamRecord | undefined) => void,
 ): Promise<void> {
-  const users = entries.filter((entry) => isOnServer(entry) && entry.packs.some((pack) => packs.has(pack)));
+  const users = entries.filter((entry) => wasPresent(entry) && entry.packs.some((pack) => packs.has(pack)));
   await inParallel(users, concurrency, async (entry) => {
     signal?.throwIfAborted();
     take(entry, await repository.readRecord(entry.record).catch(unlessUnreadable));

@@ -3,7 +3,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/runs/run.ts";
 import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { isReleased, type Release, readReleases } from "../../repository/snapshots/releases.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import { type IntactRecord, readIntact } from "./intact-record.ts";
 
 interface Context {
@@ -44,7 +44,7 @@ export async function readBaseline(context: Context, last: StreamEntry): Promise
 
 /** Whether the operator has accepted a loss that may have followed `earlier`. */
 function isGivenUp(releases: readonly Release[], earlier: StreamEntry, last: StreamEntry): boolean {
-  const wasDeleted = earlier.vanishedAt !== null;
+  const wasDeleted = wasMissing(earlier);
   return isReleased(wasDeleted ? releases : releases.filter(({ writtenAt = "" }) => writtenAt > last.takenAt), earlier);
 }
 

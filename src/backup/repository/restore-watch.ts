@@ -5,7 +5,7 @@ import { type RestoreRecord, readRestores, restoresSince } from "../../repositor
 import { restoredTails } from "../../repository/restores/restored-tails.ts";
 import { readUnderWay } from "../../repository/restores/restores-under-way.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { asPresent, type StreamEntry, wasMissing, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { areSpareCopies } from "./deleted-copies.ts";
 
@@ -96,16 +96,16 @@ export class RestoreWatch {
     const missing = unlisted.filter((entry) => !this.postpones(entry));
     const expected = await Array.fromAsync(readAhead(missing, 8, isExpected));
     const wasRestoredHere = (entry: StreamEntry): boolean => this.since(entry).some(this.#isOnThisSite);
-    // `vanishedAt: null` means that no run has reported the loss yet.
+    // A restored stream that is missing again is a new loss, which no run has reported.
     const gone = missing
       .filter((_entry, index) => !expected[index])
-      .map((entry) => (wasRestoredHere(entry) ? { ...entry, vanishedAt: null } : entry));
-    const newlyMissing = gone.filter(({ vanishedAt }) => vanishedAt === null);
+      .map((entry) => (wasRestoredHere(entry) ? asPresent(entry) : entry));
+    const newlyMissing = gone.filter(wasPresent);
     // Deleting a copy that was restored under another name loses nothing. But if any other stream has vanished with it,
     // the deletion was probably not deliberate, and all count as lost.
     if (newlyMissing.length === 0 || !(await areSpareCopies(this.#repository, newlyMissing, this.reports))) return gone;
     this.deletedCopies.push(...newlyMissing);
-    return gone.filter(({ vanishedAt }) => vanishedAt !== null);
+    return gone.filter(wasMissing);
   }
 
   readonly #isOnThisSite = ({ site }: Pick<RestoreRecord, "site">): boolean => !isOtherSite(site, this.#options.site);

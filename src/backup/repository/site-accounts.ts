@@ -6,12 +6,13 @@ import { inEachAccount } from "../../jetstream/accounts/in-each-account.ts";
 import { accountIdentity, type SiteSurvey, splitIdentity, streamsOfSite } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import { serverTime } from "../../jetstream/server-times.ts";
+import { readLossStatus } from "../../repository/losses/read-loss-status.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { readRestores, returnFinder } from "../../repository/restores/restore-records.ts";
+import { isDeletedAccount } from "../../repository/sites/continue-site.ts";
 import { nextSite, type RecordedSite, writeSiteRecord } from "../../repository/sites/site-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { type BackupSelection, isSelected } from "./account-streams.ts";
 import type {
@@ -66,7 +67,7 @@ export class SiteAccounts implements AccountsOfRun {
     this.#source = source;
     this.#survey = survey;
     this.#signal = signal;
-    this.#deletedIds = new Set(site.accounts.filter(({ vanishedAt }) => vanishedAt).map(({ id }) => id));
+    this.#deletedIds = new Set(site.accounts.filter(isDeletedAccount).map(({ id }) => id));
     const existingAccounts = survey.accounts.filter(({ id }) => !this.#deletedIds.has(id));
     this.#existingIds = new Set(existingAccounts.map(({ id }) => id));
     this.#surveyedStreams = streamsOfSite({ accounts: existingAccounts });
@@ -203,11 +204,9 @@ export class SiteAccounts implements AccountsOfRun {
 
   /** A deleted stream that was restored must exist again, even if no backup has seen it since. */
   async #readExpectedStreams(lastEntries: readonly StreamEntry[]): Promise<(stream: StreamEntry) => boolean> {
-    const hasDeletedStreams = lastEntries.some(({ vanishedAt }) => vanishedAt);
-    const restoredAt = returnFinder(
-      hasDeletedStreams ? await readRestores(this.#repository, { after: lastEntries }) : [],
-    );
-    return (stream) => !stream.vanishedAt || restoredAt(stream) !== undefined;
+    if (lastEntries.every(wasPresent)) return wasPresent;
+    const statusOf = await readLossStatus(this.#repository, lastEntries);
+    return (stream) => statusOf(stream).isPresent;
   }
 
   /** The accounts to open, each with the selected streams that it is known to have. */
@@ -217,8 +216,8 @@ export class SiteAccounts implements AccountsOfRun {
     shouldExist: (stream: StreamEntry) => boolean,
   ): Map<string, string[]> {
     const recordedIds = new Set(this.#recordedSite.accounts.map(({ id }) => id));
-    const activeIdentities = this.#recordedSite.accounts.flatMap(({ id, domains, vanishedAt }) =>
-      vanishedAt ? [] : domains.map(({ domain }) => accountIdentity(id, domain)),
+    const activeIdentities = this.#recordedSite.accounts.flatMap((account) =>
+      isDeletedAccount(account) ? [] : account.domains.map(({ domain }) => accountIdentity(account.id, domain)),
     );
     const selectedStreams = new Map<string, string[]>();
     for (const account of new Set([...activeIdentities, ...backupsByAccount.keys()])) {

@@ -1,6 +1,6 @@
 import type { Repository } from "../../repository/repository.ts";
 import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, type Unexpected, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { lostAtRestart, type MemoryCase } from "../loss/lost-at-restart.ts";
 
@@ -14,12 +14,12 @@ export interface VanishedStreams {
  * is all or nothing: if any other stream has vanished too, more than a restart has happened. Throws the store's
  * errors.
  */
-export async function vanishedAtRestart(
+export async function markRestarts(
   repository: Repository,
   vanished: readonly StreamEntry[],
   run: Omit<MemoryCase, "kind">,
 ): Promise<VanishedStreams> {
-  const newlyMissing = vanished.filter(({ vanishedAt }) => vanishedAt === null);
+  const newlyMissing = vanished.filter(wasPresent);
   const explainByRestart = async ({ account, stream, record: place }: StreamEntry) => {
     const record = await repository.readRecord(place).catch(unlessUnreadable);
     return (
@@ -32,7 +32,7 @@ export async function vanishedAtRestart(
     warnings.push(...explanation);
   }
   return {
-    vanished: vanished.map((entry) => (entry.vanishedAt === null ? { ...entry, isRestart: true } : entry)),
+    vanished: vanished.map((entry) => (wasPresent(entry) ? { ...entry, isRestart: true } : entry)),
     warnings,
   };
 }

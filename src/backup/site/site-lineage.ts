@@ -10,7 +10,7 @@ import { readRestores, restoresSince } from "../../repository/restores/restore-r
 import { hasExpiredFrom } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf, lastRuns, mergeEntries } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
-import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type Snapshot, type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { isInFuture } from "../../repository/snapshots/times.ts";
 import { type Context, currentDate } from "../../system/context.ts";
 import type { LiveAccount, LiveSite } from "./live-site.ts";
@@ -147,7 +147,7 @@ async function compareAccount(context: Context, backups: SiteBackups, live: Live
   return {
     streams,
     isInPlace: streams.some(({ isInPlace }) => isInPlace) || seesSiteThroughGateway(repository, live),
-    hasMissingStreams: entries.some(({ stream, vanishedAt }) => !vanishedAt && !live.names.has(stream)),
+    hasMissingStreams: entries.some((entry) => wasPresent(entry) && !live.names.has(entry.stream)),
     hasUnexpectedStreams: live.streams.some((info) => isUnexpectedStream(backups, account, info, toServerTime)),
   };
 }

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
+import { wasPresent } from "../../repository/snapshots/snapshot.ts";
 import type { ContextJson } from "../../results/message-json.ts";
 import type { StreamSource } from "../../source/repository-source.ts";
 import { addSelectOptions, refuseEmptyRange, selectionFromFlags } from "../options/edit-options.ts";
@@ -53,7 +54,7 @@ export function registerRepositoryList(parent: Command): void {
           snapshot,
           at: flags.at,
         });
-        return { states: [...states.values()], expired: expired.filter(({ vanishedAt }) => vanishedAt === null) };
+        return { states: [...states.values()], expired: expired.filter(wasPresent) };
       },
       exitCode: ({ expired }) => exitCodeOfExpired(expired),
       renderer: {

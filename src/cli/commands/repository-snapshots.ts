@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
+import { unreleasedLosses } from "../../repository/losses/unreleased-losses.ts";
 import type { OfSite } from "../../repository/repository.ts";
-import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { withholdAmbiguousConnection } from "../options/hint-connection.ts";

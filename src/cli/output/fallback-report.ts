@@ -4,6 +4,7 @@ import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
 import type { UsableBackup } from "../../maintenance/verify/intact-backups.ts";
 import type { Fallback } from "../../maintenance/verify/plan-fallback.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { wasPresent } from "../../repository/snapshots/snapshot.ts";
 import type { IntactBackupsJson } from "../../results/intact-backups-json.ts";
 import { shortNameList, timeText } from "../../text/text.ts";
 import { printMessage } from "./print-text.ts";
@@ -61,7 +62,7 @@ function streamArguments(members: readonly Fallback[], { snapshot, entry: { acco
   const names = namesOf(members);
   const inAccount = snapshot.streams.filter((entry) => entry.account === account);
   const hasOthers = snapshot.expired?.some((entry) => entry.account === account) || inAccount.length > names.length;
-  const isWholeAccount = !hasOthers && inAccount.every(({ vanishedAt }) => vanishedAt === null);
+  const isWholeAccount = !hasOthers && inAccount.every(wasPresent);
   return names.length > maxNames && isWholeAccount ? [`${account}/*`] : names;
 }
 

@@ -1,10 +1,10 @@
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import type { UnreleasedLoss } from "../../repository/losses/unreleased-losses.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { historyCommand, restoreText, tailText } from "../../repository/restores/restore-text.ts";
 import { tailOf } from "../../repository/restores/restored-tails.ts";
-import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { countText, shortNameList, timeText } from "../../text/text.ts";

@@ -1,5 +1,5 @@
+import { unreleasedLosses } from "../../repository/losses/unreleased-losses.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
-import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { expiredJson } from "../../results/expired-json.ts";
 import type { StreamEntryJson } from "../../results/repository-json.ts";

@@ -9,12 +9,12 @@
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import { followedBeforeLosses, latestStates } from "../../repository/log/latest-followed.ts";
+import { lossesToCarry } from "../../repository/losses/loss-status.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { openLosses } from "../../repository/restores/open-losses.ts";
 import { type RestoreRecord, readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import { type LastBackups, readLastBackups } from "../../repository/snapshots/last-backups.ts";
 import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import {
   backupsBeforeLosses,
   type EarlierStream,
@@ -50,9 +50,10 @@ const lastBackupTime = ({ entries }: LastBackups, key: string): string => entrie
 
 function refuseExpiredBackups(collector: BackupCollector, lastBackups: LastBackups): void {
   const { expired, saved: safetyEntries } = lastBackups;
-  for (const [key, { takenAt, vanishedAt }] of expired) {
+  for (const [key, backup] of expired) {
+    const { takenAt } = backup;
     const wasNewest = !safetyEntries.has(key) && lastBackupTime(lastBackups, key) < takenAt;
-    if (wasNewest && vanishedAt === null) collector.refuse(key, `the backup from ${takenAt} has expired`);
+    if (wasNewest && wasPresent(backup)) collector.refuse(key, `the backup from ${takenAt} has expired`);
   }
 }
 
@@ -135,7 +136,7 @@ class BackupCollector {
   async addLastBackup(entry: StreamEntry, record: StreamRecord): Promise<void> {
     const references = await readConsumerReferences(this.#repository, entry, record, () => this.#loadRestores());
     const consumers = describeConsumers(record, references);
-    this.#add(entry, record, { role: "single", isListed: entry.vanishedAt === null, consumers });
+    this.#add(entry, record, { role: "single", isListed: wasPresent(entry), consumers });
   }
 
   /** `extended`: a predecessor's backup with the messages that continuous backup added to it before the loss. */
@@ -145,7 +146,7 @@ class BackupCollector {
     laterRestores: readonly RestoreRecord[],
     extended: StreamEntry | undefined,
   ): Promise<void> {
-    const beforeOpenLosses = backupsBeforeLosses({ beforeLosses: openLosses(entry, laterRestores) }, lastRecord);
+    const beforeOpenLosses = backupsBeforeLosses({ beforeLosses: lossesToCarry(entry, laterRestores) }, lastRecord);
     const replacedAt = await this.#findBackedUpReplace(entry, lastRecord);
     for (const predecessor of lostPredecessors(lastRecord)) {
       const { record: location, packs, takenAt } = predecessor;

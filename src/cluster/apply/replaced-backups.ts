@@ -1,7 +1,7 @@
 // A replace, such as a point-in-time restore, discards messages on purpose, but earlier backups still contain them.
 // A plan must not mistake that for data loss. Only a restore record counts as evidence, and never against an open loss.
 
-import { openLosses } from "../../repository/restores/open-losses.ts";
+import { lossesToCarry } from "../../repository/losses/loss-status.ts";
 import { inEffect, type RestoreRecord } from "../../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
@@ -33,7 +33,7 @@ export function replacementSinceBackup(
   // The operator asked for the latest backup, or has merged messages back in, so nothing should be missing.
   if (restore.isOfLatest || laterRestores.some(({ action }) => action === "merge")) return undefined;
   const hasOpenLoss = [lastBackup, safetyBackup].some(
-    (entry) => entry && openLosses(entry, restoresAfter(entry)).length > 0,
+    (entry) => entry && lossesToCarry(entry, restoresAfter(entry)).length > 0,
   );
   if (hasOpenLoss) return undefined;
   const { messages, firstSequence = 0, lastSequence, firstTime = null, lastTime } = restore.after;

@@ -13,7 +13,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { heldSnapshots } from "../../repository/retention/holds.ts";
 import type { PackObject } from "../../repository/snapshots/catalogue.ts";
 import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { inParallel, readAhead } from "../../system/in-parallel.ts";
 import { type DeletedCount, DeletedMessages } from "./deleted-messages.ts";
@@ -76,7 +76,7 @@ export class DeletedCounter {
     const followed = await withFollowed(repository, latest);
     await inParallel([...latest], concurrency, async ([key, backup]) => {
       signal?.throwIfAborted();
-      if (backup.vanishedAt !== null) {
+      if (wasMissing(backup)) {
         this.#keptStreams.push(key);
         return;
       }

@@ -10,7 +10,7 @@ import type { SiteRecord } from "../../repository/sites/site-records.ts";
 import { readSiteRecord } from "../../repository/sites/site-records.ts";
 import { findSnapshot } from "../../repository/snapshots/find-snapshot.ts";
 import type { ExpiredEntry } from "../../repository/snapshots/kept-backups.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type Presence, type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
 import { resolveChoice } from "../../source/choose-state.ts";
 import type { StreamState } from "../../source/stream-state.ts";
@@ -37,7 +37,7 @@ export interface SnapshotDescription {
 export async function describeSnapshot(repository: Repository, wanted: Wanted): Promise<SnapshotDescription> {
   const moment = await resolveChoice(repository, wanted);
   const states = [...moment.states.values()];
-  const expired = moment.expired.filter(({ vanishedAt }) => vanishedAt === null);
+  const expired = moment.expired.filter(wasPresent);
   const entries = states.map(({ entry }) => entry);
   const site = await siteAt(repository, wanted).catch(
     ignoring("REPOSITORY_DAMAGED", "OBJECT_MISSING", "FILE_SYSTEM", "STORE_DENIED"),
@@ -53,7 +53,7 @@ export async function describeSite(
   wanted: Wanted,
 ): Promise<{
   readonly site: SiteRecord;
-  readonly entries: readonly Pick<StreamEntry, "account" | "stream" | "vanishedAt">[];
+  readonly entries: readonly (Pick<StreamEntry, "account" | "stream"> & Presence)[];
 }> {
   const { states, expired } = await resolveChoice(repository, wanted);
   const entries = [...Array.from(states.values(), ({ entry }) => entry), ...expired];

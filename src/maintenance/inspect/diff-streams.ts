@@ -6,6 +6,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { wasMissing, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { isOtherBranch } from "../../repository/snapshots/stream-record.ts";
 import { resolveChoice, type StreamState } from "../../source/choose-state.ts";
 import { backupExpiredError } from "../../source/expired-streams.ts";
@@ -60,7 +61,7 @@ export async function* diffStreams(
   const expired = new Map<string, StreamName>();
   for (const [moment, snapshot] of [[first, moments[0]] as const, [second, moments[1]] as const]) {
     // A stream that had been deleted by then needs no backup to be compared.
-    for (const stream of moment.expired.filter((entry) => entry.vanishedAt === null && isMeant(entry))) {
+    for (const stream of moment.expired.filter((entry) => wasPresent(entry) && isMeant(entry))) {
       const isRequired = !onExpired || names.some((name) => !isPattern(name) && matchesStreamName(stream, name));
       if (isRequired) throw await backupExpiredError(repository, [stream], { snapshot });
       expired.set(keyOf(stream), stream);
@@ -89,7 +90,7 @@ export async function* diffStreams(
 
 /** Returns undefined if the stream did not exist at that moment. */
 async function open(repository: Repository, state: StreamState | undefined): Promise<StreamReader | undefined> {
-  if (state === undefined || state.entry.vanishedAt !== null) return undefined;
+  if (state === undefined || wasMissing(state.entry)) return undefined;
   const reader = await StreamReader.open(repository, state);
   return state.until && Date.parse(reader.record.created) > state.until.getTime() ? undefined : reader;
 }
@@ -97,7 +98,7 @@ async function open(repository: Repository, state: StreamState | undefined): Pro
 const isSameState = (a: StreamState, b: StreamState): boolean =>
   !a.until &&
   !b.until &&
-  a.entry.vanishedAt === b.entry.vanishedAt &&
+  wasPresent(a.entry) === wasPresent(b.entry) &&
   isDeepStrictEqual(a.entry.record, b.entry.record);
 
 async function compare(

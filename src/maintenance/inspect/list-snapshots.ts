@@ -1,17 +1,17 @@
 import { logExtent } from "../../repository/log/log-names.ts";
+import type { UnreleasedLoss } from "../../repository/losses/unreleased-losses.ts";
+import { unreleasedLosses } from "../../repository/losses/unreleased-losses.ts";
 import { readDifferences } from "../../repository/reports/differences.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
 import { type Hold, readHolds } from "../../repository/retention/holds.ts";
-import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
-import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
 import { readSites } from "../../repository/sites/site-list.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
-import { isRepeat, type Snapshot, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { isRepeat, type Snapshot, type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { matchesStreamName } from "../../source/select-streams.ts";
 
 export interface ListedSnapshot extends Pick<Snapshot, "id" | "shard" | "finished" | "addedBytes" | "unexpected"> {
@@ -71,7 +71,7 @@ export async function listSnapshots(
   let older = 0;
   const reading = readableSnapshots(withSetAside, stored.toReversed(), ({ id }) => damaged.unshift(id));
   for await (const { id, shard, finished, addedBytes, ...whole } of reading) {
-    const streams = whole.streams.filter((one) => names.length === 0 || (isMeant(one) && one.vanishedAt === null));
+    const streams = whole.streams.filter((one) => names.length === 0 || (isMeant(one) && wasPresent(one)));
     const unexpected = whole.unexpected.filter(isMeant);
     if (names.length > 0 && streams.length + unexpected.length === 0) continue;
     const differing = streams.filter((entry) => differencesOf(entry).length > 0).map(keyOf);

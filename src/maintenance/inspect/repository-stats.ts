@@ -5,6 +5,7 @@ import { splitPacks } from "../../repository/retention/split-packs.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { NeededRecords } from "../../repository/snapshots/needed-records.ts";
 import { withSegments } from "../../repository/snapshots/record-index.ts";
+import { wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { decodeRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { currentDate } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
@@ -65,11 +66,11 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
     if (days < 7) added.week += addedBytes;
     if (days < 30) added.month += addedBytes;
     for (const entry of streams) {
-      const { record, vanishedAt } = entry;
+      const { record } = entry;
       sizeOf(entry).addBackup(entry.takenAt);
       const known = records.get(pieceLocationKey(record)) ?? { place: record, uses: 0 };
       records.set(pieceLocationKey(record), known);
-      if (vanishedAt === null) known.uses++;
+      if (wasPresent(entry)) known.uses++;
     }
   }
   let fullBytes = 0;

@@ -54,7 +54,7 @@ export function alarmsOf(
     if (name !== null && unread.has(name)) return [];
     const known = byAccount.get(name) ?? [];
     const streams = known.filter(
-      (one) => one.vanishedAt === null && !shared.streams.has(keyOf(one)) && !notLoaded.has(keyOf(one)),
+      (one) => one.isPresent && !shared.streams.has(keyOf(one)) && !notLoaded.has(keyOf(one)),
     );
     // All that was backed up is gone, so nothing more can be lost.
     if (known.length > 0 && streams.length === 0) return [];

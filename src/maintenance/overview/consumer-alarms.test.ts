@@ -15,7 +15,7 @@ const restore = (changes: Partial<RestoreRecord>): RestoreRecord =>
 
 function alarms(changes: Partial<RepositoryFacts>, losses: readonly Alarm[] = []): readonly Alarm[] {
   const unexpected = [{ ...stream, code: "consumer-ahead", text: "a consumer is ahead", at: time(11) }] as const;
-  const overview = { streams: [{ ...stream, vanishedAt: null }] } as unknown as RepositoryOverview;
+  const overview = { streams: [{ ...stream, isPresent: true }] } as unknown as RepositoryOverview;
   return consumerAlarms({ ...noFacts, streams: [entry(10)], unexpected, ...changes }, overview, losses);
 }
 

@@ -13,7 +13,7 @@ export function consumerAlarms(
   { streams }: RepositoryOverview,
   losses: readonly Alarm[],
 ): readonly Alarm[] {
-  const covered = new Set(streams.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
+  const covered = new Set(streams.filter(({ isPresent }) => isPresent).map(keyOf));
   const lost = new Set(losses.map(({ account, stream }) => `${account}/${stream}`));
   const found = new Map(unexpected.filter(({ code }) => code === "consumer-ahead").map((one) => [keyOf(one), one]));
   return [...found].flatMap(([key, { account, stream, text, at }]): Alarm | [] => {

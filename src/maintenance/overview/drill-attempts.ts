@@ -1,4 +1,5 @@
 import { shardWord } from "../../repository/leases/shard-lease.ts";
+import { presentStreams } from "../../repository/losses/loss-status.ts";
 import { coverage } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { Shard } from "../../repository/snapshots/shard.ts";
@@ -15,10 +16,15 @@ export const attemptsKind = (shard: Shard | undefined): AttemptsKind =>
 const isAttemptsKind = (kind: string): kind is AttemptsKind => kind.startsWith("drill-attempts");
 
 /** The covered streams whose last drill began and has no report, by "ACCOUNT/STREAM". Pure. */
-export function unfinishedDrills({ newest, drills, streams }: RepositoryFacts): ReadonlyMap<string, DrillAttempt> {
+export function unfinishedDrills({
+  newest,
+  drills,
+  streams,
+  restores,
+}: RepositoryFacts): ReadonlyMap<string, DrillAttempt> {
   // `drills` omits excluded streams, so all of their attempts would look unfinished.
   const covered = newest.targets ? streams.filter(coverage(newest.targets.content)) : streams;
-  const present = new Set(covered.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
+  const present = new Set(presentStreams({ streams: covered, restores }).map(keyOf));
   const attempts = Object.keys(newest)
     .flatMap((kind) => (isAttemptsKind(kind) ? (newest[kind]?.content.attempts ?? []) : []))
     .sort((a, b) => (a.at < b.at ? -1 : 1));

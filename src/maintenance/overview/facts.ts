@@ -1,3 +1,4 @@
+import { LossReader } from "../../repository/losses/read-losses.ts";
 import {
   listReports,
   type ReportName,
@@ -14,7 +15,6 @@ import { type LateShard, lateShards } from "../../repository/runs/late-shards.ts
 import { listSiteRecords } from "../../repository/sites/site-records.ts";
 import { type SiteStanding, StandingReader } from "../../repository/sites/site-standing.ts";
 import { keyOf, lastRuns, mergeEntries, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
-import { LossReader } from "../../repository/snapshots/read-losses.ts";
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import type { Lifecycle } from "../../repository/store/lifecycle.ts";

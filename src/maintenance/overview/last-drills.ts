@@ -1,6 +1,7 @@
 import { listReports, type ReportName, readIntactReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { entriesOf } from "../../source/choose-state.ts";
 import type { DrilledStream, RestoreDrillReport } from "./restore-drill-report.ts";
 import { restoreDrill } from "./restore-drill-report.ts";
@@ -23,7 +24,7 @@ export interface DrillHistory {
 
 /** When each stream of the repository was last proven to restore. Throws what reading the repository throws. */
 export async function lastDrills(repository: Repository): Promise<readonly DrillHistory[]> {
-  const entries = [...(await entriesOf(repository, "latest")).values()].filter(({ vanishedAt }) => vanishedAt === null);
+  const entries = [...(await entriesOf(repository, "latest")).values()].filter(wasPresent);
   const reports = await listReports(repository, restoreDrill);
   const found = await findDrills(reports, entries.map(keyOf), async (report) => {
     return await readIntactReport<RestoreDrillReport>(repository, report);

@@ -38,7 +38,7 @@ export function untriedStreams(facts: RepositoryFacts, overview: RepositoryOverv
   const now = Date.parse(overview.at);
   const all: readonly LateStream[] = [
     ...overview.streams
-      .filter(({ vanishedAt, lossMs, target }) => vanishedAt === null && lossMs > target.loseAtMostMs)
+      .filter(({ isPresent, lossMs, target }) => isPresent && lossMs > target.loseAtMostMs)
       .map((one) => ({ ...one, since: atRiskSince(one, now), limitMs: one.target.loseAtMostMs, isNew: false })),
     ...streamsWithoutBackup(facts).map((one) => ({ ...one, limitMs: targetOf(one).loseAtMostMs, isNew: true })),
   ];

@@ -1,5 +1,5 @@
+import { lossStatusFinder, presentStreams } from "../../repository/losses/loss-status.ts";
 import { coverage } from "../../repository/reports/targets.ts";
-import { returnFinder } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { NewStream } from "./deleted-new-streams.ts";
 import type { RepositoryFacts } from "./facts.ts";
@@ -11,12 +11,12 @@ export function streamsWithoutBackup({ streams, restores, newest }: RepositoryFa
   if (targets === undefined || seen.length === 0) return [];
   const isCovered = coverage(targets);
   const accounts = new Set(targets.accounts.map(({ name }) => name));
-  const returnOf = returnFinder(restores);
-  const vanished = new Map(streams.map((entry) => [keyOf(entry), returnOf(entry) ? null : entry.vanishedAt]));
+  const statusOf = lossStatusFinder(restores);
+  const statuses = new Map(streams.map((entry) => [keyOf(entry), statusOf(entry)]));
   return seen.filter((one) => {
-    const vanishedAt = vanished.get(keyOf(one));
+    const { isPresent, missingSince } = statuses.get(keyOf(one)) ?? {};
     // The backup of an earlier stream with the same name does not count.
-    const hasBackup = vanishedAt === null || (vanishedAt !== undefined && vanishedAt > one.since);
+    const hasBackup = isPresent || (missingSince ?? "") > one.since;
     return !hasBackup && !one.isDeleted && accounts.has(one.account) && isCovered(one);
   });
 }
@@ -26,14 +26,14 @@ export function streamsWithoutBackup({ streams, restores, newest }: RepositoryFa
  * account that answered. Pure.
  */
 export function nextNewStreams(
-  { streams, drills, newest }: RepositoryFacts,
+  { streams, restores, drills, newest }: RepositoryFacts,
   listed: ReadonlyMap<string, readonly string[]>,
   now: string,
 ): readonly NewStream[] | undefined {
   const before = newest["new-streams"]?.content.streams ?? [];
   const remaining = before.filter(({ isDeleted }) => !isDeleted);
   const known = new Map(remaining.map((one) => [keyOf(one), one]));
-  const stored = new Set(streams.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
+  const stored = new Set(presentStreams({ streams, restores }).map(keyOf));
   const needsDrill = newest.targets?.content.provenWithinMs !== null;
   const present = [
     ...remaining.filter(({ account }) => !listed.has(account)),

@@ -1,5 +1,5 @@
+import { type LossStatus, lossStatusFinder } from "../../repository/losses/loss-status.ts";
 import { coverage, type StreamTarget, targetFinder } from "../../repository/reports/targets.ts";
-import { returnFinder } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isInFuture } from "../../repository/snapshots/times.ts";
@@ -28,6 +28,8 @@ export interface StreamOverview {
   readonly comparedAt: string | null;
   /** The last drill found differences. */
   readonly hasFailedDrill: boolean;
+  /** Whether the account has it, as far as backups and restores tell. */
+  readonly isPresent: boolean;
   /** Since when the account no longer has it; null: it has. */
   readonly vanishedAt: string | null;
 }
@@ -67,7 +69,7 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
   // An agent that has reached no account yet does not know their names. The backups are there all the same.
   const isUnnamed = accounts.size === 1 && accounts.has(null);
   const covered = facts.streams.filter((entry) => (isUnnamed || accounts.has(entry.account)) && isCovered?.(entry));
-  const returnOf = returnFinder(facts.restores);
+  const statusOf = lossStatusFinder(facts.restores);
   const streams = covered
     .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
     .map((entry) => {
@@ -79,7 +81,7 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
       const row = streamOverview(last, {
         target,
         drills: facts.drills.get(keyOf(entry)),
-        returnedAt: returnOf(stored),
+        status: statusOf(stored),
         now,
       });
       const share = missesBackWithin(row) ? facts.tailShares?.get(keyOf(entry)) : undefined;
@@ -111,14 +113,14 @@ const fewMessages = 10_000;
 interface StreamContext {
   readonly target: StreamTarget;
   readonly drills: StreamDrills | undefined;
-  /** When a restore brought the vanished stream back. Its new messages are at risk from then on. */
-  readonly returnedAt: string | undefined;
+  readonly status: LossStatus;
   readonly now: Date;
 }
 
-function streamOverview(entry: StreamEntry, { target, drills, returnedAt, now }: StreamContext): StreamOverview {
+function streamOverview(entry: StreamEntry, { target, drills, status, now }: StreamContext): StreamOverview {
   const { account, stream, messages, takenAt } = entry;
-  const vanishedAt = returnedAt === undefined ? entry.vanishedAt : null;
+  const { isPresent, missingSince, returnedAt } = status;
+  // The new messages of a restored stream are at risk from the restore on.
   const age = now.getTime() - Date.parse(returnedAt ?? takenAt);
   // A backup from the future may be of any age, so it must not look fresh until that time.
   const lossMs = isInFuture(takenAt, now) ? -age : Math.max(0, age);
@@ -130,8 +132,9 @@ function streamOverview(entry: StreamEntry, { target, drills, returnedAt, now }:
     messages,
     safeUntil: takenAt,
     target,
-    vanishedAt,
-    lossMs: vanishedAt === null ? lossMs : 0,
+    isPresent,
+    vanishedAt: missingSince,
+    lossMs: isPresent ? lossMs : 0,
     restoreMs: proven ? proven.restoreMs * growth : null,
     ...(proven?.isPartial && { isPartlyDrilled: true }),
     provenAt: proven?.at ?? null,
@@ -141,7 +144,7 @@ function streamOverview(entry: StreamEntry, { target, drills, returnedAt, now }:
 }
 
 function totalOf(streams: readonly StreamOverview[], siteMs: number): OverviewTotal | null {
-  const present = streams.filter(({ vanishedAt }) => vanishedAt === null);
+  const present = streams.filter(({ isPresent }) => isPresent);
   if (present.length === 0) return null;
   const restores = present.map(({ restoreMs }) => restoreMs);
   const proofs = present.map(({ provenAt }) => provenAt);

@@ -1,3 +1,4 @@
+import { presentStreams } from "../../repository/losses/loss-status.ts";
 import { coverage } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { ageOf } from "../../repository/snapshots/times.ts";
@@ -19,7 +20,7 @@ export function streamsLeftOut(facts: RepositoryFacts): readonly Record<"account
     streams.map((stream) => ({ account, stream })),
   );
   if (withoutAgent) {
-    const stored = new Set(facts.streams.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
+    const stored = new Set(presentStreams(facts).map(keyOf));
     return seen.filter((one) => !stored.has(keyOf(one)));
   }
   const targets = newest.targets?.content;

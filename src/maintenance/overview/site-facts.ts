@@ -2,10 +2,11 @@ import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { accountIdentity, isLeaf, type Site, type SiteServer, splitIdentity } from "../../jetstream/accounts/site.ts";
 import { coverage, streamMatcher, type Targets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { isDeletedAccount } from "../../repository/sites/continue-site.ts";
 import { type RecordedAccount, readSiteRecord } from "../../repository/sites/site-records.ts";
 import { isUnreadable, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
-import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type Snapshot, type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import type { Failure } from "./alarm.ts";
 
 /** What the system account has seen last, as far as an overview needs it. */
@@ -71,7 +72,7 @@ export function storedAccounts(
 
 /** The accounts that had streams at their last backup. Pure. */
 export const accountsWithStreams = (entries: readonly StreamEntry[]): readonly string[] => [
-  ...new Set(entries.filter(({ vanishedAt }) => vanishedAt === null).map(({ account }) => account)),
+  ...new Set(entries.filter(wasPresent).map(({ account }) => account)),
 ];
 
 /**
@@ -87,20 +88,22 @@ export function siteFactsOf(
     (backedUpById.get(id) ?? []).flatMap(({ domain }) => domain ?? []);
   const names = new AccountNames(accounts);
   const seen = new Set(servers.map(({ domain }) => domain));
-  const identities = accounts.flatMap(({ id, name, domains, vanishedAt }) =>
-    // The repository may have streams of an account that a server no longer lists.
-    [...new Set([...seen, ...domains.map(({ domain }) => domain), ...(vanishedAt ? [] : backedUpDomains(id))])].map(
-      (domain): SiteIdentity => {
-        const streams = domains.find((one) => one.domain === domain)?.streams ?? [];
-        return {
-          identity: accountIdentity(id, domain),
-          aliases: [...new Set([id, name, names.nameOf(id)])].flatMap((one) => [one, accountIdentity(one, domain)]),
-          streams: vanishedAt === undefined ? streams : [],
-          isUnseen: vanishedAt === undefined && !seen.has(domain),
-        };
-      },
-    ),
-  );
+  const identities = accounts
+    .map((account) => ({ ...account, isDeleted: isDeletedAccount(account) }))
+    .flatMap(({ id, name, domains, isDeleted }) =>
+      // The repository may have streams of an account that a server no longer lists.
+      [...new Set([...seen, ...domains.map(({ domain }) => domain), ...(isDeleted ? [] : backedUpDomains(id))])].map(
+        (domain): SiteIdentity => {
+          const streams = domains.find((one) => one.domain === domain)?.streams ?? [];
+          return {
+            identity: accountIdentity(id, domain),
+            aliases: [...new Set([id, name, names.nameOf(id)])].flatMap((one) => [one, accountIdentity(one, domain)]),
+            streams: isDeleted ? [] : streams,
+            isUnseen: !isDeleted && !seen.has(domain),
+          };
+        },
+      ),
+    );
   const hubDomains = [...new Set(servers.filter((server) => !isLeaf(server)).map(({ domain }) => domain))];
   const leafServers = servers
     .filter(({ domain }) => domain !== null && hubDomains.length > 0 && !hubDomains.includes(domain))

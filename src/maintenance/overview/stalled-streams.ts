@@ -1,4 +1,5 @@
 import { type FollowerNote, renewMs } from "../../repository/log/confirmations.ts";
+import { presentStreams } from "../../repository/losses/loss-status.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { timeText } from "../../text/text.ts";
@@ -27,8 +28,8 @@ function currentNotes({ followers = [], streams }: RepositoryFacts): readonly Fo
  * Whether every stream of the account, or of all accounts for "*", has a backup after that time. A healthy agent writes
  * no note, so only this ends the account-wide stall in the last note of its predecessor.
  */
-function isAccountBackedUp({ streams }: RepositoryFacts, account: string, since: string): boolean {
-  const live = streams.filter((entry) => entry.vanishedAt === null && (account === "*" || entry.account === account));
+function isAccountBackedUp(facts: RepositoryFacts, account: string, since: string): boolean {
+  const live = presentStreams(facts).filter((entry) => account === "*" || entry.account === account);
   return live.length > 0 && live.every(({ takenAt }) => takenAt > since);
 }
 

@@ -2,6 +2,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { finishHint } from "../../jetstream/unfinished-restore.ts";
 import { noticeValidMs } from "../../repository/restores/restores-under-way.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { timeText } from "../../text/text.ts";
 import type { Alarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
@@ -66,7 +67,7 @@ function seenLeft(facts: RepositoryFacts): readonly Named[] {
 function notedLeft({ abandoned, blocked, streams }: RepositoryFacts): readonly Named[] {
   return abandoned.filter((note) => {
     const last = streams.find((one) => keyOf(one) === keyOf(note));
-    const isSeenSince = last?.vanishedAt === null && Date.parse(last.takenAt) > Date.parse(note.since) + noticeValidMs;
+    const isSeenSince = last && wasPresent(last) && Date.parse(last.takenAt) > Date.parse(note.since) + noticeValidMs;
     return !isSeenSince || blocked.some((one) => keyOf(one) === keyOf(note));
   });
 }

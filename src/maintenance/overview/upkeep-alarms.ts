@@ -118,7 +118,7 @@ function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonl
 function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, now: number): readonly Alarm[] {
   const { newest, drills, failures } = facts;
   const { targets } = newest;
-  const present = streams.filter(({ vanishedAt }) => vanishedAt === null);
+  const present = streams.filter(({ isPresent }) => isPresent);
   const failed = present.filter(({ hasFailedDrill }) => hasFailedDrill);
   const alarms = failed.map(
     ({ account, stream }): Alarm => ({

@@ -2,10 +2,9 @@ import { isAhead } from "../../backup/loss/former-consumers.ts";
 import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import { readLossStatus } from "../../repository/losses/read-loss-status.ts";
 import { readExcluded } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { openLosses } from "../../repository/restores/open-losses.ts";
-import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import { lastBackups } from "../../repository/retention/backup-histories.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
@@ -58,7 +57,8 @@ export async function findGoneStreams(
 ): Promise<ReadonlySet<string>> {
   const latest = await latestEntries(repository);
   const isExcluded = await readExcluded(repository);
-  const isGone = (entry: StreamEntry | undefined): boolean => !entry || entry.vanishedAt !== null || isExcluded(entry);
+  const statusOf = await readLossStatus(repository, [...latest.values()]);
+  const isGone = (entry: StreamEntry | undefined): boolean => !entry || !statusOf(entry).isPresent || isExcluded(entry);
   return new Set(streams.map(keyOf).filter((key) => isGone(latest.get(key))));
 }
 
@@ -101,12 +101,13 @@ async function planOf(
   entry: StreamEntry,
   { isNamed, isExcluded }: Readonly<Record<"isNamed" | "isExcluded", boolean>>,
 ): Promise<ReleasePlan> {
-  const isGone = entry.vanishedAt !== null || !isNamed || isExcluded;
+  const { isPresent, losses } = (await readLossStatus(repository, [entry]))(entry);
+  const isGone = !isPresent || !isNamed || isExcluded;
   if (!isNamed && isReleased(await readReleases(repository), entry)) return { entry, isGone, kept: [] };
   const kept: KeptStream[] = [];
   const reason = isExcluded ? "the stream is excluded from backups" : "the stream no longer exists";
   if (isGone) kept.push({ takenAt: entry.takenAt, messages: entry.messages, reason });
-  else if (await isPartlyRestored(repository, entry))
+  else if (losses[0]?.backupAt === entry.takenAt)
     kept.push({
       takenAt: entry.takenAt,
       messages: entry.messages,
@@ -127,12 +128,6 @@ async function planOf(
 /** One that is still ahead goes on skipping, so its position has to stay. */
 const canBeGivenUp = ({ name, cause }: FormerConsumer, { consumers, state }: StreamRecord): boolean =>
   cause !== "ahead" || !consumers.some((one) => one.name === name && isAhead(one, state.last_seq));
-
-/** Until the next backup, only the record of that restore shows the loss. */
-async function isPartlyRestored(repository: Repository, entry: StreamEntry): Promise<boolean> {
-  const restores = await readRestores(repository, { after: [entry] });
-  return openLosses(entry, restoresSince(restores)(entry)).includes(entry.takenAt);
-}
 
 /**
  * Writes a snapshot without the stream's kept backups, so that `forget` may delete them. It is safe to kill and to

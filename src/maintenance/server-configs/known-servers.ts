@@ -1,11 +1,12 @@
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { getServerSettings, type Remote } from "../../jetstream/accounts/server-settings.ts";
 import { isLeaf, type SiteLeaf, type SiteServer, splitIdentity } from "../../jetstream/accounts/site.ts";
+import { isDeletedAccount } from "../../repository/sites/continue-site.ts";
 import type { RecordedSite } from "../../repository/sites/site-records.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type Presence, type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { formatHostPort, type KnownServer, type Link } from "./server-config.ts";
 
-type Entry = Pick<StreamEntry, "account" | "vanishedAt">;
+type Entry = Pick<StreamEntry, "account"> & Presence;
 
 /** The servers that a site needs again. */
 export interface KnownServers {
@@ -17,7 +18,7 @@ export interface KnownServers {
 
 /** The connections of deleted accounts are left out, and so are leaf nodes that had no others. Pure. */
 export function knownServers(site: RecordedSite, names: AccountNames, entries: readonly Entry[]): KnownServers {
-  const deleted = new Set(site.accounts.filter(({ vanishedAt }) => vanishedAt).map(({ id }) => id));
+  const deleted = new Set(site.accounts.filter(isDeletedAccount).map(({ id }) => id));
   const seen = site.servers.flatMap((server): KnownServer | [] => {
     const { host, port, leaf, system_account: system = site.systemAccount } = getServerSettings(server);
     const all = (leaf?.remotes ?? []).map((remote) => linkOf(site, names, remote));
@@ -68,7 +69,7 @@ function unseenLeaves({ servers, accounts }: RecordedSite, entries: readonly Ent
   const connected = servers.flatMap(({ leaves = [] }) => leaves);
   const named = [
     ...accounts.flatMap(({ id, domains }) => domains.map(({ domain }) => ({ account: id, domain }))),
-    ...entries.filter(({ vanishedAt }) => vanishedAt === null).map(({ account }) => splitIdentity(account)),
+    ...entries.filter(wasPresent).map(({ account }) => splitIdentity(account)),
   ];
   const others = named.flatMap(({ account, domain }): SiteLeaf | [] => {
     if (domain === null || servers.some((one) => one.domain === domain)) return [];

@@ -2,7 +2,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import type { RecordedSite } from "../../repository/sites/site-records.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { Presence, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
 import { confText } from "./conf-text.ts";
@@ -32,7 +32,7 @@ const clusterText = "add a cluster block (this leaf node shares its domain with 
 /** One file for each server of a site, as far as the record and the backups know it. Pure. */
 export function configFiles(
   site: RecordedSite,
-  entries: readonly Pick<StreamEntry, "account" | "vanishedAt">[],
+  entries: readonly (Pick<StreamEntry, "account"> & Presence)[],
 ): readonly ConfigFile[] {
   const names = new AccountNames(site.accounts);
   const { seen, unseen } = knownServers(site, names, entries);

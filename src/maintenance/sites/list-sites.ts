@@ -4,6 +4,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { readSites } from "../../repository/sites/site-list.ts";
 import { type OpenQuestion, openQuestions } from "../../repository/sites/site-questions.ts";
 import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import { wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { siteFolder } from "../../repository/store/site-folder.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 
@@ -33,7 +34,7 @@ export async function listSites(
       folder: siteFolder(site.number),
       servers: site.ended ? [] : (site.stays.at(-1)?.servers ?? []),
       snapshots: snapshots.length,
-      streams: [...entries.values()].filter(({ vanishedAt }) => vanishedAt === null).length,
+      streams: [...entries.values()].filter(wasPresent).length,
       lastBackup: isUnseen(site) ? null : (snapshots.at(-1)?.time.toISOString() ?? null),
     };
   });

@@ -15,6 +15,7 @@ import { siteNamed } from "../../repository/sites/pick-sites.ts";
 import { hasBackups, noteGuessedSites, readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
 import { findSiteClaim } from "../../repository/sites/site-questions.ts";
 import { keyOf, lastRuns, mergeEntries } from "../../repository/snapshots/latest-entries.ts";
+import { wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { SetAside } from "../../repository/store/set-aside.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { nameList } from "../../text/text.ts";
@@ -135,8 +136,9 @@ async function wasBroughtBack(repository: Repository, site: KnownSite, holders: 
   );
   if (restored.size === 0) return false;
   const before = mergeEntries(await lastRuns(own, { until: new Date(Date.parse(since) - 1) }));
-  for (const [key, { vanishedAt, lastSequence, record }] of mergeEntries(await lastRuns(own))) {
-    if (vanishedAt || before.get(key)?.lastSequence === lastSequence) continue;
+  for (const [key, entry] of mergeEntries(await lastRuns(own))) {
+    const { lastSequence, record } = entry;
+    if (wasMissing(entry) || before.get(key)?.lastSequence === lastSequence) continue;
     const changedAt = (await own.readRecord(record).catch(ignoring("REPOSITORY_DAMAGED", "OBJECT_MISSING")))?.takenAt;
     const backups = restored.get(key)?.flatMap((one) => one.backups);
     if (!changedAt || !backups?.some((takenAt) => takenAt >= changedAt)) return false;

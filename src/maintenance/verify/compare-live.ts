@@ -10,7 +10,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import { keyOf, lastRuns, mergeEntries } from "../../repository/snapshots/latest-entries.ts";
 import { inShard, isInShard, type Shard } from "../../repository/snapshots/shard.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasMissing, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { matchesStreamName } from "../../source/select-streams.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { timeText } from "../../text/text.ts";
@@ -67,7 +67,7 @@ export async function compareLive(
     }
     const present = new Set([...streams.map(({ config }) => config.name), ...missing]);
     for (const entry of entries.values()) {
-      if (entry.account !== account || entry.vanishedAt !== null) continue;
+      if (entry.account !== account || wasMissing(entry)) continue;
       if (present.has(entry.stream) || !isMeant(entry.stream)) continue;
       const problems = [`the stream no longer exists (last backup: ${timeText(entry.takenAt)})`];
       settle({ stream: keyOf(entry), verdict: "diverged", problems });
@@ -106,7 +106,7 @@ export async function compareLive(
     ]) {
       settle({ stream: keyOf(one), verdict: "unproven", problems: [error.message] });
     }
-    for (const entry of unseen.vanished.filter(({ vanishedAt }) => vanishedAt === null)) {
+    for (const entry of unseen.vanished.filter(wasPresent)) {
       const problems = [`the account no longer exists (last backup: ${timeText(entry.takenAt)})`];
       settle({ stream: keyOf(entry), verdict: "diverged", problems });
     }

@@ -4,7 +4,7 @@ import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import { findSnapshot } from "../../repository/snapshots/find-snapshot.ts";
 import { readLastBackups } from "../../repository/snapshots/last-backups.ts";
 import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasMissing, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
 import { withinSite } from "../../repository/store/site-folder.ts";
 import type { Damage } from "../../repository/verify/findings.ts";
@@ -76,11 +76,11 @@ export async function planFallbackOfLatest(
   return (await findFallbacks(repository, affected.map(neededOf), options)).filter(({ isDamaged }) => isDamaged);
 }
 
-const neededOf = ({ account, stream, takenAt, vanishedAt }: StreamEntry): Needed => ({
-  account,
-  stream,
-  takenAt,
-  precedesLoss: vanishedAt !== null,
+const neededOf = (entry: StreamEntry): Needed => ({
+  account: entry.account,
+  stream: entry.stream,
+  takenAt: entry.takenAt,
+  precedesLoss: wasMissing(entry),
 });
 
 function withBackupsBeforeLosses(entry: StreamEntry): readonly Needed[] {
@@ -132,7 +132,7 @@ async function selectEntries(
     const isAmbiguous = account !== undefined && byAccount.size > 1;
     const groups = isAmbiguous ? [byAccount.get(account) ?? []] : [...byAccount.values()];
     return groups.flatMap((group) => {
-      const present = group.filter(({ vanishedAt }) => vanishedAt === null);
+      const present = group.filter(wasPresent);
       // If all streams are gone, the servers have lost their disks.
       return withGone || failed || !isPattern(name) || present.length === 0 ? group : present;
     });

@@ -2,7 +2,7 @@ import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig, StreamState } from "../../jetstream/api-types.ts";
 import type { FollowedScope } from "../packs/pack-writer.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
-import type { StreamEntry } from "../snapshots/snapshot.ts";
+import { type StreamEntry, wasMissing } from "../snapshots/snapshot.ts";
 import type { MessageMark, Segment, StoredConsumer } from "../snapshots/stream-record.ts";
 
 /** A state of a stream, as its leader reported it. */
@@ -95,5 +95,5 @@ export const isOutrun = (
     const entry = last.get(keyOf(change));
     if (entry === undefined || Date.parse(entry.takenAt) >= until + marginMs) return true;
     // The last backup of a stream that is gone is its last followed state.
-    return entry.vanishedAt !== null && entry.lastSequence >= (change.seen?.through ?? 0);
+    return wasMissing(entry) && entry.lastSequence >= (change.seen?.through ?? 0);
   });

@@ -11,7 +11,7 @@ import {
 } from "../snapshots/latest-entries.ts";
 import { isInShard, type Shard } from "../snapshots/shard.ts";
 import { overlaps } from "../snapshots/shard-cover.ts";
-import type { StreamEntry } from "../snapshots/snapshot.ts";
+import { asPresent, type StreamEntry } from "../snapshots/snapshot.ts";
 import { backupsBeforeLosses } from "../snapshots/stream-record.ts";
 import { type Continuation, continuation } from "./chains.ts";
 import { type ChainEnd, type Change, marginMs, type SeenChange, type SeenState } from "./change.ts";
@@ -196,7 +196,7 @@ export async function followedBeforeLosses(
     const [before] = record ? backupsBeforeLosses(entry, record) : [];
     if (!before || Date.parse(before.takenAt) + lossWithinMs < begins) return;
     const { record: older, packs, takenAt } = before;
-    pinned.set(keyOf(entry), { ...entry, record: older, packs, takenAt, vanishedAt: null, beforeLosses: undefined });
+    pinned.set(keyOf(entry), { ...asPresent(entry), record: older, packs, takenAt, beforeLosses: undefined });
   });
   if (pinned.size === 0) return pinned;
   const times = [...new Set([...pinned.values()].map(({ takenAt }) => Date.parse(takenAt)))];

@@ -4,7 +4,7 @@ import type { Catalogue } from "../snapshots/catalogue.ts";
 import { keyOf, latestEntries } from "../snapshots/latest-entries.ts";
 import { isInShard } from "../snapshots/shard.ts";
 import { newestCover } from "../snapshots/shard-cover.ts";
-import { type StreamEntry, timeOf } from "../snapshots/snapshot.ts";
+import { observedAt, type StreamEntry, timeOf, wasPresent } from "../snapshots/snapshot.ts";
 import { marginMs } from "./change.ts";
 import type { LogName } from "./log-names.ts";
 
@@ -29,7 +29,7 @@ export const logStart = (entries: Iterable<StreamEntry>): number =>
 export function isInSpans(spans: readonly LogSpan[]): (object: LogName) => boolean {
   const bounds = spans.map(({ entry, last = Number.POSITIVE_INFINITY, listedAt }) => ({
     first: logStart([entry]),
-    last: entry.vanishedAt === null ? last : Math.min(last, Date.parse(entry.vanishedAt) + marginMs),
+    last: wasPresent(entry) ? last : Math.min(last, Date.parse(observedAt(entry)) + marginMs),
     listedAt,
   }));
   return ({ from, until, isMerged }) =>

@@ -4,6 +4,7 @@ import type { Repository } from "../repository.ts";
 import { latestEntries } from "../snapshots/latest-entries.ts";
 import { isInShard, type Shard } from "../snapshots/shard.ts";
 import { overlaps } from "../snapshots/shard-cover.ts";
+import { wasMissing } from "../snapshots/snapshot.ts";
 import { type ConfirmationNote, lastConfirmations } from "./confirmations.ts";
 import { latestStates } from "./latest-followed.ts";
 import { type LogName, listLog, logPrefix, parseLogPosition } from "./log-names.ts";
@@ -64,7 +65,7 @@ async function checkLatest(
     for (const { key, through, at } of cut.flatMap(({ streams }) => streams)) {
       const { entry, warnings } = states.get(key) ?? {};
       // Damage is reported anyway, and retention may take the last state of a stream that is gone.
-      if (entry?.vanishedAt !== null || warnings?.length) continue;
+      if (!entry || wasMissing(entry) || warnings?.length) continue;
       if (entry.lastSequence >= through || entry.takenAt >= at) continue;
       found.set(
         key,

@@ -1,5 +1,5 @@
 // Every completed restore leaves a record in the repository. The next backup uses it to tell a restore from data loss, and
-// `openLosses` to close losses. Backups are identified by their time (`takenAt`), and losses by the last backup before them.
+// `lossStatusFinder` to close losses. Backups are identified by their time (`takenAt`), and losses by the last backup before them.
 // A backup has two such times: its stream record has the time when the state was first stored, and its snapshot entry
 // the time when it was last found unchanged.
 // A "followed" state is one from the continuous backup log. The field names here are stored, and must not change.
@@ -13,7 +13,7 @@ import type { Repository } from "../repository.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable, keyOf, lastRuns, mergeEntries } from "../snapshots/latest-entries.ts";
 import { isReleased, readReleases } from "../snapshots/releases.ts";
-import type { StreamEntry } from "../snapshots/snapshot.ts";
+import { observedAt, type Presence, type StreamEntry, wasMissing, wasPresent } from "../snapshots/snapshot.ts";
 import { isInFuture } from "../snapshots/times.ts";
 import type { Appended } from "./appended.ts";
 import { undoneBy } from "./undone-by.ts";
@@ -120,7 +120,8 @@ export interface RestoreRecord extends RestoredStream {
 }
 
 type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote" | "timeline">;
-type LastBackup = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt"> &
+type LastBackup = Pick<StreamEntry, "account" | "stream" | "takenAt"> &
+  Presence &
   Partial<Pick<StreamEntry, "record" | "beforeLosses">>;
 
 export const restoreKind = "restore";
@@ -215,7 +216,7 @@ function selectReports(
   const lossTimes = withOpenLosses ? backups.flatMap(({ beforeLosses = [] }) => beforeLosses) : [];
   const [cutoff] = [...lastCheckTimes(backups), ...lossTimes].sort();
   if (!cutoff) return reports;
-  const hasDeletedStream = backups.some(({ vanishedAt }) => vanishedAt !== null);
+  const hasDeletedStream = backups.some(wasMissing);
   const alwaysReadFrom = reports.length - (hasDeletedStream ? minReportsAfterDeletion : 0);
   return reports.filter(({ time }, index) => {
     const isBeforeCutoff = isInFuture(cutoff, time);
@@ -246,12 +247,12 @@ async function dropReleased(
 function lastCheckTimes(entries: readonly LastBackup[]): readonly string[] {
   const byAccount = Map.groupBy(entries, ({ account }) => account);
   return [...byAccount.values()].flatMap((ofAccount) => {
-    const live = ofAccount.filter(({ vanishedAt }) => vanishedAt === null);
+    const live = ofAccount.filter(wasPresent);
     return (live.length > 0 ? live : ofAccount).map(lastCheckedAt);
   });
 }
 
-const lastCheckedAt = ({ takenAt, vanishedAt }: LastBackup): string => newestTime([takenAt, vanishedAt ?? ""]);
+const lastCheckedAt = (last: LastBackup): string => newestTime([last.takenAt, observedAt(last)]);
 
 /** Only regular backups evaluate restores, so a followed state counts with the time of its base backup. */
 const lastRegularCheckAt = (last: LastBackup): string =>
@@ -264,12 +265,6 @@ const lastRegularCheckAt = (last: LastBackup): string =>
 export function restoresSince(restores: readonly RestoreRecord[]): (last: LastBackup) => readonly RestoreRecord[] {
   const byStream = Map.groupBy(restores, keyOf);
   return (last) => (byStream.get(keyOf(last)) ?? []).filter(({ at }) => at > lastRegularCheckAt(last));
-}
-
-/** Returns a function that says when a restore brought back a stream that the last backup found gone. Pure. */
-export function returnFinder(restores: readonly RestoreRecord[]): (last: LastBackup) => string | undefined {
-  const since = restoresSince(restores);
-  return (last) => (last.vanishedAt === null ? undefined : since(last).find(({ isElsewhere }) => !isElsewhere)?.at);
 }
 
 /** Whether a restore has only published to the live stream, which changes no earlier message. Pure. */

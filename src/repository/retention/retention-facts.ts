@@ -1,6 +1,7 @@
 import { systemClock } from "../../system/clock.ts";
 import { currentDate } from "../../system/context.ts";
 import { type LogExpiry, planExpiry } from "../log/expire-log.ts";
+import { lossesIgnoringRestores } from "../losses/loss-status.ts";
 import type { Repository } from "../repository.ts";
 import { readSites } from "../sites/site-list.ts";
 import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
@@ -16,7 +17,6 @@ import { findFallbackBackups } from "./fallback-backups.ts";
 import { readHolds } from "./holds.ts";
 import type { RetentionFacts, StreamBackups } from "./plan-retention.ts";
 import { type ForgetPolicy, isPerStream, StreamPolicies } from "./policy.ts";
-import { unreleasedLosses } from "./unreleased-losses.ts";
 
 export interface RetentionState extends RetentionFacts {
   readonly streams: readonly (StreamBackups & Pick<StreamHistory, "firstTakenAt">)[];
@@ -50,8 +50,9 @@ export async function readRetentionState(
   // A safety snapshot does not take the place of the backup before it.
   const hasSafetyBackup = [...lastEntries.values()].some(({ isSafety }) => isSafety);
   const beforeSafety = hasSafetyBackup ? await readLastBackups(catalogue) : undefined;
-  const losses = unreleasedLosses([...lastEntries.values()]);
-  const lossTimes = losses.flatMap((loss) => loss.backups.map((takenAt) => ({ ...loss, takenAt })));
+  const lossTimes = [...lastEntries.values()].flatMap((entry) =>
+    lossesIgnoringRestores(entry).map((takenAt) => ({ ...entry, takenAt })),
+  );
   const beforeLosses = await findHolders(catalogue, { snapshots, histories }, lossTimes);
   const deletionTimes = releases.flatMap(({ account, stream, until, isExpectedDeletion }) => {
     // A release can end at the checkpoint of a killed run, which no snapshot has.

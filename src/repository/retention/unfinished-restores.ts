@@ -3,7 +3,7 @@ import { readMergeReports, repairedMerges, unfinishedMerges } from "../restores/
 import { readRestores, restoresSince } from "../restores/restore-records.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { latestEntries } from "../snapshots/latest-entries.ts";
-import { hasOpenLoss, type StreamEntry, timeOf } from "../snapshots/snapshot.ts";
+import { mayHaveLoss, type StreamEntry, timeOf } from "../snapshots/snapshot.ts";
 
 /**
  * Returns a test for whether a safety snapshot may have the only copy of a stream ("ACCOUNT/STREAM"), because the restore
@@ -29,7 +29,7 @@ export async function readUnfinishedRestores(
     const last = latest.get(key);
     if (last?.isSafety && isSavedByThen(last) && restoresAfter(last).length === 0) return true;
     // A merge also counts as repaired if an application has created the stream again, without the saved messages.
-    const merge = unfinished.get(key) ?? (last && hasOpenLoss(last) ? repaired.get(key) : undefined);
+    const merge = unfinished.get(key) ?? (last && mayHaveLoss(last) ? repaired.get(key) : undefined);
     return merge?.saved.some(isSavedByThen) ?? false;
   };
 }

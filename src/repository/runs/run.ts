@@ -3,12 +3,12 @@ import { RelightError } from "../../errors.ts";
 import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";
 import { newestTime } from "../../time/newest-time.ts";
+import { withLossRecords } from "../losses/record-losses.ts";
 import type { AuditEvent } from "../snapshots/audit-event.ts";
 import type { Catalogue, PieceWriter } from "../snapshots/catalogue.ts";
 import { keyOf, latestEntries } from "../snapshots/latest-entries.ts";
-import { withLossRecords } from "../snapshots/record-losses.ts";
 import { isInShard, randomPart, realShard, type Shard } from "../snapshots/shard.ts";
-import { hasOpenLoss, packsOf, type Snapshot, type StreamEntry, snapshotId } from "../snapshots/snapshot.ts";
+import { mayHaveLoss, packsOf, type Snapshot, type StreamEntry, snapshotId } from "../snapshots/snapshot.ts";
 import type { StreamRecord } from "../snapshots/stream-record.ts";
 import { isInFuture } from "../snapshots/times.ts";
 import { readCheckpoints } from "./checkpoint.ts";
@@ -307,7 +307,7 @@ export class Run implements AsyncDisposable {
     const usable = await this.findUsable(packsOf(snapshot));
     // These entries must be carried forward even if their packs were already missing when the run began.
     const isCarriedForward = (entry: StreamEntry): boolean =>
-      hasOpenLoss(entry) || this.#lastEntries.get(keyOf(entry))?.takenAt === entry.takenAt;
+      mayHaveLoss(entry) || this.#lastEntries.get(keyOf(entry))?.takenAt === entry.takenAt;
     const required = packsOf({ streams: snapshot.streams.filter((entry) => !isCarriedForward(entry)) });
     const mayBeMissing = (pack: string): boolean => this.missing.has(pack) && !required.has(pack);
     const prunedPacks = [...packsOf(snapshot)].filter((pack) => !usable.has(pack) && !mayBeMissing(pack));

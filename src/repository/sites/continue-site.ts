@@ -11,6 +11,8 @@ export interface RecordedAccount extends SiteAccount {
   readonly vanishedAt?: string | undefined;
 }
 
+export const isDeletedAccount = ({ vanishedAt }: Pick<RecordedAccount, "vanishedAt">): boolean => Boolean(vanishedAt);
+
 /** Adds to a survey what it could not see, and the accounts that are gone, from the record before. Pure. */
 export function continueSite(survey: SiteSurvey, last: RecordedSite | undefined, now: Date): RecordedSite {
   if (last === undefined) return survey;

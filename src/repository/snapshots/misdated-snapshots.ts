@@ -5,7 +5,7 @@ import type { Move, SnapshotName, SnapshotOrder } from "./catalogue.ts";
 import { keyOf } from "./latest-entries.ts";
 import { isInShard } from "./shard.ts";
 import { overlaps, shardKey } from "./shard-cover.ts";
-import type { Snapshot, StreamEntry } from "./snapshot.ts";
+import { type Snapshot, type StreamEntry, wasPresent } from "./snapshot.ts";
 
 /**
  * Assigns new times to misdated snapshots, by comparing the progress of their streams with the `trusted` snapshots.
@@ -93,15 +93,13 @@ function continues(later: Snapshot, earlier: Snapshot): boolean {
   const steps = later.streams.map((entry) => {
     const previous = unmatched.get(keyOf(entry));
     unmatched.delete(keyOf(entry));
-    if (previous === undefined) return entry.vanishedAt === null && isInShard(entry, earlier.shard) ? 1 : 0;
+    if (previous === undefined) return wasPresent(entry) && isInShard(entry, earlier.shard) ? 1 : 0;
     // Sequences may begin again after a loss.
     if (entry.beforeLosses?.[0] !== previous.beforeLosses?.[0]) return 0;
     // At the same last sequence, the message count can only fall.
     return entry.lastSequence - previous.lastSequence || previous.messages - entry.messages;
   });
-  const lacksStreams = [...unmatched.values()].some(
-    (entry) => entry.vanishedAt === null && isInShard(entry, later.shard),
-  );
+  const lacksStreams = [...unmatched.values()].some((entry) => wasPresent(entry) && isInShard(entry, later.shard));
   return !lacksStreams && steps.some((step) => step > 0) && steps.every((step) => step >= 0);
 }
 

@@ -5,7 +5,7 @@ import { withoutWithdrawn } from "../store/deletions.ts";
 import { listOwn } from "../store/object-names.ts";
 import { isWithheld, type StoredObject } from "../store/store.ts";
 import type { Catalogue } from "./catalogue.ts";
-import type { Snapshot, StreamEntry } from "./snapshot.ts";
+import { mayHaveLoss, type Snapshot, type StreamEntry, wasMissing } from "./snapshot.ts";
 
 /** Accepts the losses of a stream, so that retention may delete the backups before them. */
 export interface Release {
@@ -63,12 +63,11 @@ export async function withoutReleased(
   catalogue: Catalogue,
   snapshots: readonly Snapshot[],
 ): Promise<readonly Snapshot[]> {
-  const hasLoss = ({ vanishedAt, beforeLosses }: StreamEntry): boolean => vanishedAt !== null || !!beforeLosses;
-  const releases = snapshots.some(({ streams }) => streams.some(hasLoss)) ? await readReleases(catalogue) : [];
+  const releases = snapshots.some(({ streams }) => streams.some(mayHaveLoss)) ? await readReleases(catalogue) : [];
   if (releases.length === 0) return snapshots;
   const dropReleasedLosses = (entry: StreamEntry): StreamEntry | [] => {
-    if (!hasLoss(entry)) return entry;
-    if (entry.vanishedAt !== null && isReleased(releases, entry)) return [];
+    if (!mayHaveLoss(entry)) return entry;
+    if (wasMissing(entry) && isReleased(releases, entry)) return [];
     const unreleased = entry.beforeLosses?.filter((takenAt) => !isReleased(releases, { ...entry, takenAt }));
     return { ...entry, beforeLosses: unreleased?.length ? unreleased : undefined };
   };

@@ -13,9 +13,9 @@ export interface StreamEntry {
   readonly lastSequence: number;
   /** When the stream was looked at last; RFC 3339. */
   readonly takenAt: string;
-  /** When the stream was found missing, or null if it exists. Its last backup is kept until it is released. */
+  /** When a backup found the stream missing, or null. A restore outdates it, so ask `lossStatusFinder` about today. */
   readonly vanishedAt: string | null;
-  /** It is in memory, and has vanished with a restart. That is no loss. */
+  /** It is in memory, and has vanished with a restart. That raises no alarm. */
   readonly isRestart?: true | undefined;
   /** The `takenAt` of the last backup before each loss that is neither undone nor released. `forget` keeps their snapshots. */
   readonly beforeLosses?: readonly string[] | undefined;
@@ -265,6 +265,18 @@ export function timeOf(id: string): Date | undefined {
   return new Date(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
 }
 
-/** Whether the stream is gone, or has a loss that no backup has seen undone. Pure. */
-export const hasOpenLoss = ({ vanishedAt, beforeLosses }: StreamEntry): boolean =>
-  vanishedAt !== null || beforeLosses !== undefined;
+export type Presence = Pick<StreamEntry, "vanishedAt">;
+
+/** Whether the stream existed when a backup last looked for it. Pure. */
+export const wasPresent = ({ vanishedAt }: Presence): boolean => vanishedAt === null;
+export const wasMissing = (entry: Presence): boolean => !wasPresent(entry);
+
+/** The entry as it was before a backup found its stream missing. Pure. */
+export const asPresent = <Entry>(entry: Entry): Entry & Presence => ({ ...entry, vanishedAt: null });
+
+/** When a backup stored the stream, or else first found it missing. Pure. */
+export const observedAt = (entry: Presence & Pick<StreamEntry, "takenAt">): string => entry.vanishedAt ?? entry.takenAt;
+
+/** A cheap and cautious test, which ignores restores and includes restarts. False means that no backup saw a loss. Pure. */
+export const mayHaveLoss = (entry: Presence & Pick<StreamEntry, "beforeLosses">): boolean =>
+  wasMissing(entry) || entry.beforeLosses !== undefined;

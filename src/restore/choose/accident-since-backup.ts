@@ -17,7 +17,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { currentDate } from "../../system/context.ts";
-import { accident, type FoundAccident } from "./accident.ts";
+import { accident, type FoundAccident, withCause } from "./accident.ts";
 import { countLiveKeys } from "./deleted-keys.ts";
 import { type LaterStream, lossBetween } from "./loss-between.ts";
 import type { Span } from "./losses-in-log.ts";
@@ -26,10 +26,8 @@ import { lastStates, type Search, snapshotOf } from "./search.ts";
 
 /** A backup may have recorded why the stream is gone, unless a restore has created it again since. */
 export async function deletionAccident(search: Search, last: StreamEntry): Promise<FoundAccident> {
-  const deletion = accident("vanished", last, await lastStates(search, last));
-  if (last.vanishedAt === null || search.since(last).length > 0) return deletion;
-  const audit = last.losses?.findLast(({ kind, backupAt }) => kind === "vanished" && backupAt === last.takenAt)?.audit;
-  return { ...deletion, ...(audit && { audit }), ...(last.isRestart && { isRestart: true }) };
+  const [loss] = search.statusOf(last, { exists: false }).losses;
+  return withCause(accident("vanished", last, await lastStates(search, last)), loss);
 }
 
 /** The loss that the live stream shows against its last backup. `evenSmall`: also one of a few messages. */

@@ -4,6 +4,7 @@ import { loadFailureWarning } from "../../backup/loss/possible-load-failures.ts"
 import type { StreamLocation } from "../../hints/load-failure-hint.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { Limits } from "../../jetstream/limit-of.ts";
+import type { OpenLoss } from "../../repository/losses/loss-status.ts";
 import type { MergeNote } from "../../repository/restores/merge-notes.ts";
 import { type AuditEvidence, auditText, isNotable } from "../../repository/snapshots/loss-record.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -105,6 +106,13 @@ export function accident(
   const { account, stream, takenAt: backup, messages } = (kind === "unfinished" && states.at(-1)?.entry) || entry;
   return { account, stream, kind: accidentKinds[kind], backup, messages, states };
 }
+
+/** Adds what backups have recorded about the cause. Pure. */
+export const withCause = (found: FoundAccident, loss: OpenLoss | undefined): FoundAccident => ({
+  ...found,
+  ...(loss?.audit && { audit: loss.audit }),
+  ...(loss?.kind === "restart" && { isRestart: true }),
+});
 
 /** The deletions lie after the oldest of its states. */
 export function withDeletion(found: FoundAccident, deletion: EarlierStream["deletion"]): FoundAccident {

@@ -8,7 +8,7 @@ import { newestEntries } from "../../repository/log/latest-followed.ts";
 import { readPriorities } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { Moment, StreamState } from "../../source/choose-state.ts";
 import { type BackupCommand, listCommand } from "../../source/expired-streams.ts";
@@ -29,7 +29,7 @@ import { warnOfMixedRuns } from "./mixed-runs.ts";
 import type { UnprovenRemoval } from "./queue-purges.ts";
 
 // A state is a backup of one stream as of a point in time. An accident is a loss that an undo can revert, such as a
-// purge or a deletion. An entry with `vanishedAt` is the last backup of a stream that was deleted afterwards.
+// purge or a deletion.
 
 /** What to restore from a repository into one account. */
 export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks">, Pick<StreamSelection, "onExpired"> {
@@ -91,7 +91,13 @@ export async function chooseBackups(
   if (request.purpose === "undo") return await chooseForUndo(repository, session, base);
   if (request.purpose === "restore") return base;
   if (isLatestMerge(request))
-    return { ...base, states: await withLosses(repository, session, states, { inspectsBuckets: true }) };
+    return {
+      ...base,
+      states: await withLosses(repository, session, states, {
+        inspectsBuckets: true,
+        isNamed: request.streams.length > 0,
+      }),
+    };
   return { ...base, states: await withInterruptedMerge(repository, session, states) };
 }
 
@@ -139,10 +145,10 @@ export async function selectBackups(repository: Repository, request: BackupReque
     });
   }
   gone = gone.filter((entry) => entry.account === matches[0]?.entry.account);
-  const includesDeletedStreams = withGone && matches.some(({ entry }) => entry.vanishedAt !== null);
+  const includesDeletedStreams = withGone && matches.some(({ entry }) => wasMissing(entry));
   if (!includesDeletedStreams) return { states: await warnOfMixedRuns(repository, matches), gone };
   // Another stream may have taken over the subjects of a deleted one, and both cannot be restored.
-  const isDeleted = ({ vanishedAt }: StreamEntry): boolean => vanishedAt !== null && streams.length === 0;
+  const isDeleted = (entry: StreamEntry): boolean => wasMissing(entry) && streams.length === 0;
   const { states, superseded } = await settleSubjects(repository, matches, isDeleted);
   return { states: await warnOfMixedRuns(repository, states), gone: superseded.map(({ entry }) => entry) };
 }
@@ -164,7 +170,7 @@ async function isEmptied(repository: Repository, request: BackupRequest): Promis
   const allEntries = [...states.map(({ entry }) => entry), ...expired];
   const accountEntries = allEntries.filter((entry) => entry.account === account);
   const relevant = accountEntries.length > 0 ? accountEntries : allEntries;
-  return relevant.every(({ vanishedAt }) => vanishedAt !== null);
+  return relevant.every(wasMissing);
 }
 
 const isLatestMerge = ({ purpose, snapshot, at }: BackupRequest): boolean =>

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { followedBeforeLosses } from "../../repository/log/latest-followed.ts";
-import { openLosses } from "../../repository/restores/open-losses.ts";
+import { isAlarming, type OpenLoss } from "../../repository/losses/loss-status.ts";
+import { readRestartPin } from "../../repository/losses/read-loss-status.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { LossKind } from "../../repository/snapshots/loss-record.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -10,7 +11,7 @@ import {
   type StreamRecord,
 } from "../../repository/snapshots/stream-record.ts";
 import { earlierStreams } from "../../source/backups-at.ts";
-import { accident, type FoundAccident, inTimeOrder, withDeletion } from "./accident.ts";
+import { accident, type FoundAccident, inTimeOrder, withCause, withDeletion } from "./accident.ts";
 import { joinPurgeLoops, type StatesBeforeLoss, statesBeforePurge } from "./audited-purge.ts";
 import { backupsBetween, followedAround } from "./deleted-keys.ts";
 import { laterIn } from "./loss-between.ts";
@@ -19,18 +20,33 @@ import type { Search } from "./search.ts";
 /** The result of `followedBeforeLosses`. */
 export type Followed = ReadonlyMap<string, StreamEntry>;
 
-/** The open losses that backups have recorded, newest first. */
-export async function reportedAccidents(
+/** The alarming losses that backups have recorded, newest first. */
+export function reportedAccidents(search: Search, last: StreamEntry, followed?: Followed): Promise<FoundAccident[]> {
+  const recorded = search.statusOf(last).losses.filter(({ backupAt }) => last.beforeLosses?.includes(backupAt));
+  return pinnedAccidents(search, last, recorded, followed);
+}
+
+/** The restart that has emptied a memory stream, once a backup has seen the stream again. */
+export async function restartAccident(search: Search, last: StreamEntry): Promise<FoundAccident | undefined> {
+  const restartPin = await readRestartPin(search.repository, last);
+  const { losses } = search.statusOf(last, { restartPin });
+  const restarts = losses.filter((loss) => !isAlarming(loss) && loss.backupAt === restartPin?.takenAt);
+  return (await pinnedAccidents(search, last, restarts))[0];
+}
+
+/** Finds the states to merge for losses whose backups the last record pins. */
+async function pinnedAccidents(
   search: Search,
   last: StreamEntry,
+  losses: readonly OpenLoss[],
   followed?: Followed,
 ): Promise<FoundAccident[]> {
-  if (!last.beforeLosses?.length) return [];
+  if (losses.length === 0) return [];
   const { repository } = search;
-  const end = (followed ?? (await followedBeforeLosses(repository, [last]))).get(keyOf(last));
+  const beforeLosses = losses.map(({ backupAt }) => backupAt);
+  const end = (followed ?? (await followedBeforeLosses(repository, [{ ...last, beforeLosses }]))).get(keyOf(last));
   const record = await repository.readRecord(last.record);
   const entries = (await earlierStreams(repository, last)).toReversed();
-  const beforeLosses = openLosses(last, search.since(last)).filter((time) => last.beforeLosses?.includes(time));
   const open = backupsBeforeLosses({ beforeLosses }, record);
   const accidents: FoundAccident[] = [];
   for (const [index, entry] of entries.entries()) {
@@ -47,10 +63,8 @@ export async function reportedAccidents(
           end,
           later: kind === "messages-lost" && index === 0 ? record : undefined,
         });
-    accidents.push({
-      ...withDeletion(accident(kind, newest, states), pin.deletion),
-      ...(loss?.audit && { audit: loss.audit }),
-    });
+    const cause = losses.find(({ backupAt }) => backupAt === pin.takenAt);
+    accidents.push(withCause(withDeletion(accident(kind, newest, states), pin.deletion), cause));
   }
   return joinPurgeLoops(accidents);
 }
@@ -61,6 +75,7 @@ export async function reportedAccidents(
  */
 async function kindOfPin({ repository }: Search, pin: EarlierStream, next: StreamEntry): Promise<LossKind> {
   if (pin.isContinued) return "messages-lost";
+  if (pin.isRestart) return "created-anew";
   const [before, after] = await Promise.all([repository.readRecord(pin.record), repository.readRecord(next.record)]);
   return before.created === after.created ? "went-back" : "created-anew";
 }

@@ -9,6 +9,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import { findStreamServer } from "../../jetstream/stream-server.ts";
 import { followedBeforeLosses, withFollowed } from "../../repository/log/latest-followed.ts";
+import { isAlarming, lossStatusFinder } from "../../repository/losses/loss-status.ts";
 import { readTargets, streamMatcher, type Targets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import {
@@ -19,15 +20,9 @@ import {
   repairedMerges,
   unfinishedMerges,
 } from "../../repository/restores/merge-notes.ts";
-import { openLosses } from "../../repository/restores/open-losses.ts";
-import {
-  isUndone,
-  type RestoreRecord,
-  readRestores,
-  restoresSince,
-} from "../../repository/restores/restore-records.ts";
+import { type RestoreRecord, readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import { exactEntries, keyOf } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { asPresent, type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { readAhead } from "../../system/in-parallel.ts";
@@ -37,12 +32,11 @@ import { accident, type FoundAccident, inTimeOrder, isNoted, isSameStart } from 
 import { accidentSinceBackup, deletionAccident } from "./accident-since-backup.ts";
 import { combineInterrupted, withLoweredLimit, withoutReported } from "./combine-accidents.ts";
 import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
-import { type Followed, reportedAccidents } from "./earlier-accidents.ts";
+import { type Followed, reportedAccidents, restartAccident } from "./earlier-accidents.ts";
 import { formerPositions } from "./former-positions.ts";
 import { limitAccident } from "./limit-accident.ts";
 import { LossesInLog } from "./losses-in-log.ts";
 import { findQueuePurges, type QueueFindings, type QueueSearch, type UnprovenRemoval } from "./queue-purges.ts";
-import { restartAccident } from "./restart-accident.ts";
 import { withRestoredParts } from "./restored-parts.ts";
 import { lastStates, type Search } from "./search.ts";
 import { statesWithDamage } from "./states-with-damage.ts";
@@ -50,12 +44,12 @@ import { unreportedAccident } from "./unreported-accident.ts";
 
 const changesSequences = ({ kind }: FoundAccident): boolean => kind !== "purged";
 
-const precedesOpenLoss = (backup: StreamEntry, { since: restoresAfter }: Search): boolean =>
-  openLosses(backup, restoresAfter(backup)).includes(backup.takenAt);
+const precedesOpenLoss = (backup: StreamEntry, { statusOf }: Search): boolean =>
+  statusOf(backup).losses.some((loss) => isAlarming(loss) && loss.backupAt === backup.takenAt);
 
 const withoutEarlierUndos = (search: Search): Search => ({
   ...search,
-  since: (backup) => search.since(backup).map((restore) => ({ ...restore, undoes: [] })),
+  statusOf: lossStatusFinder(search.restores.map((restore) => ({ ...restore, undoes: [] }))),
 });
 
 /** Puts the loss since the last backup first. A mass deletion that has continued since it was reported is one accident. */
@@ -71,6 +65,8 @@ export interface MergeSearch {
   readonly isOffline?: boolean;
   /** Also looks for a mass deletion or a rollback in a live bucket that no backup has seen yet. */
   readonly inspectsBuckets?: boolean;
+  /** The operator has named the streams. Only then does a merge revive what a memory stream had before a restart. */
+  readonly isNamed?: boolean;
 }
 
 /** The search depth for unreported losses: deep for a stream that the operator has named, shallow in a listing. */
@@ -111,6 +107,7 @@ export class Accidents {
       session,
       restores: localRestores,
       since: restoresSince(localRestores),
+      statusOf: lossStatusFinder(localRestores),
       log: new LossesInLog(repository),
       expectsPurges,
     };
@@ -202,7 +199,7 @@ export class Accidents {
    */
   async stillOpen(lastBackup: StreamEntry, { isRebuilt = false } = {}): Promise<readonly FoundAccident[]> {
     const search = isRebuilt ? withoutEarlierUndos(this.#search) : this.#search;
-    const kind = lastBackup.vanishedAt ? "vanished" : "messages-lost";
+    const kind = wasMissing(lastBackup) ? "vanished" : "messages-lost";
     const latestLoss = precedesOpenLoss(lastBackup, search)
       ? [accident(kind, lastBackup, [{ entry: lastBackup }])]
       : [];
@@ -225,7 +222,7 @@ export class Accidents {
    * and that before a queue's latest confirmed purge.
    */
   async latestStates(state: StreamState, options: MergeSearch = {}): Promise<readonly StreamState[]> {
-    const { isOffline = false, inspectsBuckets = false } = options;
+    const { isOffline = false, inspectsBuckets = false, isNamed = false } = options;
     const lastBackup = state.entry;
     const keyLoss = inspectsBuckets ? await this.#keyLossSinceBackup(lastBackup) : undefined;
     const losses = withLatest(keyLoss, await this.stillOpen(lastBackup));
@@ -235,6 +232,9 @@ export class Accidents {
     const { purges, unproven } = await this.#checkQueue(lastBackup, info, shallowSearch);
     const [newestPurge, earlierPurge] = withoutReported(purges, losses);
     const toUndo = newestPurge ? [...losses.toReversed(), newestPurge] : losses.toReversed();
+    // As in an undo, alarming losses come first.
+    const restart = isNamed && toUndo.length === 0 ? await restartAccident(this.#search, lastBackup) : undefined;
+    if (restart) toUndo.push(restart);
     const statesBeforeLosses = toUndo.flatMap(({ states }) => states);
     const states = await this.#withLastBackup(statesBeforeLosses, state);
 
@@ -266,8 +266,8 @@ export class Accidents {
     const lastBackup = lastState.entry;
     const duplicate = statesBeforeLosses.find(({ entry }) => entry.takenAt === lastBackup.takenAt);
     const earlierStates = statesBeforeLosses.filter((state) => state !== duplicate);
-    const isStillDeleted = lastBackup.vanishedAt !== null && !isUndone(this.#restoresSince(lastBackup), lastBackup);
-    const precedesLoss = duplicate !== undefined || isStillDeleted;
+    const isLostSince = this.#search.statusOf(lastBackup).losses[0]?.backupAt === lastBackup.takenAt;
+    const precedesLoss = duplicate !== undefined || isLostSince;
     // If a merge has followed the last backup, the messages that it restored are only in older backups.
     const mergedSinceBackup = (await lastStates(this.#search, lastBackup)).slice(0, -1);
     return [
@@ -317,7 +317,7 @@ export class Accidents {
     const server = findStreamServer(session.api);
     // A stream that was restored after its recorded loss has disappeared again, at an unknown time.
     const unexplained = absent.map((lastBackup) =>
-      this.wasRestoredAfter(lastBackup) ? { ...lastBackup, vanishedAt: null } : lastBackup,
+      this.wasRestoredAfter(lastBackup) ? asPresent(lastBackup) : lastBackup,
     );
     const doubtful = await possibleLoadFailures(repository, isComplete ? [] : unexplained, () => server);
     return accidents.map((loss, index) => {

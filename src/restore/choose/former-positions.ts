@@ -4,7 +4,7 @@ import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RestoreRecord, restoresSince } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import { statesAt } from "../../source/choose-state.ts";
 import { currentDate } from "../../system/context.ts";
@@ -42,7 +42,7 @@ export async function formerPositionsInBackup(
   const { config, state, consumers } = await repository.readRecord(last.record);
   const before = { record, takenAt: entry.takenAt, restores: restoresSince(restores)(entry) };
   const now = { config, state, consumers, ahead: [], isContinued: true, at: last.takenAt };
-  return last.vanishedAt === null ? formerConsumers(before, now) : [];
+  return wasPresent(last) ? formerConsumers(before, now) : [];
 }
 
 /** A consumer in the last backup or followed state before a time. Undefined if that has none of this name. */

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Session } from "../../jetstream/session.ts";
+import type { LossStatusFinder } from "../../repository/losses/loss-status.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord, restoresSince } from "../../repository/restores/restore-records.ts";
 import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
@@ -15,6 +16,7 @@ export interface Search {
   /** Those that were made on these servers. */
   readonly restores: readonly RestoreRecord[];
   readonly since: ReturnType<typeof restoresSince>;
+  readonly statusOf: LossStatusFinder;
   readonly log: LossesInLog;
   /** Whether the agent's configuration lists the stream under `expect purges`. */
   readonly expectsPurges: (stream: StreamEntry) => Promise<boolean>;

@@ -3,12 +3,12 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { overwritesMessages, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { newestEntries } from "../../repository/log/latest-followed.ts";
+import { LossReader } from "../../repository/losses/read-losses.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { TailOfBackup } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
-import { LossReader } from "../../repository/snapshots/read-losses.ts";
-import { hasOpenLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { mayHaveLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
@@ -44,7 +44,7 @@ export async function readKnownBackups(
 ): Promise<KnownBackups> {
   const repository = log.ownRepository;
   const isLastBackup = (source: BackupSource): boolean =>
-    source instanceof RepositorySource && source.state.isLatest === true && !hasOpenLoss(source.state.entry);
+    source instanceof RepositorySource && source.state.isLatest === true && !mayHaveLoss(source.state.entry);
   const takesAll = !choices.cut && !choices.start && !choices.bucket?.keys && choices.ifExists !== "skip";
   if (!repository || choices.as !== undefined || (takesAll && sources.every(isLastBackup))) return { kind: "sources" };
   const read = async (): Promise<ReadBackups> => {
@@ -95,11 +95,9 @@ export async function findLosses(backups: KnownBackups, search: LossSearch): Pro
   const last = read ? read.entries.get(keyOf({ account: read.account, stream })) : localBackup?.state.entry;
   if (!repository || !last) return [];
   const open = (await read?.accidents.stillOpen(last, { isRebuilt })) ?? [];
+  const reader = read?.losses ?? new LossReader(repository);
   const losses = await Array.fromAsync(open, async ({ backup, states, isPartlyRestored, audit }): Promise<Loss> => {
-    const times =
-      backup === last.takenAt || !read
-        ? { notBefore: backup, seenAt: last.vanishedAt ?? undefined }
-        : await read.losses.timesAround(last, states[0]?.entry.takenAt ?? backup);
+    const times = await reader.timesAround(last, states[0]?.entry.takenAt ?? backup, backup);
     const { lostBy, earlierTail } = notedOfLoss(read?.accidents.restoresOf(last) ?? [], { states });
     // Without a later backup, this one has the tail too if that is lost again.
     const isLostAgain = backup === last.takenAt && !before;

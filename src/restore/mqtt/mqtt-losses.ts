@@ -1,10 +1,10 @@
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { newestEntries } from "../../repository/log/latest-followed.ts";
+import { LossReader } from "../../repository/losses/read-losses.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
-import { LossReader } from "../../repository/snapshots/read-losses.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { Accidents } from "../choose/find-accidents.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
@@ -30,10 +30,7 @@ export async function findMqttLosses({ log, session }: RestoreJob): Promise<read
   const newestPerStream = accidents.filter(({ stream }, index) => stream !== accidents[index - 1]?.stream);
   return await Array.fromAsync(newestPerStream, async ({ account, stream, kind, backup, states }) => {
     const lastEntry = entries.get(keyOf({ account, stream })) as StreamEntry;
-    const interval =
-      backup >= lastEntry.takenAt
-        ? { notBefore: backup, seenAt: lastEntry.vanishedAt ?? undefined }
-        : await losses.timesAround(lastEntry, states[0]?.entry.takenAt ?? backup);
+    const interval = await losses.timesAround(lastEntry, states[0]?.entry.takenAt ?? backup, backup);
     // Use the start of the run that detected the loss. The streams that it read earlier may already be affected too.
     const run = interval.seenAt === undefined ? undefined : await snapshotFrom(repository, lastEntry, interval.seenAt);
     const notBefore = newestTime([backup, interval.notBefore]);
@@ -59,7 +56,7 @@ export async function wholeBackupAt(repository: Repository, entry: StreamEntry, 
   const { name, snapshot } = (await snapshotFrom(repository, entry, time)) ?? {};
   const { streams = [] } = snapshot ?? {};
   const mqttEntries = streams.filter(({ account, stream }) => account === entry.account && isMqttStream(stream));
-  if (!name || !mqttEntries.some(({ takenAt, vanishedAt }) => takenAt === time && vanishedAt === null)) return time;
+  if (!name || !mqttEntries.some((listed) => listed.takenAt === time && wasPresent(listed))) return time;
   // Other shards have the other streams.
   return name.shard ? name.time.toISOString() : name.id;
 }

@@ -1,7 +1,7 @@
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { overlapCandidates } from "./overlap-candidates.ts";
 import { readRecords } from "./read-records.ts";
@@ -60,7 +60,7 @@ export async function settleSubjects(
 }
 
 const newestFirst = ({ entry: a }: StreamState, { entry: b }: StreamState): number =>
-  Number(a.vanishedAt !== null) - Number(b.vanishedAt !== null) || Date.parse(b.takenAt) - Date.parse(a.takenAt);
+  Number(wasMissing(a)) - Number(wasMissing(b)) || Date.parse(b.takenAt) - Date.parse(a.takenAt);
 
 function withOnly(state: StreamState, config: StreamConfig, kept: readonly string[], by: string): StreamState {
   const { subjects = [], ...rest } = config;

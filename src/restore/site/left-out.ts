@@ -2,8 +2,9 @@ import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
-import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
+import { unreleasedLosses } from "../../repository/losses/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { asPresent, observedAt } from "../../repository/snapshots/snapshot.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { movedStreams } from "./lost-with-site.ts";
@@ -104,12 +105,12 @@ function lostKeys(run: SiteRun, { plan, streams }: Planned): string[] {
   );
   const losses = (backup.gone ?? [])
     .filter((entry) => !moved.has(keyOf(entry)))
-    .map((entry) => ({ key: keyOf(entry), at: entry.vanishedAt ?? entry.takenAt }));
+    .map((entry) => ({ key: keyOf(entry), at: observedAt(entry) }));
   for (const { key, action } of plan.streams) {
     const stream = streams.get(key) as SiteStream;
     const { entry } = stream.states[0] as StreamState;
     const restores = run.restoresOf(stream);
-    const [open] = ifExists === "merge" ? [] : unreleasedLosses([{ ...entry, vanishedAt: null }], restores);
+    const [open] = ifExists === "merge" ? [] : unreleasedLosses([asPresent(entry)], restores);
     if (open) losses.push({ key, at: open.backups[0] });
     const domain = domainOf(key);
     const since = newestTime(restores.map(({ at }) => at));

@@ -2,9 +2,10 @@ import { ignoring } from "../../errors.ts";
 import { isLeaf, splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
+import { isDeletedAccount } from "../../repository/sites/continue-site.ts";
 import type { RecordedAccount, RecordedSite } from "../../repository/sites/site-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { mayHaveLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { dayMs } from "../../time/duration.ts";
 import { newestTime } from "../../time/newest-time.ts";
@@ -29,7 +30,7 @@ export async function lostWithSite(
   entries: readonly StreamEntry[],
   site: Pick<RecordedSite, "servers" | "accounts"> | undefined,
 ): Promise<readonly Disappearance[]> {
-  if (entries.every(({ vanishedAt, beforeLosses }) => vanishedAt === null && !beforeLosses)) return [];
+  if (!entries.some(mayHaveLoss)) return [];
   const restores = await readRestores(repository);
   const createdOf = async ({ record }: StreamEntry): Promise<string | undefined> => {
     const { created } = (await repository.readRecord(record).catch(ignoring())) ?? {};
@@ -38,7 +39,7 @@ export async function lostWithSite(
   const losses = await lossesWithoutSurvivor(entries, restores, createdOf);
   // Nothing outlives a deleted account in a leaf node that only it has used. Its JWT was in the hub, so that is asked.
   const hubs = new Set(site?.servers.filter((server) => !isLeaf(server)).map(({ domain }) => domain));
-  const gone = new Set(site?.accounts.filter(({ vanishedAt }) => vanishedAt).map(({ id }) => id));
+  const gone = new Set(site?.accounts.filter(isDeletedAccount).map(({ id }) => id));
   const isInHub = ({ account }: Entry): boolean => hubs.has(splitIdentity(account).domain);
   const isDoubted = (entry: Entry): boolean => !isInHub(entry) && gone.has(splitIdentity(entry.account).account);
   if (!losses.some(({ entry }) => isDoubted(entry))) return losses;

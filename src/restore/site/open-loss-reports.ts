@@ -1,9 +1,8 @@
 import { suggested } from "../../hints/shell-command.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../../repository/losses/unreleased-losses.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { openLosses } from "../../repository/restores/open-losses.ts";
-import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
+import { readRestores } from "../../repository/restores/restore-records.ts";
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { emptyReport, type LossReport, uncheckedReport } from "../plan/loss-report.ts";
 
 /**
@@ -18,8 +17,8 @@ export async function openLossReports(
   try {
     const latest = await latestEntries(repository);
     const entries = keys.flatMap((key) => latest.get(key) ?? []);
-    const since = restoresSince(await readRestores(repository, { after: entries }));
-    return new Map(entries.map((entry) => [keyOf(entry), reportOf(entry, openLosses(entry, since(entry)))]));
+    const losses = unreleasedLosses(entries, await readRestores(repository, { after: entries }));
+    return new Map(losses.map((loss) => [keyOf(loss), reportOf(loss)]));
   } catch {
     const status = suggested`relight status`;
     return new Map(keys.map((key) => [key, uncheckedReport(key.slice(key.lastIndexOf("/") + 1), status)]));
@@ -27,10 +26,12 @@ export async function openLossReports(
 }
 
 /** One merge brings back all losses of a stream. */
-function reportOf(entry: StreamEntry, [backup]: readonly string[]): LossReport {
-  if (backup === undefined) return emptyReport;
-  const command = suggested`relight restore latest ${keyOf(entry)} --if-exists merge`;
-  const { stream } = entry;
+function reportOf(loss: UnreleasedLoss): LossReport {
+  const command = suggested`relight restore latest ${keyOf(loss)} --if-exists merge`;
+  const {
+    stream,
+    backups: [backup],
+  } = loss;
   return {
     ...emptyReport,
     onlyInBackup: [{ stream, reason: "missing", count: null, unit: "message", backup, isOpen: true, command }],

@@ -7,7 +7,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { type RecordedAccount, readSiteRecord, type SiteRecord } from "../../repository/sites/site-records.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { exactEntries, keyOf } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, wasMissing, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
 import { type Moment, resolveChoice, type StreamState } from "../../source/choose-state.ts";
 import { findStreams, matchStreams } from "../../source/select-streams.ts";
@@ -69,13 +69,13 @@ export async function selectSite(repository: Repository, given: SiteSelection): 
   );
   const idOf = ({ entry }: StreamState): string => splitIdentity(entry.account).account;
   const isThere = (state: StreamState): boolean =>
-    (withGone || state.entry.vanishedAt === null || lost.has(keyOf(state.entry))) &&
+    (withGone || wasPresent(state.entry) || lost.has(keyOf(state.entry))) &&
     known.get(idOf(state))?.vanishedAt === undefined;
   const isWhole = streams.length === 0;
   const { meant, expired } = isWhole
-    ? { meant: all.filter(isThere), expired: moment.expired.filter(({ vanishedAt }) => vanishedAt === null) }
+    ? { meant: all.filter(isThere), expired: moment.expired.filter(wasPresent) }
     : await findNamed(repository, selection, lost);
-  const isDeleted = (entry: StreamEntry): boolean => isWhole && entry.vanishedAt !== null && !lost.has(keyOf(entry));
+  const isDeleted = (entry: StreamEntry): boolean => isWhole && wasMissing(entry) && !lost.has(keyOf(entry));
   const { states, superseded } = await settleSubjects(repository, meant, isDeleted);
   const ids = new Set(states.map(idOf));
   // An earlier JWT would let users in that were revoked since.
@@ -155,7 +155,7 @@ export function beforeLoss(
   const lastSeen = newestTime(entries.map(({ takenAt }) => takenAt));
   const ofAccounts = accounts.flatMap(({ vanishedAt }) => vanishedAt ?? []).sort();
   const ofStreams = [...Map.groupBy(entries, ({ account }) => splitIdentity(account).domain).values()]
-    .filter((own) => own.every(({ vanishedAt }) => vanishedAt !== null))
+    .filter((own) => own.every(wasMissing))
     .flatMap((own) => own.flatMap(({ vanishedAt }) => (vanishedAt && vanishedAt > lastSeen ? vanishedAt : [])));
   const times = [
     ...(ofAccounts.length === accounts.length ? ofAccounts.slice(-1) : []),

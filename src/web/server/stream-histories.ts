@@ -1,3 +1,4 @@
+import { detectedLosses } from "../../repository/losses/record-losses.ts";
 import { byPlace, type PiecePlace } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
@@ -5,7 +6,6 @@ import type { ExpiredBackups } from "../../repository/snapshots/expired-backups.
 import { mayHaveBackup } from "../../repository/snapshots/kept-backups.ts";
 import { isUnreadable, keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { storedBytesOf } from "../../repository/snapshots/record-index.ts";
-import { detectedLosses } from "../../repository/snapshots/record-losses.ts";
 import { shardKey } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { decodeRecord } from "../../repository/snapshots/stream-record.ts";

@@ -4,8 +4,8 @@ import { backupToRepository } from "../../../src/backup/repository/backup-to-rep
 import { RelightError } from "../../../src/errors.ts";
 import type { StreamConfig } from "../../../src/jetstream/api-types.ts";
 import { newestEntries } from "../../../src/repository/log/latest-followed.ts";
+import { lossesToCarry } from "../../../src/repository/losses/loss-status.ts";
 import { Repository } from "../../../src/repository/repository.ts";
-import { openLosses } from "../../../src/repository/restores/open-losses.ts";
 import { type RestoreRecord, readRestores } from "../../../src/repository/restores/restore-records.ts";
 import type { StreamEntry } from "../../../src/repository/snapshots/snapshot.ts";
 import { changedStore } from "../../../src/repository/store/guarded-store.ts";
@@ -128,7 +128,7 @@ export class MergeScene {
 
   /** The time of the last backup before each unresolved loss. */
   async openLosses(): Promise<readonly string[]> {
-    return openLosses(await this.lastBackup(), await this.restores());
+    return lossesToCarry(await this.lastBackup(), await this.restores());
   }
 }
 

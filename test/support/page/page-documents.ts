@@ -35,6 +35,7 @@ export function streamRow(stream: string, own: Partial<StreamRow> = {}): StreamR
     provenAt: ago(day),
     comparedAt: ago(day),
     hasFailedDrill: false,
+    isPresent: !own.vanishedAt,
     vanishedAt: null,
     bytes: messages * 340,
     trend: Array.from({ length: 16 }, (_, step) => {

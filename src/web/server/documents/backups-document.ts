@@ -2,7 +2,7 @@ import type { Repository } from "../../../repository/repository.ts";
 import { heldSnapshots } from "../../../repository/retention/holds.ts";
 import type { SnapshotName } from "../../../repository/snapshots/catalogue.ts";
 import { isUnreadable, keyOf, readableSnapshots } from "../../../repository/snapshots/latest-entries.ts";
-import type { Snapshot } from "../../../repository/snapshots/snapshot.ts";
+import { type Snapshot, wasPresent } from "../../../repository/snapshots/snapshot.ts";
 import type { BackupRow, BackupsDocument } from "../api.ts";
 
 const pageSize = 25;
@@ -48,7 +48,7 @@ export function backupRow({ id, finished, streams, unexpected, addedBytes }: Sna
   // A stream that the run could not back up keeps its older entry.
   const failed = new Set(unexpected.filter(({ code }) => code === "failed").map(keyOf));
   const present = streams.filter(
-    (one) => one.vanishedAt === null && !failed.has(keyOf(one)) && !failed.has(keyOf({ ...one, stream: "*" })),
+    (one) => wasPresent(one) && !failed.has(keyOf(one)) && !failed.has(keyOf({ ...one, stream: "*" })),
   );
   const notes = unexpected.map((one) => `${one.stream === "*" ? one.account : keyOf(one)}: ${one.text}`);
   const more = notes.length - maxNotes;

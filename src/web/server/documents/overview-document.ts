@@ -70,7 +70,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     withoutBackup,
     unseen,
     refused,
-    safe: streams.filter(({ state, vanishedAt }) => state === "safe" && vanishedAt === null).length,
+    safe: streams.filter(({ state, isPresent }) => state === "safe" && isPresent).length,
     deleted: streams.length - (total?.streams ?? 0),
     mayNotRestore: mayNotRestore(facts, alarms),
     restoring: labelStreams(

@@ -13,7 +13,7 @@ export function shardRows(
 ): readonly ShardRow[] {
   const { shards = [] } = facts;
   if (shards.length === 0) return [];
-  const present = overview.streams.filter(({ vanishedAt }) => vanishedAt === null);
+  const present = overview.streams.filter(({ isPresent }) => isPresent);
   const stored = Map.groupBy(present, (one) => shardOf(one, shards.length));
   const waiting = Map.groupBy(streamsWithoutBackup(facts), (one) => shardOf(one, shards.length));
   return shards.map((one): ShardRow => {

@@ -117,7 +117,7 @@ function streamClassifier({
   const worstFinding = (stream: StreamOverview): StreamStatus => {
     const fault = faults.get(keyOf(stream));
     if (fault === "history" && unfinished.has(keyOf(stream))) return { ...kinds.history, note: "restore unfinished" };
-    if (fault === "history" && stream.vanishedAt !== null) return { ...kinds.history, note: "deleted" };
+    if (fault === "history" && !stream.isPresent) return { ...kinds.history, note: "deleted" };
     if (fault) return kinds[fault];
     // A backup that cannot be read is not safe, however new it is.
     return isUnreadable ? unreadable : lastBackupStatus(stream, facts, failedAt);
@@ -139,7 +139,7 @@ function lastBackupStatus(
   const hasAccountFailed = hasFailedSinceBackup(keyOf({ ...stream, stream: "*" }));
   if (hasAccountFailed && isLeafAccount(facts, stream.account)) return unreachable;
   if (hasAccountFailed || hasFailedSinceBackup(keyOf(stream))) return unanswered;
-  return { state: "safe", note: stream.vanishedAt === null ? "" : "deleted" };
+  return { state: "safe", note: stream.isPresent ? "" : "deleted" };
 }
 
 /**

@@ -23,7 +23,7 @@ export const summaryTiles = (overview: OverviewDocument): readonly Tile[] => [
 type Reading = Omit<Tile, "label">;
 
 const existingStreams = ({ streams }: OverviewDocument): readonly StreamRow[] =>
-  streams.filter(({ vanishedAt }) => vanishedAt === null);
+  streams.filter(({ isPresent }) => isPresent);
 
 const age = (time: string, { at }: OverviewDocument): string =>
   tableSpan(Math.max(1, Date.parse(at) - Date.parse(time)));
@@ -38,7 +38,7 @@ function protectedStreams(overview: OverviewDocument): Reading {
   const { streams, streamsWithoutBackup, totalCaveat, trouble, isRetired } = overview;
   if (totalCaveat && (trouble || isRetired)) return { value: "Unknown", detail: totalCaveat, state: "late" };
   // A deleted stream counts until the operator has accepted its loss.
-  const expected = streams.filter(({ vanishedAt, state }) => vanishedAt === null || state !== "safe");
+  const expected = streams.filter(({ isPresent, state }) => isPresent || state !== "safe");
   const total = expected.length + streamsWithoutBackup;
   if (total === 0) return { value: "0", detail: "No streams backed up" };
   const healthy = expected.filter(({ state }) => state === "safe").length;

@@ -27,6 +27,6 @@ export function Target({ ms, atMostMs, isEstimate, tailMs }: Props) {
 }
 
 /** What would be lost now. A deleted stream has already lost whatever came after its last backup. */
-export function AtRisk({ row: { vanishedAt, lossMs, target } }: { readonly row: StreamRow }) {
-  return vanishedAt === null ? <Target ms={lossMs} atMostMs={target.loseAtMostMs} /> : <span>deleted</span>;
+export function AtRisk({ row: { isPresent, lossMs, target } }: { readonly row: StreamRow }) {
+  return isPresent ? <Target ms={lossMs} atMostMs={target.loseAtMostMs} /> : <span>deleted</span>;
 }

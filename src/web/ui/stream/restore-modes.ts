@@ -27,7 +27,7 @@ const replace: ModeChoice = {
 
 /** The first mode is the default, and changes no existing stream. Pure. */
 export function availableModes({ row, kind }: Stream): readonly [ModeChoice, ...ModeChoice[]] {
-  if (row.vanishedAt !== null) {
+  if (!row.isPresent) {
     return [
       {
         mode: "create",

@@ -147,7 +147,7 @@ function ModeAndPlan({ stream, at, mayRestore, onBack }: Props & { readonly onBa
         Point in time: <Time at={time} isFull />
         {usesLatest && " (latest backup)"}
       </p>
-      {time > row.safeUntil && row.vanishedAt === null && (
+      {time > row.safeUntil && row.isPresent && (
         <div class="note late">
           <p>
             The latest backup is from <Time at={row.safeUntil} />. To include the messages published between then and

@@ -1,9 +1,10 @@
-import type { Catalogue, SnapshotName } from "./catalogue.ts";
-import { keyOf, unlessUnreadable } from "./latest-entries.ts";
-import type { LossRecord } from "./loss-record.ts";
-import { backupsWithLosses, detectedLosses } from "./record-losses.ts";
-import { isInShard } from "./shard.ts";
-import type { StreamEntry } from "./snapshot.ts";
+import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
+import { keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
+import type { LossRecord } from "../snapshots/loss-record.ts";
+import { isInShard } from "../snapshots/shard.ts";
+import type { StreamEntry } from "../snapshots/snapshot.ts";
+import { lossesIgnoringRestores } from "./loss-status.ts";
+import { detectedLosses } from "./record-losses.ts";
 
 /** An open loss without a stored loss record. */
 interface UnrecordedLoss {
@@ -44,8 +45,8 @@ export class LossReader {
   }
 
   /**
-   * Returns the time window of a loss: from the last backup without it to the first backup with it. `intactAt`: when the
-   * state before the loss was first backed up. Throws the store's errors.
+   * Returns the time window of a loss: from the last backup without it to the first backup with it, if one has seen it.
+   * `intactAt`: when the state before the loss was first backed up. Throws the store's errors.
    *
    * For example, a stream is backed up at 09:00, is unchanged at 10:00, and is empty at 11:00. `intactAt` is 09:00, and
    * the window is 10:00 to 11:00.
@@ -53,10 +54,12 @@ export class LossReader {
   async timesAround(
     latestEntry: StreamEntry,
     intactAt: string,
-  ): Promise<{ readonly notBefore: string; readonly seenAt: string }> {
+    backupAt = intactAt,
+  ): Promise<{ readonly notBefore: string; readonly seenAt: string | undefined }> {
+    if (backupAt >= latestEntry.takenAt) return { notBefore: backupAt, seenAt: latestEntry.vanishedAt ?? undefined };
     const windowStart = backupBeforeNextLoss(latestEntry, intactAt);
     const lossesByStream = await this.#readRecords([latestEntry]);
-    const loss = lossesByStream.get(keyOf(latestEntry))?.find(({ backupAt }) => backupAt === windowStart);
+    const loss = lossesByStream.get(keyOf(latestEntry))?.find((record) => record.backupAt === windowStart);
     const windowEnd = loss?.seenAt ?? latestEntry.takenAt;
     return { notBefore: windowStart, seenAt: windowEnd };
   }
@@ -111,13 +114,13 @@ const backupBeforeNextLoss = ({ beforeLosses: newestFirst = [] }: StreamEntry, s
 
 /** The entry's own loss records, without those of closed losses. */
 function storedRecords(entry: StreamEntry): readonly LossRecord[] {
-  const openLossTimes = backupsWithLosses(entry);
+  const openLossTimes = lossesIgnoringRestores(entry);
   return entry.losses?.filter(({ backupAt }) => openLossTimes.includes(backupAt)) ?? [];
 }
 
 function unrecordedLosses(entry: StreamEntry): readonly UnrecordedLoss[] {
   const recordedTimes = new Set(entry.losses?.map(({ backupAt }) => backupAt));
-  return backupsWithLosses(entry)
+  return lossesIgnoringRestores(entry)
     .filter((backupAt) => !recordedTimes.has(backupAt))
     .map((backupAt) => ({ entry, backupAt }));
 }

@@ -1,7 +1,8 @@
-import type { AuditEvent } from "./audit-event.ts";
-import { keyOf } from "./latest-entries.ts";
-import { type LossKind, type LossRecord, summarizeEvents } from "./loss-record.ts";
-import { isLoss, type Snapshot, type StreamEntry } from "./snapshot.ts";
+import type { AuditEvent } from "../snapshots/audit-event.ts";
+import { keyOf } from "../snapshots/latest-entries.ts";
+import { type LossKind, type LossRecord, summarizeEvents } from "../snapshots/loss-record.ts";
+import { isLoss, observedAt, type Snapshot, type StreamEntry } from "../snapshots/snapshot.ts";
+import { lossesIgnoringRestores } from "./loss-status.ts";
 
 type RunResult = Pick<Snapshot, "streams" | "unexpected" | "finished">;
 
@@ -15,21 +16,14 @@ const causeOfKind: Readonly<Record<LossKind, AuditEvent["kind"] | undefined>> = 
   "messages-lost": "purge",
 };
 
-/** The last backups before the open losses of an entry, newest first. */
-export function backupsWithLosses({ takenAt, vanishedAt, isRestart, beforeLosses = [] }: StreamEntry): string[] {
-  // A memory stream is expected to disappear with a server restart.
-  const wasDeleted = vanishedAt !== null && !isRestart;
-  return wasDeleted ? [takenAt, ...beforeLosses] : [...beforeLosses];
-}
-
 /** The losses that this run has detected, by "ACCOUNT/STREAM". It also reads snapshots without stored records. Pure. */
 export function detectedLosses({ streams, unexpected, finished }: RunResult): ReadonlyMap<string, LossRecord[]> {
   const notesByStream = Map.groupBy(unexpected.filter(isLoss), keyOf);
   const entries = streams.filter((entry) => notesByStream.has(keyOf(entry)));
   return new Map(
     entries.map((entry) => {
-      const [newestBackup] = backupsWithLosses(entry);
-      const seenAt = entry.vanishedAt ?? entry.takenAt;
+      const [newestBackup] = lossesIgnoringRestores(entry);
+      const seenAt = observedAt(entry);
       const records = (notesByStream.get(keyOf(entry)) ?? []).flatMap(
         ({ code, text, audit, backupAt = newestBackup }) =>
           backupAt === undefined
@@ -55,7 +49,7 @@ export function withLossRecords(
   return run.streams.map((entry) => {
     const { losses: _outdated, ...plain } = entry;
     const key = keyOf(entry);
-    const openLossTimes = backupsWithLosses(entry);
+    const openLossTimes = lossesIgnoringRestores(entry);
     const newRecords = detected.get(key) ?? [];
     // A stream can be restored and lost again without a backup in between.
     const isReplaced = (old: LossRecord): boolean =>

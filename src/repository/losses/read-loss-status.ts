@@ -1,0 +1,24 @@
+import { limitOf } from "../../jetstream/limit-of.ts";
+import type { Repository } from "../repository.ts";
+import { readRestores } from "../restores/restore-records.ts";
+import { unlessDamaged } from "../snapshots/latest-entries.ts";
+import type { StreamEntry } from "../snapshots/snapshot.ts";
+import { type LossStatusFinder, lossStatusFinder, type RestartPin } from "./loss-status.ts";
+
+/** Reads the restores that can change the status of these last backups. Throws the store's errors. */
+export async function readLossStatus(repository: Repository, after: readonly StreamEntry[]): Promise<LossStatusFinder> {
+  return lossStatusFinder(await readRestores(repository, { after }));
+}
+
+/**
+ * The backup before the latest restart of a memory stream, unless `max_age` would have removed its messages by now.
+ * Throws the repository's read errors.
+ */
+export async function readRestartPin(repository: Repository, last: StreamEntry): Promise<RestartPin | undefined> {
+  const { before, config } = await repository.readRecord(last.record);
+  const pin = before.find(({ isRestart }) => isRestart);
+  const pinned = pin && (await repository.readRecord(pin.record).catch(unlessDamaged));
+  if (!pinned || pinned.live.count === 0) return undefined;
+  const ageNs = (Date.parse(last.takenAt) - Date.parse(pinned.state.last_ts)) * 1e6;
+  return ageNs > limitOf(config.max_age) ? undefined : pin;
+}
