@@ -69,9 +69,9 @@ export function mergeConsumers(stream: ConsumersCase): MergedConsumers {
   for (const consumer of older.consumers.filter(({ name }) => comingBack.has(name) && !names.has(name))) {
     const { name, state } = consumer;
     const gets = unacknowledged.get(name)?.count ?? 0;
-    const moved =
-      state &&
-      stateAt(consumer, alignment.older.place(state.delivered.stream), alignment.older.placeAll(pendingOf(state)));
+    // A pending message that is not restored can make the server discard the whole state.
+    const waiting = alignment.older.placeAll(pendingOf(state ?? fresh)).intersection(stream.sequences);
+    const moved = state && stateAt(consumer, alignment.older.place(state.delivered.stream), waiting);
     // The merge of earlier backups has chosen its position.
     const { redelivered, goesBack } = older.past?.get(name) ?? {};
     const order = { ...(redelivered && { redelivered }), ...(goesBack && { goesBack }) };
