@@ -2,10 +2,12 @@ import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
+import { filtersOf } from "../../jetstream/consumer-filters.ts";
 import { overwritesMessages, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import type { History } from "../../source/merge/history.ts";
 import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import { timeText } from "../../text/text.ts";
@@ -45,7 +47,7 @@ export function summaryOf(
   const isMoved = relation === "continued" && shifts.last > 0;
   const causeOfMove = shifts.firstMoved === 0 ? "created-anew" : "went-back";
   const liveRelation = isMoved ? causeOfMove : relation;
-  const reported = new Map(live?.reported.map((one) => [one.name, one]));
+  const aboveFloors = new Map(live?.reported.map((one) => [one.name, countRepeats(one, live, merge)]));
   const { grows = 0, stages = 0 } = live ? roomForSwap(version, live.info, merged.description.facts) : {};
   return {
     found: live ? liveRelation : "missing",
@@ -62,7 +64,7 @@ export function summaryOf(
     inNoBackup,
     consumed,
     removedAgain: removed,
-    consumers: toldConsumers(merged, reported, version),
+    consumers: toldConsumers(merged, aboveFloors, version),
     waiting: withWaitingPulls(live?.reported ?? []),
     otherSettings: live ? settingsOf(older.description.config, live.info.config) : [],
     refusedSeconds: restoreSeconds({ messages, bytes: decodedBytes }, clustered),
@@ -98,7 +100,7 @@ const settingsOf = (backup: StreamConfig, live: StreamConfig): string[] => [
 
 function toldConsumers(
   { outcomes, consumers, sequences, description }: Merged,
-  reported: ReadonlyMap<string, ConsumerInfo>,
+  aboveFloors: ReadonlyMap<string, number>,
   version: ServerVersion,
 ): MergedConsumer[] {
   const byName = new Map(consumers.map((one) => [one.name, one]));
@@ -110,7 +112,7 @@ function toldConsumers(
     if (consumer && skipsBacklog(consumer.config, description.config, version)) return [];
     const startsAgain = consumer && mayRepeatHistory(consumer, version);
     const passed = startsAgain ? sequences.upTo(consumer.state?.delivered.stream ?? 0).count : 0;
-    const twice = one.twice + passed + aboveFloor(reported.get(one.name));
+    const twice = one.twice + passed + (aboveFloors.get(one.name) ?? 0);
     return consumer && !consumer.config.durable_name && (isOrdered(consumer) || one.gets + twice === 0)
       ? []
       : { ...one, twice };
@@ -138,13 +140,23 @@ function deletedSingly({ older, alignment, returning }: Merge, live: LiveHistory
   return returning.upTo(first).count <= fewMessages ? returning : returning.above(first);
 }
 
-/** Servers do not say which messages are unacknowledged, so such a consumer goes on at its floor. */
-const aboveFloor = (info: ConsumerInfo | undefined): number =>
-  info && info.num_ack_pending > 0 ? info.delivered.consumer_seq - info.ack_floor.consumer_seq : 0;
+/**
+ * How many messages a consumer gets again from its position in `saved`. That is its floor if it has unacknowledged ones,
+ * because servers do not list those. After a merge, its delivery count omits the acknowledged messages above the floor.
+ */
+function countRepeats({ name, config, delivered }: ConsumerInfo, saved: History, { createdAfter }: Merge): number {
+  const position = saved.consumers.find((one) => one.name === name)?.state?.delivered ?? { consumer: 0, stream: 0 };
+  const deliveries = delivered.consumer_seq - position.consumer;
+  const isCountBetter = deliveries <= 0 || (filtersOf(config).length > 0 && !createdAfter?.isRestoredSince);
+  return Math.max(
+    deliveries,
+    isCountBetter ? 0 : saved.sequences.above(position.stream).upTo(delivered.stream_seq).count,
+  );
+}
 
 /** The consumers of a stream that a merge has deleted. */
 interface DeletedConsumers {
-  readonly saved: Merged["consumers"];
+  readonly saved: History;
   /** As they were just before the deletion. */
   readonly last: readonly ConsumerInfo[];
   /** If somebody had created that stream during the swap: what merging it in meant for them. */
@@ -152,15 +164,12 @@ interface DeletedConsumers {
 }
 
 /** Adds the messages that consumers had not acknowledged when they were saved, and those that they got later. Pure. */
-export function withLateRepeats(summary: MergePlan, deleted: readonly DeletedConsumers[]): MergePlan {
+export function withLateRepeats(summary: MergePlan, merge: Merge, deleted: readonly DeletedConsumers[]): MergePlan {
   const more = new Map<string, number>();
   const add = (name: string, count: number): unknown => more.set(name, (more.get(name) ?? 0) + Math.max(0, count));
   for (const { saved, last, outcomes } of deleted) {
-    const states = new Map(saved.map(({ name, state }) => [name, state]));
-    for (const { name, delivered } of last) {
-      const state = states.get(name);
-      add(name, delivered.consumer_seq - (state?.delivered.consumer ?? 0) + (state?.pending.length ?? 0));
-    }
+    for (const info of last) add(info.name, countRepeats(info, saved, merge));
+    for (const { name, state } of saved.consumers) add(name, state?.pending.length ?? 0);
     for (const { name, twice, gets } of outcomes) add(name, twice - gets);
   }
   const consumers = summary.consumers.map((one) => ({ ...one, twice: one.twice + (more.get(one.name) ?? 0) }));

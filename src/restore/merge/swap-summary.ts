@@ -32,7 +32,7 @@ export function swapSummary(
   const merged = first?.merged ?? planned.merged;
   const summary = summaryOf({ merge, merged, live: kept, consumed: 0, fromCopies, inNoBackup }, prepared.target);
   const repeats = deleted.map((one) => ({
-    saved: one.history.consumers,
+    saved: one.history,
     last: one.consumers,
     outcomes: one === first ? [] : one.merged.outcomes,
   }));
@@ -49,7 +49,7 @@ export function swapSummary(
     ...swapped.notes,
   ];
   return {
-    merge: withLateRepeats({ ...summary, mayAppend, waiting, roomBytes, ...(moved && { moved }) }, repeats),
+    merge: withLateRepeats({ ...summary, mayAppend, waiting, roomBytes, ...(moved && { moved }) }, merge, repeats),
     notes,
   };
 }

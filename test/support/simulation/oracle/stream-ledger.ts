@@ -290,8 +290,10 @@ export class StreamLedger {
       const queued = setOf(this.#queuedRepeats, name);
       const added = without(backlog, [...earlierBacklog, ...queued]);
       const repeats = added.filter((id) => setOf(this.#acknowledged, name).has(id));
-      for (const id of repeats) queued.add(id);
       const bound = maxRepeats.get(name) ?? Number.POSITIVE_INFINITY;
+      // A plan can also announce the repeats that a rollback has caused.
+      const waiting = without(backlog, queued).filter((id) => setOf(this.#acknowledged, name).has(id));
+      for (const id of waiting.length <= bound ? waiting : repeats) queued.add(id);
       if (repeats.length > bound)
         yield {
           invariant: 4,
