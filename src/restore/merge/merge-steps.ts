@@ -26,6 +26,8 @@ export interface MergeStepsOptions {
   readonly relatives: Relatives;
   /** How earlier runs have renumbered the origin of a mirror, oldest first. */
   readonly earlierRenumberings: readonly EarlierRenumbering[];
+  /** The stream was restored or merged after its first backup, so its copies may have new sequences already. */
+  readonly isRestoredSince: boolean;
   /** The moment that is restored; nanoseconds since 1970. Undefined: all that was lost comes back. */
   readonly until: bigint | undefined;
   /** The consumers that an unfinished merge has planned. */
@@ -53,7 +55,7 @@ export type Step = "backup" | "saved" | "last";
  * The public fields accumulate over the steps. The methods throw RESTORE_REFUSED, and the errors of the sources.
  */
 export class MergeSteps {
-  /** Set if the live stream's messages get other sequences. */
+  /** Set if the messages that the stream's copies have seen get other sequences. */
   renumbering: Renumbering | undefined;
   /** The lost messages that were found in a mirror or origin instead of a backup. */
   readonly taken: Extended["taken"][number][] = [];
@@ -68,6 +70,8 @@ export class MergeSteps {
   #hasRenumbered = false;
   /** All steps so far were between backups, and one of them has renumbered messages. */
   #hasRenumberedBackup = false;
+  /** How the steps so far have renumbered the last backup. */
+  #backupRenumbering: Renumbering | undefined;
   readonly #session: Session;
   readonly #options: MergeStepsOptions;
 
@@ -127,12 +131,22 @@ export class MergeSteps {
     this.#hasRenumberedBackup = step === "backup" && (this.#hasRenumberedBackup || renumbersNewer);
     this.#hasRenumbered ||= newerShift + olderShift > 0;
     if (step === "backup" && merge.returning.count > 0) this.endBeforeLoss ??= older.lastSequence;
-    const isLiveOrSaved = step === "saved" || (step === "last" && live !== undefined);
-    if (newerShift > 0 && isLiveOrSaved) this.renumbering ??= await renumberingOf(merge, newer);
+    await this.#noteRenumbering(merge, newer, step);
 
     // After a rollback, new messages must not reuse sequences that a copy has seen. A shift has skipped those already.
     const mayBeBehindCopies = step === "last" && !config.mirror && newerShift === 0;
     return mayBeBehindCopies ? { ...merge, continuesAfter: highestSeen(relatives.copies, undefined) } : merge;
+  }
+
+  /** If the stream was deleted or purged after its last backup, its copies still have the sequences of that backup. */
+  async #noteRenumbering(merge: Merge, newer: History, step: Step): Promise<void> {
+    const { live, isRestoredSince } = this.#options;
+    const ofBackups = this.#backupRenumbering;
+    const by = merge.alignment.newer.last;
+    const isUnchanged = (step === "last" && !live) || by === ofBackups?.by;
+    const renumbering = isUnchanged ? ofBackups : by > 0 && (await renumberingOf(merge, newer));
+    this.#backupRenumbering = (step === "backup" && !isRestoredSince && renumbering) || undefined;
+    if (step !== "backup" && renumbering) this.renumbering ??= renumbering;
   }
 
   /**

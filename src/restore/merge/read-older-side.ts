@@ -14,6 +14,7 @@ import type { MergeFacts, MergeOrder, PlanMergeOptions } from "./merge-facts.ts"
 import { withSaved } from "./merge-saved-streams.ts";
 import { MergeSteps } from "./merge-steps.ts";
 import { withoutBackupAfterLoss } from "./queue-merge.ts";
+import { isRestoredSince } from "./recreated-consumers.ts";
 
 /** What is on the server under the stream's name. */
 export interface LiveSide extends Pick<RestoreTarget, "version"> {
@@ -56,6 +57,7 @@ export async function readOlderSide(
     live,
     relatives,
     earlierRenumberings,
+    isRestoredSince: isRestoredSince(backups, options.journal.lastRestore(config.name)),
     until,
     consumers,
     keepOrder,

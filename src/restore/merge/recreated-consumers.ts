@@ -27,14 +27,17 @@ export async function findRecreatedConsumers(
     const backupMs = consumers.length > 0 ? Date.parse(await readServerTime(backup, older)) : 0;
     return new Set(consumers.filter(({ created }) => Date.parse(created) > backupMs).map(({ name }) => name));
   };
-  const [first] = backups;
-  const isRestoredSince = first instanceof RepositorySource && (lastRestore?.at ?? "") > first.state.entry.takenAt;
+  const isRestored = isRestoredSince(backups, lastRestore);
   return {
-    firstBackup: isRestoredSince ? new Set(consumers.map(({ name }) => name)) : await createdSince(first),
+    firstBackup: isRestored ? new Set(consumers.map(({ name }) => name)) : await createdSince(backups[0]),
     lastBackup: await createdSince(backups.at(-1)),
-    isRestoredSince,
+    isRestoredSince: isRestored,
   };
 }
+
+/** Whether a restore or a merge has followed the first of the backups. Pure. */
+export const isRestoredSince = ([first]: readonly BackupSource[], lastRestore: LastRestore | undefined): boolean =>
+  first instanceof RepositorySource && (lastRestore?.at ?? "") > first.state.entry.takenAt;
 
 /**
  * The time of a backup by the server's clock, which also dates the consumers. Only a repository records it. Elsewhere,
