@@ -270,6 +270,16 @@ describe("alarms", () => {
       "off-site copy offsite has not been updated since 2026-12-18 09:30:00 UTC. Cause: no answer",
     );
     assert.deepEqual(alarms(known({ doneAt: at("10:00"), damaged: ["1"] }), "10:01"), ["damaged copy offsite"]);
+
+    const notCopied = known({ doneAt: at("10:00"), damaged: ["1"] });
+    const afterAccepting = (snapshots: string[]): RepositoryFacts => {
+      const damage = { code: "OBJECT_MISSING", object: "packs/1", text: "", streams: [], snapshots } as const;
+      const accepted = [{ ...damage, since: at("10:00") }];
+      const content = { snapshots: 1, packs: 1, read: 0, messages: 0, damages: [], accepted };
+      return { ...notCopied, newest: { ...notCopied.newest, verification: { at: at("10:00"), content } } };
+    };
+    assert.deepEqual(alarms(afterAccepting(["1"]), "10:01"), []);
+    assert.deepEqual(alarms(afterAccepting(["2"]), "10:01"), ["damaged copy offsite"]);
   });
 
   it("tell that a stream vanished, until it is back", () => {

@@ -87,10 +87,13 @@ function lockAlarms({ newest }: RepositoryFacts): readonly Alarm[] {
 }
 
 function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonly Alarm[] {
-  const { targets } = newest;
+  const { targets, verification } = newest;
+  // Accepted damage keeps its own alarm until a backup has tried to store the data again.
+  const accepted = new Set(verification?.content.accepted?.flatMap(({ snapshots }) => snapshots));
   return (targets?.content.copies ?? []).flatMap((copy) => {
     const { name, withinMs } = copy;
-    const { doneAt, failure, damaged } = copyReport(newest, copy);
+    const { doneAt, failure, damaged: notCopied } = copyReport(newest, copy);
+    const damaged = notCopied.filter((id) => !accepted.has(id));
     const alarms: Alarm[] = [];
     if (failure || ageOf(doneAt ?? targets?.at ?? "", now) > (withinMs ?? Number.POSITIVE_INFINITY)) {
       const state = doneAt === null ? "has never been updated" : `has not been updated since ${timeText(doneAt)}`;
