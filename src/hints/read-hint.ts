@@ -13,8 +13,8 @@ const command = new RegExp(
 export const commandsIn = (text: string): readonly string[] => text.match(command) ?? [];
 
 /**
- * Finds the commands of a hint that is only text. Stored reports, plans and findings hold their hints that way, and
- * their formats are released. Pure.
+ * Finds the commands of a hint that is only text, as in stored alarms, reports and plans, whose formats are released.
+ * They get no role, so no view offers one as the way to recover or accept a loss. Pure.
  */
 export function readHint(text: string): Hint {
   return text.split(command).map((part, at, parts) => {
@@ -29,6 +29,9 @@ const mention = /^relight (?:cluster .*|(?:(?:key|drill|stream) )?[a-z]+)$/;
 
 function readCommand(text: string): SuggestedCommand {
   const words: readonly string[] = text.match(word) ?? [];
-  const dashes = words.indexOf("--");
-  return dashes < 0 ? { words, behind: [] } : { words: words.slice(0, dashes), behind: words.slice(dashes + 1) };
+  const dashes = words.includes("--") ? words.indexOf("--") : words.length;
+  // The commands of a repository name a stream as ACCOUNT/STREAM, before their flags.
+  const key = words.find((one) => one.startsWith("-") || one.includes("/"));
+  const [, account] = words[1] === "stream" ? [] : (/^(?!-)["']?(.*?)\//s.exec(key ?? "") ?? []);
+  return { words: words.slice(0, dashes), behind: words.slice(dashes + 1), ...(account && { account }) };
 }

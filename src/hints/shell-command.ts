@@ -47,6 +47,8 @@ export interface SuggestedCommand {
   readonly words: readonly string[];
   /** The arguments that have to stand behind `--`. */
   readonly behind: readonly string[];
+  /** The account of the streams that it acts on, if that is known. It decides which connection the command gets. */
+  readonly account?: string | undefined;
 }
 
 export const commandText = ({ words, behind }: SuggestedCommand): string =>
@@ -64,9 +66,9 @@ export function suggested(template: TemplateStringsArray, ...values: readonly Co
 }
 
 /** Adds flags as a person types them. */
-export const withFlags = ({ words, behind }: SuggestedCommand, typed: readonly string[]): SuggestedCommand => ({
-  words: [...words, ...shown({ typed })],
-  behind,
+export const withFlags = (command: SuggestedCommand, typed: readonly string[]): SuggestedCommand => ({
+  ...command,
+  words: [...command.words, ...shown({ typed })],
 });
 
 type Word = { readonly own: string } | { readonly values: readonly string[] } | { readonly typed: readonly string[] };

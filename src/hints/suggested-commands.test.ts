@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { action } from "./hint.ts";
 import { suggested } from "./shell-command.ts";
 import { forAccount, withWhereabouts } from "./suggested-commands.ts";
 
@@ -58,4 +59,8 @@ it("after a run in several accounts, no command gets or passes on the connection
   assert.equal(complete("relight restore latest --lost 1a2b"), "--context <context of its account>");
   assert.equal(complete("relight restore latest --lost 1a2b --all-accounts"), "--context app");
   assert.equal(complete("relight snapshots"), "");
+  const whereabouts = { repository: [], connection: ["--context", "app"], connectionsByAccount };
+  const undo = suggested`relight undo SHOP/ORDERS`;
+  assert.match(withWhereabouts([action("recover", "SHOP", undo)], whereabouts), /--context shop$/);
+  assert.match(withWhereabouts([undo], whereabouts), /--context <context of its account>$/);
 });

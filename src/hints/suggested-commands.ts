@@ -3,7 +3,7 @@ import type { Hint } from "./hint.ts";
 import { hintText } from "./hint.ts";
 import { readHint } from "./read-hint.ts";
 import type { SuggestedCommand } from "./shell-command.ts";
-import { isRepeatable, suggested } from "./shell-command.ts";
+import { isRepeatable, suggested, withFlags } from "./shell-command.ts";
 
 /** The flags that lead a command to a repository and to a server, as they are typed. They may hold secrets. */
 export interface Whereabouts {
@@ -79,11 +79,14 @@ export const completed: Readonly<Record<"repository" | "connection" | "site", re
   site: [...online, ...passingOn],
 };
 
-/** A hint as it is shown: its commands have the flags that they lacked, so that each works when it is pasted. Pure. */
-export function withWhereabouts(hint: Hint | string, whereabouts: Whereabouts): string {
+/** Gives a hint's commands the flags that they lack, so that each works when it is pasted. Pure. */
+export function completeHint(hint: Hint | string, whereabouts: Whereabouts): Hint {
   const parts = typeof hint === "string" ? readHint(hint) : hint;
-  return hintText(parts.map((part) => (typeof part === "string" ? part : completeCommand(part, whereabouts))));
+  return parts.map((part) => (typeof part === "string" ? part : completeCommand(part, whereabouts)));
 }
+
+export const withWhereabouts = (hint: Hint | string, whereabouts: Whereabouts): string =>
+  hintText(completeHint(hint, whereabouts));
 
 /**
  * Completes a command that changes a stream of `account`. The restore of a directory cannot open an account by name, so
@@ -92,7 +95,7 @@ export function withWhereabouts(hint: Hint | string, whereabouts: Whereabouts): 
 export function forAccount(command: SuggestedCommand, whereabouts: Whereabouts, account = whereabouts.account): string {
   const { words } = command;
   const hasSeveralAccounts = (whereabouts.site ?? []).length > 0 || whereabouts.account !== undefined;
-  if (!hasSeveralAccounts || words[1] !== "stream") return withWhereabouts([command], whereabouts);
+  if (!hasSeveralAccounts || words[1] !== "stream") return withWhereabouts([{ account, ...command }], whereabouts);
   return withWhereabouts([{ ...command, words: [...words, ...contextPlaceholder(account)] }], {
     ...whereabouts,
     site: [],
@@ -133,7 +136,7 @@ function withAccount(words: readonly string[], whereabouts: Whereabouts): readon
 }
 
 function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): SuggestedCommand {
-  const { behind } = command;
+  const { account } = command;
   const words = withAccount(command.words, whereabouts);
   const { repository, cluster, asOf, siteName, toSiteName, file, site = [] } = whereabouts;
   const [, first = "", second = ""] = words;
@@ -160,40 +163,30 @@ function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): S
     if (lacksSome && lacks("-r", Flag.repository)) typed.push(...repository);
   }
   // A move to a site that has backups asks no server.
-  if (first === "site" && !lacks(Flag.toRepository))
-    return { words: [...words, ...suggested`${{ typed }}`.words], behind };
+  if (first === "site" && !lacks(Flag.toRepository)) return withFlags({ ...command, words }, typed);
   let placeholder: readonly string[] = [];
   if (isOneOf(completed.connection) && lacks("-s", Flag.server, Flag.context, Flag.creds, Flag.agentConfig)) {
-    const connection = connectionFor(words, whereabouts);
-    if (connection === undefined) placeholder = contextPlaceholder(accountIn(words));
+    const connection = connectionFor(command, whereabouts);
+    if (connection === undefined) placeholder = contextPlaceholder(account);
     else typed.push(...connection);
   }
   if (isOneOf(completed.site) && lacksSite) typed.push(...siteWordsFor(words, site));
-  return { words: [...words, ...suggested`${{ typed }}`.words, ...placeholder], behind };
-}
-
-/** The account of the first ACCOUNT/STREAM argument of a repository command. */
-function accountIn(words: readonly string[]): string | undefined {
-  if (words[1] === "stream") return undefined;
-  const firstFlag = words.findIndex(isFlag);
-  const stream = words.slice(0, firstFlag < 0 ? undefined : firstFlag).find((word) => word.includes("/"));
-  return stream?.slice(0, stream.indexOf("/")).replace(/^["']/, "");
+  return { ...command, words: [...words, ...suggested`${{ typed }}`.words, ...placeholder] };
 }
 
 /**
  * An explicit connection allows a restore into another account, so a command must never get that of the wrong one, not
  * even to pass it on. Returns undefined if the command is for an account that the running command could not reach.
  */
-function connectionFor(words: readonly string[], whereabouts: Whereabouts): readonly string[] | undefined {
+function connectionFor({ words, account }: SuggestedCommand, whereabouts: Whereabouts): readonly string[] | undefined {
   const { connection, connectionsByAccount } = whereabouts;
   if (connectionsByAccount === undefined) return connection;
-  const account = accountIn(words);
   const onlyPassesOn = passingOn.includes(words[1] ?? "");
   if (account !== undefined) return connectionsByAccount.get(account) ?? (onlyPassesOn ? [] : undefined);
   if (onlyPassesOn) return [];
   // An incident's ID selects streams without naming their account.
   const restoresIncident = words.includes(Flag.lost) && !words.includes(Flag.allAccounts);
-  return restoresIncident ? undefined : connection;
+  return restoresIncident || streamIndex(words) !== undefined ? undefined : connection;
 }
 
 /** Each flag with its values. */

@@ -115,6 +115,8 @@ export function unfinishedText({ name, of, kind, run }: Unfinished): string {
   return run === "running" ? "the stream is in use by a running restore" : leftoverText({ name, of, kind });
 }
 
+export const finishAdvice =
+  "Rerun the interrupted command. If it was a merge from a repository, you can also finish it with";
+
 /** How to finish the restore of a blocked stream. The server does not know its backup. `stream` may name its account. */
-export const finishHint = (stream: string): string =>
-  `Rerun the interrupted command. If it was a merge from a repository, you can also finish it with: ${shellCommand`relight undo ${stream}`}`;
+export const finishHint = (stream: string): string => `${finishAdvice}: ${shellCommand`relight undo ${stream}`}`;

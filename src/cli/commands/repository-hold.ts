@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
-import { hintWith } from "../../hints/hint.ts";
+import { action, hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { ReleasePlan } from "../../maintenance/release/release-stream.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -180,7 +180,7 @@ function printReleasedStream({ entry, kept, isGone, consumers }: ReleasePlan, dr
   const restore = suggested`relight restore latest ${account}/${stream} --at ${kept[0]?.takenAt} --as ${isGone ? undefined : `${stream}_BEFORE`}`;
   printText(
     dryRun
-      ? suggest(hintWith`To restore the backup before releasing it, run: ${restore}\n`)
+      ? suggest(hintWith`To restore the backup before releasing it, run: ${action("recover", account, restore)}\n`)
       : "`relight forget` can now delete these backups. Run `relight prune` afterwards to free the space.\n",
   );
 }

@@ -1,5 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
-import { type Hint, hintWith } from "../../hints/hint.ts";
+import { action, type Hint, hintWith } from "../../hints/hint.ts";
 import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
 import type { UsableBackup } from "../../maintenance/verify/intact-backups.ts";
 import type { Fallback } from "../../maintenance/verify/plan-fallback.ts";
@@ -44,14 +44,20 @@ export function fallbackSteps(fallbacks: readonly Fallback[], words: FallbackWor
   const groups = Map.groupBy(fallbacks, ({ account, usable }) => `${usable?.snapshot.id ?? "none"} ${account}`);
   return [...groups.keys()].sort().map((groupKey) => {
     const members = groups.get(groupKey) as Fallback[];
-    const { usable: first } = members[0] as Fallback;
+    const { usable: first, account } = members[0] as Fallback;
     const usable = first && { ...first, isVerified: members.every((member) => member.usable?.isVerified) };
     const command =
       usable &&
       (words.command?.(usable) ??
-        suggested`relight restore ${usable.snapshot.id} ${streamArguments(members, usable)} ${{ typed: flags }} --site ${site}`);
+        action(
+          "recover",
+          account,
+          suggested`relight restore ${usable.snapshot.id} ${streamArguments(members, usable)} ${{ typed: flags }} --site ${site}`,
+        ));
     const withOpenLoss = namesOf(members.filter(({ isDamaged, precedesLoss }) => isDamaged && precedesLoss));
-    const releases = withOpenLoss.map((name) => suggested`relight release ${name} --site ${site}`);
+    const releases = withOpenLoss.map((name) =>
+      action("accept", account, suggested`relight release ${name} --site ${site}`),
+    );
     return { fallbacks: members, usable, command, firstCommand: usable && words.firstCommand, releases };
   });
 }

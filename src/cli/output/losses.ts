@@ -1,9 +1,9 @@
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
-import { suggested } from "../../hints/shell-command.ts";
+import { type LostStream, lossRemedy } from "../../repository/losses/loss-remedy.ts";
 import type { UnreleasedLoss } from "../../repository/losses/unreleased-losses.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
-import { historyCommand, restoreText, tailText } from "../../repository/restores/restore-text.ts";
+import { restoreText, tailText } from "../../repository/restores/restore-text.ts";
 import { tailOf } from "../../repository/restores/restored-tails.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
@@ -14,8 +14,6 @@ import { suggest } from "./suggest.ts";
 type Named = Pick<StreamEntry, "account" | "stream">;
 
 const maxShown = 10;
-/** More streams of an account get one command together. */
-const maxUndone = 3;
 
 /** Prints what a run did not expect. Streams with the same text share a line, and many similar texts are cut to one. */
 export function printUnexpected(unexpected: readonly Unexpected[], nameOf: (one: Named) => string): void {
@@ -35,37 +33,22 @@ export function printUnexpected(unexpected: readonly Unexpected[], nameOf: (one:
 }
 
 /** Prints the commands that bring back what these streams have lost. */
-export function printUndoCommands(lost: readonly Named[], goneAccounts: readonly string[] = []): void {
-  if (lost.some(({ account }) => goneAccounts.includes(account))) {
-    const patterns = goneAccounts.length > maxUndone ? [] : goneAccounts.map((account) => `${account}/*`);
-    const command = suggested`relight restore latest ${patterns} --all-accounts --if-exists merge`;
+export function printUndoCommands(lost: readonly LostStream[], goneAccounts: readonly string[] = []): void {
+  const [gone] = lost.filter(({ account }) => goneAccounts.includes(account));
+  if (gone) {
+    const command = suggest(lossRemedy([gone], { goneAccounts }).recover);
     printText(
-      suggest(
-        hintWith`Accounts missing from the servers: ${shortNameList(goneAccounts)}. To restore the accounts and their streams:\n  ${command}\n`,
-      ),
+      `Accounts missing from the servers: ${shortNameList(goneAccounts)}. To restore the accounts and their streams:\n  ${command}\n`,
     );
   }
   const left = lost.filter(({ account }) => !goneAccounts.includes(account));
-  const commands = [...Map.groupBy(left, ({ account }) => account)].flatMap(([account, own]) => {
-    const keys = [...new Set(own.map(keyOf))];
-    return recoveryCommands(account, keys).map((command) => suggest(hintWith`  ${command}\n`));
-  });
-  if (commands.length > 0) printText(`To restore the lost data and keep newer messages:\n${commands.join("")}`);
+  printRecovery("To restore the lost data and keep newer messages", left);
 }
 
-function printHistoryCommands(losses: readonly UnreleasedLoss[]): void {
-  const groups = Map.groupBy(losses, ({ account, tails }) => `${account} ${tails?.[0]?.chosenAt}`);
-  const commands = Array.from(groups.values(), (own) => {
-    const { account, tails } = own[0] as UnreleasedLoss;
-    const { chosenAt } = tails?.[0] ?? {};
-    const command =
-      own.length > maxShown && !chosenAt
-        ? suggested`relight restore latest ${account}/* --lost --if-exists merge`
-        : historyCommand(own.map(keyOf), { chosenAt });
-    return suggest(hintWith`  ${command}\n`);
-  });
-  if (commands.length > 0)
-    printText(`To restore the older messages (the stream is unavailable during the merge):\n${commands.join("")}`);
+function printRecovery(lead: string, lost: readonly LostStream[]): void {
+  const groups = Map.groupBy(lost, ({ account, tail }) => `${account} ${tail?.chosenAt}`).values();
+  const commands = [...groups].flatMap(([first, ...rest]) => (first ? lossRemedy([first, ...rest]).recover : []));
+  if (commands.length > 0) printText(`${lead}:\n${commands.map((command) => `  ${suggest([command])}\n`).join("")}`);
 }
 
 /** The operator chose to restore only the newest messages, which is a warning and not data loss. */
@@ -85,20 +68,20 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[]): void {
   }
   if (losses.length > maxShown) printText(`        and ${countText(losses.length - maxShown, "more stream")}\n`);
   const { tails = [], others = [] } = Object.groupBy(losses, (one) => (isOnlyTails(one) ? "tails" : "others"));
-  printUndoCommands(others.filter(({ isSalvaged }) => !isSalvaged));
+  printUndoCommands(others);
   const salvaged = others.filter(({ isSalvaged }) => isSalvaged).map(keyOf);
   if (salvaged.length > 0) {
     printText(
       `The readable messages of ${shortNameList(salvaged)} were already salvaged. Restore the rest from an intact copy of the repository.\n`,
     );
   }
-  printHistoryCommands(tails);
-  const command = suggested`relight release ${keyOf(first)} --dry-run`;
+  const partial = tails.map((one) => ({ ...one, tail: one.tails?.[0] }));
+  printRecovery("To restore the older messages (the stream is unavailable during the merge)", partial);
   const reminder =
     others.length > 0
       ? "Relight reports data loss until you restore the data or accept the loss by releasing its backups."
       : "This warning stays until you restore the older messages or release their backups.";
-  printText(suggest(hintWith`${reminder} To preview the release:\n  ${command}\n`));
+  printText(suggest(hintWith`${reminder} To preview the release:\n  ${lossRemedy([first]).inspect}\n`));
 }
 
 /** Prints the newest restores. */
@@ -110,11 +93,4 @@ export function printRestores(restores: readonly RestoreRecord[]): void {
     const safety = one.safety ? `. Safety backup: ${one.safety}` : "";
     printText(`RESTORE ${keyOf(one)} at ${timeText(one.at)}: ${restoreText(one)}${safety}\n`);
   }
-}
-
-/** A few streams get an undo each, and many get one merge. */
-function recoveryCommands(account: string, keys: readonly string[]): ReturnType<typeof suggested>[] {
-  if (keys.length > maxShown) return [suggested`relight restore latest ${account}/* --lost --if-exists merge`];
-  if (keys.length > maxUndone) return [suggested`relight restore latest ${keys} --if-exists merge`];
-  return keys.map((key) => suggested`relight undo ${key}`);
 }

@@ -7,6 +7,7 @@ import { hintWith } from "../../hints/hint.ts";
 import { loadFailureHint } from "../../hints/load-failure-hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import { lossRemedy } from "../../repository/losses/loss-remedy.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { needsUndo } from "../../repository/snapshots/snapshot.ts";
 import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
@@ -125,9 +126,7 @@ function printRepack({ repack: { packs, bytes, left, kept } }: RepositoryBackup,
   if (!isAsked) return;
   if (packs + left.length === 0) printText("Nothing to repack: no pack contains both live and deleted messages\n");
   if (kept.length > 0) {
-    const commands = kept
-      .slice(0, maxKept)
-      .map((one) => suggest(hintWith`  ${suggested`relight release ${keyOf(one)} --dry-run`}\n`));
+    const commands = kept.slice(0, maxKept).map((one) => suggest(hintWith`  ${lossRemedy([one]).inspect}\n`));
     const more =
       kept.length > maxKept
         ? `  and ${countText(kept.length - maxKept, "more stream")} (use ${Flag.json} for the full list)\n`

@@ -3,8 +3,9 @@ import type { ExitCode, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { type Hint, hintWith } from "../../hints/hint.ts";
 import { loadFailureHint } from "../../hints/load-failure-hint.ts";
-import { salvageHint } from "../../hints/salvage-hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import { lossHint } from "../../maintenance/overview/history-alarms.ts";
+import { lossRemedy } from "../../repository/losses/loss-remedy.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { type Accident, accidentText, isLaterLimit, locateFiles } from "../../restore/choose/accident.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
@@ -172,8 +173,8 @@ function printListed(result: ListedAccidents): void {
     return accident.isPartlyRestored && result.salvaged.includes(keyOf(accident)) ? "salvaged" : "streams";
   });
   printNotLoaded(notLoaded);
-  for (const stream of salvaged)
-    printText(`${accidentText(lastAccident(stream))}.\n  ${suggest(salvageHint(keyOf(lastAccident(stream))))}\n`);
+  for (const last of salvaged.map(lastAccident))
+    printText(`${accidentText(last)}.\n  ${suggest(lossHint(lossRemedy([{ ...last, isSalvaged: true }])))}\n`);
   const shown = streams.length > fewMerges ? streams.slice(0, 3) : streams;
   for (const one of shown) {
     const { name } = one;

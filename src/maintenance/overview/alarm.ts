@@ -1,4 +1,5 @@
 import { catalogue, type RelightError } from "../../errors.ts";
+import type { Action, Hint } from "../../hints/hint.ts";
 import type { AuditEvidence, LossKind } from "../../repository/snapshots/loss-record.ts";
 
 export type AlarmKind =
@@ -95,6 +96,8 @@ export interface Alarm {
   readonly cause?: string;
   /** What to do. */
   readonly hint: string;
+  /** The commands of the hint that have a role. They are derived on each reading, and neither stored nor sent. */
+  readonly actions?: readonly Action[] | undefined;
   /** The same for all losses with one cause. `--lost` takes it. */
   readonly incident?: string | undefined;
   /** When it began, if the facts tell that; RFC 3339. */
@@ -102,6 +105,9 @@ export interface Alarm {
   /** It ends then; null: when its reason is gone. */
   readonly until: string | null;
 }
+
+/** An alarm whose commands still lack the flags that lead to the repository and the servers. */
+export type DraftAlarm = Omit<Alarm, "hint"> & { readonly hint: Hint | string };
 
 /** Whether it is about a damaged replica. Unlike the cluster's other alarms, it follows from a report. Pure. */
 export const isOfReplica = ({ code }: Pick<Alarm, "code">): boolean => code === "damaged-replica";
@@ -162,7 +168,7 @@ export function overdueSince(last: string | undefined, withinMs: number | null |
   return Number.isNaN(time.getTime()) ? undefined : time.toISOString();
 }
 
-export interface RaisedAlarm extends Alarm {
+export interface RaisedAlarm extends Omit<Alarm, "actions"> {
   /** When it began, or else when it was first seen. */
   readonly since: string;
   /** The id of the one alarm that receivers get for this one and others with its cause. */

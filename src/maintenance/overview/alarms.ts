@@ -1,8 +1,9 @@
-import { nowhere, type Whereabouts, withWhereabouts } from "../../hints/suggested-commands.ts";
+import { actionsOf, type Hint, hintText } from "../../hints/hint.ts";
+import { completeHint, nowhere, type Whereabouts } from "../../hints/suggested-commands.ts";
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { ageOf } from "../../repository/snapshots/times.ts";
-import { type Alarm, type AlarmChanges, isSeenByAgent, type RaisedAlarm } from "./alarm.ts";
+import { type Alarm, type AlarmChanges, type DraftAlarm, isSeenByAgent, type RaisedAlarm } from "./alarm.ts";
 import { consumerAlarms } from "./consumer-alarms.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms } from "./history-alarms.ts";
@@ -30,16 +31,13 @@ export function alarmsOf(
   const { targets } = facts.newest;
   const questions = (facts.standing?.questions ?? []).map(questionAlarm).map((alarm) => {
     // Their commands need no server, and name their sites.
-    return { ...alarm, hint: withWhereabouts(alarm.hint, { ...nowhere, repository: whereabouts(null).repository }) };
+    return completeAlarm(alarm, { ...nowhere, repository: whereabouts(null).repository });
   });
   if (targets === undefined) return questions;
   const losses = historyAlarms(facts, overview);
   if (facts.standing?.retired) {
     // No backup of it is due, but a decision about sites undoes no loss.
-    return [
-      ...questions,
-      ...losses.map((one) => ({ ...one, hint: withWhereabouts(one.hint, whereabouts(one.account)) })),
-    ];
+    return [...questions, ...losses.map((one) => completeAlarm(one, whereabouts(one.account)))];
   }
   const now = Date.parse(overview.at);
   const stalled = stalledStreams(facts, overview);
@@ -96,28 +94,39 @@ export function alarmsOf(
   };
   const ofBackups = withoutExplained([...alarms, ...followingAlarms(facts, overview, stalled, alarms)], told)
     .map((alarm) => namedAlarm(alarm, facts.site?.names))
-    .map((alarm) => ({ ...alarm, hint: withWhereabouts(alarm.hint, whereaboutsOf(alarm.account)) }));
+    .map((alarm) => completeAlarm(alarm, whereaboutsOf(alarm.account)));
   return [...questions, ...ofBackups];
 }
 
+function completeAlarm(alarm: DraftAlarm, whereabouts: Whereabouts): Alarm {
+  const hint = completeHint(alarm.hint, whereabouts);
+  const actions = actionsOf(hint);
+  return { ...alarm, hint: hintText(hint), ...(actions.length > 0 && { actions }) };
+}
+
 /** Leaves out new alarms about a stream whose trouble an alarm of the cluster explains. `told`: ids of raised alarms. Pure. */
-export function withoutExplained(alarms: readonly Alarm[], told: ReadonlySet<string>): readonly Alarm[] {
+export function withoutExplained<Given extends DraftAlarm>(
+  alarms: readonly Given[],
+  told: ReadonlySet<string>,
+): Given[] {
   const explained = new Set(alarms.flatMap(({ streams = [] }) => streams));
-  const isExplained = ({ kind, account, stream }: Alarm): boolean =>
+  const isExplained = ({ kind, account, stream }: Given): boolean =>
     (kind === "history" || kind === "consumer" || kind === "stream-not-backed-up") &&
     explained.has(`${account}/${stream}`);
   return alarms.filter((alarm) => told.has(alarm.id) || !isExplained(alarm));
 }
 
 /** Puts names in the place of keys where people read them. Pure. */
-export function namedAlarm<Given extends Alarm>(alarm: Given, names: AccountNames | undefined): Given {
+export function namedAlarm<Given extends DraftAlarm>(alarm: Given, names: AccountNames | undefined): Given {
   if (names === undefined) return alarm;
   const { account, text, cause, hint } = alarm;
   const accountName = account === null ? null : names.nameOf(account);
+  const namedPart = (part: Hint[number]): Hint[number] =>
+    typeof part === "string" ? names.inText(part) : { ...part, words: part.words.map((word) => names.inText(word)) };
   return {
     ...alarm,
     text: names.inText(text),
-    hint: names.inText(hint),
+    hint: typeof hint === "string" ? names.inText(hint) : hint.map(namedPart),
     ...(cause !== undefined && { cause: names.inText(cause) }),
     ...(accountName !== account && { accountName }),
   };
@@ -128,7 +137,7 @@ export function alarmChanges(before: readonly RaisedAlarm[], found: readonly Ala
   const known = new Map(before.map((alarm) => [alarm.id, alarm]));
   const now = withoutRepeats(found, new Set(known.keys()));
   const began = ({ since = at }: Alarm): string => (since < at ? since : at);
-  const lasting = now.map((alarm): RaisedAlarm => {
+  const lasting = now.map(({ actions: _actions, ...alarm }): RaisedAlarm => {
     const told = known.get(alarm.id);
     if (told?.kind === "cluster") return { ...told, ...alarm, since: told.since };
     // A repair changes what is left to do. And an alarm can be raised before its cause is known: a timeout may turn out

@@ -1,6 +1,7 @@
-import { shellCommand } from "../../hints/shell-command.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { lossRemedy } from "../../repository/losses/loss-remedy.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import type { Alarm } from "./alarm.ts";
+import type { DraftAlarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import type { RepositoryOverview } from "./overview.ts";
 
@@ -11,26 +12,25 @@ import type { RepositoryOverview } from "./overview.ts";
 export function consumerAlarms(
   { unexpected, restores, streams: entries }: RepositoryFacts,
   { streams }: RepositoryOverview,
-  losses: readonly Alarm[],
-): readonly Alarm[] {
+  losses: readonly DraftAlarm[],
+): readonly DraftAlarm[] {
   const covered = new Set(streams.filter(({ isPresent }) => isPresent).map(keyOf));
   const lost = new Set(losses.map(({ account, stream }) => `${account}/${stream}`));
   const found = new Map(unexpected.filter(({ code }) => code === "consumer-ahead").map((one) => [keyOf(one), one]));
-  return [...found].flatMap(([key, { account, stream, text, at }]): Alarm | [] => {
+  return [...found].flatMap(([key, { account, stream, text, at }]): DraftAlarm | [] => {
     const isSeenSince = entries.some((one) => keyOf(one) === key && !one.isSafety && one.takenAt > at);
     const isPutBack = restores.some(
       (one) => keyOf(one) === key && one.at > at && (one.movedConsumers || one.action === "replace"),
     );
     if (!covered.has(key) || lost.has(key) || isSeenSince || isPutBack) return [];
-    const undo = shellCommand`relight undo ${key}`;
-    const release = shellCommand`relight release ${key}`;
+    const { recover, accept } = lossRemedy([{ account, stream }]);
     return {
       id: `consumer-ahead ${key}`,
       kind: "consumer",
       account,
       stream,
       text: `${key}: ${text}`,
-      hint: `Reset the consumer with \`${undo}\`. If the consumer is no longer ahead of the stream and you do not need the skipped messages, clear the alarm with \`${release}\`.`,
+      hint: hintWith`Reset the consumer with \`${recover}\`. If the consumer is no longer ahead of the stream and you do not need the skipped messages, clear the alarm with \`${accept}\`.`,
       since: at,
       until: null,
     };

@@ -1,15 +1,14 @@
-import { Flag } from "../../hints/flag.ts";
-import { salvageHint } from "../../hints/salvage-hint.ts";
-import { commandText, shellCommand } from "../../hints/shell-command.ts";
+import { type Hint, hintWith } from "../../hints/hint.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
+import { type LossRemedy, lossRemedy } from "../../repository/losses/loss-remedy.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/losses/unreleased-losses.ts";
-import { historyCommand, tailText } from "../../repository/restores/restore-text.ts";
+import { tailText } from "../../repository/restores/restore-text.ts";
 import { type RestoredTail, tailOf } from "../../repository/restores/restored-tails.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { auditText, type LossRecord, lossText } from "../../repository/snapshots/loss-record.ts";
 import { countText, timeText } from "../../text/text.ts";
 import { dayMs } from "../../time/duration.ts";
-import { type Alarm, type AlarmCode, type RaisedAlarm, streamAlarmText } from "./alarm.ts";
+import { type Alarm, type AlarmCode, type DraftAlarm, type RaisedAlarm, streamAlarmText } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { type FoundLoss, type Incident, incidentsOf } from "./incidents.ts";
 import type { RepositoryOverview } from "./overview.ts";
@@ -21,29 +20,31 @@ export function coveredLosses(facts: RepositoryFacts, { streams }: RepositoryOve
 }
 
 /** An alarm for each loss, until it is undone or released. The hint depends on the other losses. Pure. */
-export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
+export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly DraftAlarm[] {
   const open = coveredLosses(facts, overview);
   const losses = foundLosses(facts, open);
   const isWholeSite = canRestoreTogether(facts, losses);
-  // One merge of `latest` would also bring back what a chosen point in time has given up.
-  const chosen = new Set(
-    open.flatMap(({ tails = [] }) => tails.flatMap((one) => (one.chosenAt ? tailAlarm(one).id : []))),
-  );
   const salvaged = new Set(open.filter(({ isSalvaged }) => isSalvaged).map(keyOf));
+  // One merge of `latest` would also bring back what a chosen point in time has given up.
   const incidents = incidentsOf(
-    losses.filter((loss) => !chosen.has(loss.alarm.id) && !salvaged.has(keyOf(loss))),
+    losses.filter((loss) => !loss.alarm.tail?.chosenAt && !salvaged.has(keyOf(loss))),
     isWholeSite,
   );
   const withMqtt = new Set(
     losses.filter(({ stream }) => isMqttStream(stream)).map((loss) => incidents.get(loss)?.id ?? loss),
   );
   return losses.map((loss) => {
-    const { incident: _earlier, ...alarm } = loss.alarm;
-    if (salvaged.has(keyOf(loss))) return { ...alarm, hint: salvageHint(keyOf(loss)) };
+    const { account, stream } = loss;
+    const { incident: _earlier, tail, ...alarm } = loss.alarm;
     const incident = incidents.get(loss);
-    const remark = withMqtt.has(incident?.id ?? loss) ? ` ${mqttRemark}` : "";
-    if (!incident) return { ...alarm, hint: (loss.code === "tail" ? alarm.hint : hintOf(keyOf(loss))) + remark };
-    return { ...alarm, incident: incident.id, hint: incidentHint(incident, isWholeSite) + remark };
+    const scope = incident && { incident: { id: incident.id, isGone: incident.kind === "gone", isWholeSite } };
+    const remedy = lossRemedy(
+      [{ account, stream, tail, ...(salvaged.has(keyOf(loss)) && { isSalvaged: true }) }],
+      scope,
+    );
+    const remark = withMqtt.has(incident?.id ?? loss) && remedy.recover.length > 0 ? ` ${mqttRemark}` : "";
+    const hint = hintWith`${incident ? incidentHint(remedy, incident) : lossHint(remedy, tail)}${remark}`;
+    return { ...alarm, ...(incident && { incident: incident.id }), hint };
   });
 }
 
@@ -58,13 +59,17 @@ function canRestoreTogether({ newest, site, withoutAgent }: RepositoryFacts, los
 export const lossRecordsOf = ({ streams }: RepositoryFacts): ReadonlyMap<string, readonly LossRecord[]> =>
   new Map(streams.flatMap((entry) => (entry.losses ? [[keyOf(entry), entry.losses]] : [])));
 
-type LossAlarm = Alarm & { readonly code: AlarmCode; readonly detectedAt: string };
+type LossAlarm = Omit<Alarm, "hint"> & {
+  readonly code: AlarmCode;
+  readonly detectedAt: string;
+  readonly tail?: RestoredTail;
+};
 
 /** The open losses, each with its alarm. Pure. */
 export function foundLosses(
   facts: RepositoryFacts,
   open: readonly UnreleasedLoss[],
-): readonly (FoundLoss & { readonly alarm: Alarm })[] {
+): readonly (FoundLoss & { readonly alarm: LossAlarm })[] {
   const raised = Map.groupBy(
     (facts.newest.alarms?.content.lasting ?? []).filter(isOfLoss),
     ({ account, stream }) => `${account}/${stream}`,
@@ -123,37 +128,32 @@ function recordedAlarm(loss: UnreleasedLoss, record: LossRecord): LossAlarm {
 const mqttRemark =
   "MQTT streams cannot be merged with newer messages, so the first command only prints manual steps for them.";
 
-const orRelease = (command: string): string => `If the change was intentional, clear the alarm with \`${command}\`.`;
+const ifIntended = "If the change was intentional, clear the alarm with";
+const ifUnneeded = "If you do not need the older messages, clear the alarm with";
 
-const hintOf = (key: string): string =>
-  `Restore the lost messages with \`${shellCommand`relight undo ${key}`}\`. ${orRelease(shellCommand`relight release ${key}`)}`;
-
-const orGiveUp = (command: string): string =>
-  `If you do not need the older messages, clear the alarm with \`${command}\`.`;
-
-function tailAlarm(tail: RestoredTail): LossAlarm {
-  const { at, expiresAt } = tail;
-  const key = keyOf(tail);
-  const merge = commandText(historyCommand(key, tail));
-  const expiry = expiresAt
-    ? ` The alarm clears automatically after ${timeText(expiresAt)}, when the older messages exceed max_age.`
+/** Describes the remedy for the loss of one stream. Pure. */
+export function lossHint({ recover, accept }: LossRemedy, tail?: RestoredTail): Hint {
+  if (recover.length === 0)
+    return hintWith`The backup is damaged, and its readable messages were already salvaged. Restore the rest from an intact copy of the repository, if you have one. Then clear the alarm, and accept any remaining data loss, with \`${accept}\`.`;
+  if (!tail) return hintWith`Restore the lost messages with \`${recover}\`. ${ifIntended} \`${accept}\`.`;
+  const expiry = tail.expiresAt
+    ? ` The alarm clears automatically after ${timeText(tail.expiresAt)}, when the older messages exceed max_age.`
     : "";
-  const hint = `Restore the older messages with \`${merge}\`. The merge pauses the stream, so run it off-peak. ${orGiveUp(shellCommand`relight release ${key}`)}${expiry}`;
-  return { ...alarmOf(tail, { code: "tail", at, text: tailText(tail) }), hint };
+  return hintWith`Restore the older messages with \`${recover}\`. The merge pauses the stream, so run it off-peak. ${ifUnneeded} \`${accept}\`.${expiry}`;
 }
 
-function incidentHint({ id, kind, streams }: Incident, isWholeSite: boolean): string {
-  // A purge is often meant, so a person has to see that plan.
-  const typed = [...(kind === "gone" ? [Flag.yes] : []), ...(isWholeSite ? [Flag.allAccounts] : [])];
+function incidentHint({ recover, accept }: LossRemedy, { kind, streams }: Incident): Hint {
+  if (kind === "tail")
+    return hintWith`Restore the older messages with \`${recover}\`. The merge pauses each stream, so run it off-peak. ${ifUnneeded} \`${accept}\`.`;
   const what =
     kind === "gone"
       ? "were lost at the same time. A server may have restarted with an empty disk"
       : "lost messages at the same time";
-  const command = shellCommand`relight restore latest --lost ${id} --if-exists merge ${{ typed }}`;
-  const release = shellCommand`relight release --lost ${id}`;
-  if (kind === "tail")
-    return `Restore the older messages with \`${command}\`. The merge pauses each stream, so run it off-peak. ${orGiveUp(release)}`;
-  return `${countText(streams, "stream")} ${what}. Restore the lost messages with \`${command}\`. Newer messages will be kept. ${orRelease(release)}`;
+  return hintWith`${countText(streams, "stream")} ${what}. Restore the lost messages with \`${recover}\`. Newer messages will be kept. ${ifIntended} \`${accept}\`.`;
+}
+
+function tailAlarm(tail: RestoredTail): LossAlarm {
+  return { ...alarmOf(tail, { code: "tail", at: tail.at, text: tailText(tail) }), tail };
 }
 
 function alarmOf(
@@ -171,7 +171,6 @@ function alarmOf(
     text: streamAlarmText(key, text),
     since: at,
     until: null,
-    hint: hintOf(key),
   };
 }
 

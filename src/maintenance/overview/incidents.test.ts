@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { ago, backedUp, now } from "../../../test/support/sketch-overview.ts";
+import { hintText } from "../../hints/hint.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { noFacts, type RepositoryFacts } from "./facts.ts";
 import { historyAlarms } from "./history-alarms.ts";
@@ -48,7 +49,7 @@ describe("an incident", () => {
     const incidents = (known: RepositoryFacts) => historyAlarms(known, overviewOf(known, now));
     const [first, second] = incidents(facts);
     assert.equal(first?.incident, second?.incident);
-    assert.match(first?.hint ?? "", /relight restore latest --lost gone-\S+-all .*--all-accounts/);
+    assert.match(hintText(first?.hint ?? ""), /relight restore latest --lost gone-\S+-all .*--all-accounts/);
     assert.deepEqual(
       incidents({ ...facts, site: undefined }).map(({ incident }) => incident),
       [undefined, undefined],

@@ -1,9 +1,8 @@
-import { hintText } from "../../hints/hint.ts";
 import { type OpenQuestion, questionHint, questionText } from "../../repository/sites/site-questions.ts";
-import type { Alarm } from "./alarm.ts";
+import type { DraftAlarm } from "./alarm.ts";
 
 /** The sites on both sides of a claim raise the same alarm, because either may lack an agent. Pure. */
-export const questionAlarm = (question: OpenQuestion): Alarm => ({
+export const questionAlarm = (question: OpenQuestion): DraftAlarm => ({
   id: `site ${question.kind} ${question.asker.id}`,
   kind: "site",
   account: null,
@@ -11,5 +10,5 @@ export const questionAlarm = (question: OpenQuestion): Alarm => ({
   since: question.since,
   until: null,
   text: questionText(question),
-  hint: hintText(questionHint(question)),
+  hint: questionHint(question),
 });

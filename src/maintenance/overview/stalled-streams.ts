@@ -4,6 +4,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { timeText } from "../../text/text.ts";
 import { newestTime } from "../../time/newest-time.ts";
+import type { DraftAlarm } from "./alarm.ts";
 import { type Alarm, causedBy, type Failure } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import type { RepositoryOverview } from "./overview.ts";
@@ -74,7 +75,7 @@ export function followingAlarms(
   facts: RepositoryFacts,
   overview: RepositoryOverview,
   stalled: ReadonlyMap<string, StalledStream>,
-  others: readonly Alarm[],
+  others: readonly DraftAlarm[],
 ): readonly Alarm[] {
   const late = others.filter(({ kind }) => ["no-backup", "stream-not-backed-up", "no-shard"].includes(kind));
   const told = new Set(late.map(({ account, stream, cause }) => `${account ?? "*"}/${stream ?? "*"} ${cause}`));

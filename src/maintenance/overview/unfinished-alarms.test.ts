@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { hintText } from "../../hints/hint.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { noFacts, type RepositoryFacts } from "./facts.ts";
@@ -16,6 +17,7 @@ const blocked = "unfinished APP/ORDERS blocked";
 function toldAt(time: string, facts: Partial<RepositoryFacts>): RepositoryFacts["newest"] {
   const lasting = unfinishedAlarms({ ...noFacts, ...facts }).map((alarm) => ({
     ...alarm,
+    hint: hintText(alarm.hint),
     since: alarm.since ?? at(time),
   }));
   return { alarms: { at: at(time), content: { lasting, ended: [] } } };

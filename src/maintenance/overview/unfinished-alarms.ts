@@ -1,10 +1,11 @@
-import { shellCommand } from "../../hints/shell-command.ts";
-import { finishHint } from "../../jetstream/unfinished-restore.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { finishAdvice } from "../../jetstream/unfinished-restore.ts";
+import { lossRemedy } from "../../repository/losses/loss-remedy.ts";
 import { noticeValidMs } from "../../repository/restores/restores-under-way.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { timeText } from "../../text/text.ts";
-import type { Alarm } from "./alarm.ts";
+import type { Alarm, DraftAlarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 
 type Named = Readonly<Record<"account" | "stream", string>>;
@@ -12,12 +13,13 @@ type Named = Readonly<Record<"account" | "stream", string>>;
 export const isUnfinished = ({ code }: Pick<Alarm, "code">): boolean => code === "unfinished" || code === "blocked";
 
 /** An alarm for each stream that a killed restore has left blocked or missing. Pure. */
-export function unfinishedAlarms(facts: RepositoryFacts): readonly Alarm[] {
+export function unfinishedAlarms(facts: RepositoryFacts): readonly DraftAlarm[] {
   const notes = new Map([...facts.abandoned, ...facts.merging].map((note) => [keyOf(note), note]));
   const told = new Map(toldAlarms(facts).map((alarm) => [keyOf(alarm), alarm]));
   const streams = new Map([...seenLeft(facts), ...notedLeft(facts)].map((one) => [keyOf(one), one]));
-  return [...streams].map(([key, { account, stream }]): Alarm => {
+  return [...streams].map(([key, { account, stream }]): DraftAlarm => {
     const since = notes.get(key)?.since;
+    const { recover } = lossRemedy([{ account, stream }]);
     const about = { kind: "history", account, stream, until: null } as const;
     // The id stays while the alarm lasts, also if the note is found later.
     const id = told.get(key)?.id ?? `unfinished ${key} ${since ?? "blocked"}`;
@@ -27,7 +29,7 @@ export function unfinishedAlarms(facts: RepositoryFacts): readonly Alarm[] {
         id,
         code: "blocked",
         text: `${key} is blocked by an unfinished restore`,
-        hint: finishHint(key),
+        hint: hintWith`${finishAdvice}: ${recover}`,
       };
     }
     return {
@@ -36,7 +38,7 @@ export function unfinishedAlarms(facts: RepositoryFacts): readonly Alarm[] {
       code: "unfinished",
       since,
       text: `${key} may be blocked or missing, because an undo or merge that started at ${timeText(since)} did not finish`,
-      hint: `Resume the operation with \`${shellCommand`relight undo ${key}`}\`.`,
+      hint: hintWith`Resume the operation with \`${recover}\`.`,
     };
   });
 }

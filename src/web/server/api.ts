@@ -30,7 +30,7 @@
 
 import type { BackupState } from "../../agent/agent-host.ts";
 import type { WithCure } from "../../hints/released-field.ts";
-import type { RaisedAlarm } from "../../maintenance/overview/alarm.ts";
+import type { Alarm, RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import type { OverviewTotal, StreamOverview } from "../../maintenance/overview/overview.ts";
 import type { DrilledSite } from "../../maintenance/overview/restore-drill-report.ts";
 import type { ReportPart } from "../../restore/losses/loss-report-text.ts";
@@ -111,6 +111,7 @@ export type PageState = "safe" | "late" | "wrong";
 
 export interface AlarmRow extends WithCure<RaisedAlarm> {
   readonly state: PageState;
+  readonly actions?: Alarm["actions"];
 }
 
 export interface StreamRow extends StreamOverview {
@@ -293,7 +294,7 @@ export interface RestorePlanDocument {
   readonly steps: readonly string[];
   readonly warnings: readonly string[];
   /** Why it cannot be done; empty: it can. */
-  readonly refusals: readonly { readonly text: string; readonly hint: string }[];
+  readonly refusals: readonly { readonly text: string; readonly hint: string; readonly code?: string }[];
   /** The same on the command line. */
   readonly command: string;
   /** The order has to repeat it. */

@@ -3,18 +3,18 @@ import { it } from "node:test";
 import { adviceOf } from "./advice.ts";
 import { fullTimeText, inOwnZone } from "./texts.ts";
 
-it("names a view or a control in place of a command or a flag", () => {
-  const { text, view, command } = adviceOf("See the recovery steps with: relight cluster plan --context sys");
-  assert.deepEqual([text, view?.path, command], ["See the recovery steps.", "cluster", undefined]);
-  assert.doesNotMatch(adviceOf("It is there. Use --as, or --if-exists replace.").text, /--/);
-  assert.equal(adviceOf("Use --replicas 1.").text, "Command line only: Use --replicas 1.");
-  assert.deepEqual(adviceOf("Try it: relight verify -r /b"), { text: "Try it:", command: "relight verify -r /b" });
+it("sets a closing command apart, and links to the view that shows the same", () => {
+  const { text, view, command } = adviceOf("See the recovery steps with: relight cluster plan --context sys.");
+  assert.deepEqual(
+    [text, view?.path, command],
+    ["See the recovery steps with:", "cluster", "relight cluster plan --context sys"],
+  );
+  assert.equal(adviceOf("Try it: relight verify -r /b").view, undefined);
 });
 
-it("leaves no dangling verb where a link replaces the command", () => {
-  assert.equal(adviceOf("To see the differences, run: relight drill restore").text, "To see the differences:");
-  assert.equal(adviceOf("Free some space. Then run: relight drill restore").text, "Free some space.");
-  assert.equal(adviceOf("Start n1, then run: relight cluster status").text, "Start n1.");
+it("chooses a control by the code, and never by a flag in the text", () => {
+  assert.doesNotMatch(adviceOf("Pass --if-exists merge.", "exists").text, /--/);
+  assert.deepEqual(adviceOf("Try a different --as-of time."), { text: "Try a different --as-of time." });
 });
 
 it("writes the times in a server's text as the page writes its own", () => {

@@ -15,8 +15,10 @@ import { PageClient } from "../../../test/support/page-client.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { startRelight } from "../../../test/support/relight-process.ts";
 import { openShop, orders, user } from "../../../test/support/shop.ts";
+import { ago, backedUp, now, sketchFacts } from "../../../test/support/sketch-overview.ts";
 import { widens } from "../../../test/support/tested-versions.ts";
 import type { StreamDocument } from "../server/api.ts";
+import { overviewDocument as describeRepository } from "../server/documents/overview-document.ts";
 
 describe("the page in a browser", () => {
   let browser: Browser;
@@ -85,6 +87,28 @@ describe("the page in a browser", () => {
         .textContent()) ?? "",
       /74 min target 15 min/,
     );
+  });
+
+  it("offers no undo after a salvage, and the release only as accepting the loss", async () => {
+    const after = { created: ago(8), messages: 51, lastSequence: 100, lastTime: ago(11) };
+    const compared = [{ backups: [ago(10)], missing: 49, isSalvaged: true } as const];
+    const stream = { account: "APP", stream: "ORDERS", isElsewhere: false, backups: [], undoes: [] };
+    const salvage = { ...stream, action: "create", at: ago(8), returned: 51, after, compared } as const;
+    const { alarms } = describeRepository({
+      facts: sketchFacts([backedUp("ORDERS", ago(1), { beforeLosses: [ago(10)] })], { restores: [salvage] }),
+      now,
+      address: "/backups/nats",
+      trouble: undefined,
+      histories: { since: "", pointsOf: () => [], bytesOf: () => null },
+    });
+    await open("", { ...shop, "GET overview": overviewDocument([streamRow("ORDERS")], { alarms }) });
+    await role("button", /^Details|How to fix/).click();
+    const panel = page.locator(".problems .expanded");
+    assert.match((await panel.textContent()) ?? "", /already salvaged\. Restore the rest from an intact copy/);
+    assert.equal(await role("button", /^Undo/).count(), 0);
+    await role("button", "Accept the loss").click();
+    await panel.getByText("Equivalent command:").waitFor();
+    assert.match((await panel.textContent()) ?? "", /Equivalent command:\s*relight release APP\/ORDERS/);
   });
 
   it("filters and sorts, and the address has the choice", async () => {

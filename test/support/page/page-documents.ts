@@ -1,3 +1,5 @@
+import { action } from "../../../src/hints/hint.ts";
+import { suggested } from "../../../src/hints/shell-command.ts";
 import type {
   AlarmRow,
   BackupPoint,
@@ -124,6 +126,10 @@ export const alarms: readonly AlarmRow[] = [
     cure:
       "Restore the lost messages with `relight undo APP/ORDERS --repository s3://backups/nats --context app`. " +
       "If the change was intentional, clear the alarm with `relight release APP/ORDERS --repository s3://backups/nats --context app`.",
+    actions: [
+      action("recover", "APP", suggested`relight undo APP/ORDERS --repository s3://backups/nats --context app`),
+      action("accept", "APP", suggested`relight release APP/ORDERS --repository s3://backups/nats --context app`),
+    ],
   },
   {
     id: "no-backup PAYMENTS",

@@ -315,7 +315,7 @@ function plannedOf(
 
 function refusalsOf(plan: RestorePlan, chosen: ChosenBackups): RestorePlanDocument["refusals"] {
   const limits = limitsWithoutRoom(chosen, plan);
-  if (plan.action !== "skip") return plan.refusals.map(({ text, hint }) => ({ text, hint }));
+  if (plan.action !== "skip") return plan.refusals;
   if (chosen.choices.consumer) {
     return [
       {

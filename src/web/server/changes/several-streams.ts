@@ -12,11 +12,11 @@ type Planned = Pick<RestorePlanDocument, "steps" | "warnings" | "refusals">;
 /** The plan of a restore of several streams, with a step for each or a summary. One refusal stops them all. Pure. */
 export function severalPlan(results: readonly StreamRestoreResult[], account: string): Planned {
   const plans = results.flatMap(({ plan }) => plan ?? []);
-  const refusals = results.flatMap((result) => {
-    const reasons = result.plan?.refusals.map(({ text, hint }) => ({ text, hint })) ?? [];
+  const refusals = results.flatMap((result): Planned["refusals"] => {
+    const reasons = [...(result.plan?.refusals ?? [])];
     if (reasons.length === 0 && "error" in result)
-      reasons.push({ text: result.error.message, hint: result.error.hint });
-    return reasons.map(({ text, hint }) => ({ text: `${result.stream}: ${text}`, hint }));
+      reasons.push({ code: result.error.code, text: result.error.message, hint: result.error.hint });
+    return reasons.map((reason) => ({ ...reason, text: `${result.stream}: ${reason.text}` }));
   });
   if (refusals.length === 0 && plans.every(({ action }) => action === "skip")) {
     const differing = plans.flatMap(({ stream, keys }) => {

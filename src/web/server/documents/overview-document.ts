@@ -46,10 +46,11 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const overview = overviewOf(facts, now);
   const { at, total, verifiedAt } = overview;
   const told = facts.newest.alarms?.content.lasting ?? [];
-  const raised = alarmChanges(told, alarmsOf(facts, overview, source.whereabouts), at).lasting;
-  const alarms = [...raised]
+  const found = alarmsOf(facts, overview, source.whereabouts);
+  const actions = new Map(found.map(({ id, actions }) => [id, actions && { actions }]));
+  const alarms = [...alarmChanges(told, found, at).lasting]
     .sort((a, b) => alarmRank(a) - alarmRank(b))
-    .map((alarm): AlarmRow => ({ ...withCure(alarm), state: alarmSeverity(alarm) }));
+    .map((alarm): AlarmRow => ({ ...withCure(alarm), state: alarmSeverity(alarm), ...actions.get(alarm.id) }));
   const isUnreadable = trouble !== undefined;
   const streams = buildStreamRows({ facts, overview, alarms, isUnreadable }, histories, now);
   const shards = shardRows(facts, overview, alarms);

@@ -17,6 +17,7 @@ export interface Problem {
   readonly folded: readonly string[];
   readonly cause: string | undefined;
   readonly hint: string;
+  readonly actions?: AlarmRow["actions"];
   /** When the first alarm began. */
   readonly since: string | undefined;
   /** What is affected: "APP/ORDERS", "3 streams" or "Account APP". Missing if it is about the whole site. */
@@ -149,6 +150,7 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
     kind,
     cause,
     hint,
+    actions: worst.actions,
     title: titleOf(worst, group),
     details: details.slice(0, shown),
     folded: details.slice(shown),

@@ -4,16 +4,16 @@ import { inOwnZone } from "../texts.ts";
 import { Command } from "./command.tsx";
 import { Prose } from "./prose.tsx";
 
-/** What to do, with a link to the view that helps, or else with the command. */
-export function Advice({ hint }: { readonly hint: string }) {
-  const { text, view, command } = adviceOf(hint);
+/** What to do, with its command and a link to the view that helps. */
+export function Advice({ hint, code }: { readonly hint: string; readonly code?: string | undefined }) {
+  const { text, view, command } = adviceOf(hint, code);
   return (
     <>
       <p>
-        <Prose text={inOwnZone(text)} />{" "}
-        {view && place.value.path[0] !== view.path && <a href={linkTo([view.path])}>Open {view.name}</a>}
+        <Prose text={inOwnZone(text)} />
       </p>
       {command && <Command text={command} />}
+      {view && place.value.path[0] !== view.path && <a href={linkTo([view.path])}>Open {view.name}</a>}
     </>
   );
 }

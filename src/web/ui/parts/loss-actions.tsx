@@ -1,3 +1,4 @@
+import { commandText } from "../../../hints/shell-command.ts";
 import { countText } from "../../../text/text.ts";
 import type { JobDocument, ReleaseOrder, SessionDocument } from "../../server/api.ts";
 import type { Problem } from "../../server/documents/problems.ts";
@@ -11,6 +12,7 @@ import { NotAllowed } from "./not-allowed.tsx";
 /** The two ways to close a loss: undo it, or accept it. */
 interface LossActions {
   readonly undoLink: string;
+  /** Undefined if an undo cannot help. */
   readonly undoCommand: string | undefined;
   /** Undefined if the loss cannot be accepted. */
   readonly releaseCommand: string | undefined;
@@ -19,16 +21,16 @@ interface LossActions {
 }
 
 /** Undefined unless the problem is the data loss of one stream or one incident. */
-export function lossActions({ kind, hint, about, incident, isTail }: Problem): LossActions | undefined {
+export function lossActions({ kind, actions = [], about, incident, isTail }: Problem): LossActions | undefined {
   if (kind !== "history" || !(about || incident)) return undefined;
-  const [undoCommand, releaseCommand] = [...hint.matchAll(/`(relight .*?)`(?=[.,]|$)/g)].map(([, command]) => command);
+  const commands = new Map(actions.map((action) => [action.role, commandText(action)]));
   const subject = incident ? countText(incident.streams, "stream") : (about?.stream ?? "");
   return {
     undoLink: incident
       ? linkTo(["incident"], { id: incident.id })
       : linkTo(["streams", about?.account ?? "", subject], { undo: "last" }),
-    undoCommand,
-    releaseCommand,
+    undoCommand: commands.get("recover"),
+    releaseCommand: commands.get("accept"),
     releaseOrder: { ...about, incident: incident?.id, confirm: subject },
     isTail: isTail === true,
   };

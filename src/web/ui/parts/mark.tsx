@@ -80,7 +80,11 @@ export function Pending({
 }
 
 /** Why something did not work, and what to do. */
-export function TroubleNote({ trouble }: { readonly trouble: Pick<Trouble, "message" | "hint"> | undefined }) {
+export function TroubleNote({
+  trouble,
+}: {
+  readonly trouble: (Pick<Trouble, "message" | "hint"> & Partial<Trouble>) | undefined;
+}) {
   return (
     <div role="alert">
       {trouble && (
@@ -88,7 +92,7 @@ export function TroubleNote({ trouble }: { readonly trouble: Pick<Trouble, "mess
           <strong>
             <Prose text={sentence(trouble.message)} />
           </strong>
-          <Advice hint={trouble.hint} />
+          <Advice hint={trouble.hint} code={trouble.code} />
         </div>
       )}
     </div>

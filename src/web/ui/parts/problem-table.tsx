@@ -84,7 +84,7 @@ function ProblemRow({ problem }: { readonly problem: Problem }) {
         <td class="who">{actors.length > 0 && shortNameList(actors, 2)}</td>
         <td class="remedy">
           <div>
-            {loss && (
+            {loss?.undoCommand && (
               <button type="button" class="main" onClick={() => location.assign(loss.undoLink)}>
                 {loss.isTail ? "Restore older messages" : "Undo"}
                 <span class="unseen">
@@ -110,7 +110,7 @@ function ProblemRow({ problem }: { readonly problem: Problem }) {
             ) : (
               <div class="problem">
                 <Paragraphs texts={[...details, ...causes]} />
-                {loss ? <LossCommands loss={loss} /> : <Advice hint={hint} />}
+                {loss?.undoCommand ? <LossCommands loss={loss} /> : <Advice hint={hint} />}
                 {folded.length > 0 && (
                   <details>
                     <summary>{countText(folded.length, "related alarm")}</summary>

@@ -48,10 +48,10 @@ export function RestorePlan({ plan, mayRestore, action = "Restore", onAppend, on
           {line}
         </p>
       ))}
-      {refusals.map(({ text, hint }) => (
+      {refusals.map(({ text, hint, code }) => (
         <div key={text} class="note wrong">
           <strong>{sentence(text)}</strong>
-          <Advice hint={hint} />
+          <Advice hint={hint} code={code} />
         </div>
       ))}
       {refusals.length === 0 && (

@@ -1,0 +1,62 @@
+import { Flag } from "../../hints/flag.ts";
+import { type Action, action } from "../../hints/hint.ts";
+import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
+import { historyCommand } from "../restores/restore-text.ts";
+import type { RestoredTail } from "../restores/restored-tails.ts";
+import { keyOf } from "../snapshots/latest-entries.ts";
+import type { UnreleasedLoss } from "./unreleased-losses.ts";
+
+export interface LostStream extends Pick<UnreleasedLoss, "account" | "stream" | "isSalvaged"> {
+  /** Set if only the history that this restore has left out is missing. */
+  readonly tail?: Pick<RestoredTail, "chosenAt"> | undefined;
+}
+
+export interface LossScope {
+  readonly incident?: { readonly id: string; readonly isGone: boolean; readonly isWholeSite: boolean };
+  /** Set if the streams were lost with their accounts. */
+  readonly goneAccounts?: readonly string[];
+}
+
+export interface LossRemedy {
+  /** Empty after a salvage, because an undo would fail on the same damage. */
+  readonly recover: readonly Action[];
+  /** These two are for the incident, or else for the first stream. */
+  readonly accept: Action;
+  readonly inspect: Action;
+}
+
+/** More streams get one merge together, and more than `maxNamed` are selected by a pattern. */
+const maxUndone = 3;
+const maxNamed = 10;
+
+/** The commands that end losses. Without a `scope`, the streams must share their account and their `tail`. Pure. */
+export function lossRemedy(streams: readonly [LostStream, ...LostStream[]], scope: LossScope = {}): LossRemedy {
+  const [first] = streams;
+  const { incident } = scope;
+  const account = incident?.isWholeSite ? undefined : first.account;
+  const selection = incident ? { typed: [Flag.lost, incident.id] } : keyOf(first);
+  const keys = [...new Set(streams.filter(({ isSalvaged }) => !isSalvaged).map(keyOf))];
+  const commands = keys.length > 0 ? recoveryCommands(keys, first, scope) : [];
+  return {
+    recover: commands.map((command) => action("recover", account, command)),
+    accept: action("accept", account, suggested`relight release ${selection}`),
+    inspect: action("inspect", account, suggested`relight release ${selection} --dry-run`),
+  };
+}
+
+function recoveryCommands(keys: string[], { account, tail }: LostStream, scope: LossScope): SuggestedCommand[] {
+  const { incident, goneAccounts } = scope;
+  if (incident) {
+    // A purge is often intentional, so the operator has to see that plan.
+    const typed = [...(incident.isGone ? [Flag.yes] : []), ...(incident.isWholeSite ? [Flag.allAccounts] : [])];
+    return [suggested`relight restore latest --lost ${incident.id} --if-exists merge ${{ typed }}`];
+  }
+  if (goneAccounts) {
+    const patterns = goneAccounts.length > maxUndone ? [] : goneAccounts.map((name) => `${name}/*`);
+    return [suggested`relight restore latest ${patterns} --all-accounts --if-exists merge`];
+  }
+  if (keys.length > maxNamed && !tail?.chosenAt)
+    return [suggested`relight restore latest ${account}/* --lost --if-exists merge`];
+  if (tail || keys.length > maxUndone) return [historyCommand(keys, tail ?? {})];
+  return keys.map((key) => suggested`relight undo ${key}`);
+}
