@@ -11,12 +11,28 @@ export interface CommandOrder extends Surroundings {
   readonly mergesOutput?: boolean;
 }
 
+export type ParentMessage = { readonly id: string; readonly order: CommandOrder } | "list-handles";
+export type CommandMessage =
+  | { readonly kind: "returned"; readonly id: string }
+  | { readonly kind: "handles"; readonly text: string };
+
 rememberDerivedKeys();
 shareWorkers({ built: false });
 const [module = "", mark] = process.argv.slice(2);
 const { main } = (await import(module)) as typeof import("../../src/cli/main.ts");
 
-async function run({ args, mergesOutput, ...surroundings }: CommandOrder): Promise<void> {
+const tell = (message: CommandMessage): void => void process.send?.(message);
+
+/** What keeps the event loop alive, with the addresses of sockets. */
+function listHandles(): string {
+  // Otherwise the report looks up the name of each address.
+  Object.assign(process.report, { excludeNetwork: true });
+  const { libuv } = process.report.getReport() as { readonly libuv: readonly Record<string, unknown>[] };
+  const active = libuv.filter((handle) => handle.is_active && handle.is_referenced);
+  return [process.getActiveResourcesInfo().join(", "), ...active.map((handle) => JSON.stringify(handle))].join("\n");
+}
+
+async function run(id: string, { args, mergesOutput, ...surroundings }: CommandOrder): Promise<void> {
   // Cached code fits only one set of V8's flags, so this process would replace the cache of commands that run alone.
   setSurroundings({ ...surroundings, env: { ...surroundings.env, NODE_DISABLE_COMPILE_CACHE: "1" } });
   // Commands read it to suggest what was typed.
@@ -28,6 +44,7 @@ async function run({ args, mergesOutput, ...surroundings }: CommandOrder): Promi
   const { write } = process.stderr;
   if (mergesOutput) process.stderr.write = process.stdout.write.bind(process.stdout);
   const code = await main(args);
+  tell({ kind: "returned", id });
   await once(process, "beforeExit");
   process.stderr.write = write;
   process.exitCode = undefined;
@@ -41,4 +58,7 @@ async function run({ args, mergesOutput, ...surroundings }: CommandOrder): Promi
   process.channel?.ref();
 }
 
-process.on("message", (order: CommandOrder) => void run(order));
+process.on("message", (message: ParentMessage) => {
+  if (message === "list-handles") tell({ kind: "handles", text: listHandles() });
+  else void run(message.id, message.order);
+});

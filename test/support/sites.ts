@@ -104,7 +104,11 @@ export class Place implements AsyncDisposable {
     this.#name = name === undefined ? this.#name : (name ?? undefined);
     const options = { version: this.#version, name: this.#name, storeDirectory: this.#disk };
     this.#server = await LocalServer.start({ ...options, port: newAddress ? undefined : port });
-    if (newAddress && formerPorts.has(this.#server.port)) await this.restart({ newAddress });
+    for (let retries = 0; newAddress && formerPorts.has(this.#server.port); retries++) {
+      assert.ok(retries < 10, `the system keeps handing out former ports, such as ${this.#server.port}`);
+      await this.#server.stop();
+      this.#server = await LocalServer.start(options);
+    }
   }
 
   api(subject: string, body?: object): Promise<unknown> {
