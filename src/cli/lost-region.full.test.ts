@@ -3,6 +3,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { it } from "node:test";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
+import { awaitServers } from "../../test/support/await-servers.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { jsRequest } from "../../test/support/js-request.ts";
 import { publishOne } from "../../test/support/publish.ts";
@@ -95,7 +96,8 @@ for (const [version, quorum, regions] of [
       return run.stdout;
     };
     await paste(0, "relight init --no-encryption");
-    await eventually(() => paste(0, "relight backup"), 1_000);
+    await awaitServers({ servers: east.url, user: "sys", pass: "p" }, servers.length);
+    await paste(0, "relight backup");
     await createStream(await open(west[0], "app"), "UNSAVED", { num_replicas: west.length }, "lost");
     await eventually(() => paste(0, "relight cluster status --once"), 1_000);
 

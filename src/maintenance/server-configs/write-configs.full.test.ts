@@ -3,7 +3,7 @@ import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { eventually } from "../../../test/support/eventually.ts";
+import { awaitServers } from "../../../test/support/await-servers.ts";
 import { FileServers } from "../../../test/support/site/file-servers.ts";
 import { certificates } from "../../../test/support/site/nsc-site.ts";
 import { commandsIn } from "../../../test/support/site/site-commands.ts";
@@ -28,23 +28,23 @@ async function writeAndCompare(
     const variables = { PASSWORD_SYS: "secret", PASSWORD_my_shop: "a" };
     await using servers = new FileServers(from, { version, variables });
     const [url = ""] = await Array.fromAsync(Object.keys(files), (file) => servers.start(file));
-    const seen = await eventually(async () => {
-      await relight(
-        0,
-        "backup",
-        "--all-accounts",
-        "-s",
-        url,
-        "--system-user",
-        "SYS",
-        "--system-password",
-        "secret",
-        flags,
-      );
-      const { site } = JSON.parse((await relight(0, "show", "latest", "--site", "--json")).stdout);
-      assert.equal(site.servers.length, Object.keys(files).length);
-      return site.servers;
-    });
+    const count = Object.keys(files).length;
+    // Gateways connect after their servers accept clients.
+    if (count > 1) await awaitServers({ servers: url, user: "SYS", pass: "secret" }, count);
+    await relight(
+      0,
+      "backup",
+      "--all-accounts",
+      "-s",
+      url,
+      "--system-user",
+      "SYS",
+      "--system-password",
+      "secret",
+      flags,
+    );
+    const { site } = JSON.parse((await relight(0, "show", "latest", "--site", "--json")).stdout);
+    assert.equal(site.servers.length, count);
     const written = join(directory, `${name}-servers`);
     await relight(0, "show", "latest", "--write-config", written);
     const [first = ""] = Object.keys(files);
@@ -56,7 +56,7 @@ async function writeAndCompare(
     );
     assert.equal(await readFile(join(written, first), "utf8"), completed);
     await cp(certificates, join(written, "tls"), { recursive: true });
-    return seen;
+    return site.servers;
   };
   for (const [file, text] of Object.entries(files))
     await writeFile(join(directory, file), text.replaceAll("$DISK", directory));

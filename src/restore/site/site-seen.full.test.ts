@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { describe, it } from "node:test";
-import { eventually } from "../../../test/support/eventually.ts";
 import { jsRequest } from "../../../test/support/js-request.ts";
 import { pasteIntoShell } from "../../../test/support/relight-process.ts";
 import { addStream, awaitMessages } from "../../../test/support/site/fill-site.ts";
+import { awaitCluster } from "../../../test/support/site/site-servers.ts";
 import { SiteStory } from "../../../test/support/site/site-story.ts";
 import { commandsIn } from "../../hints/read-hint.ts";
 
@@ -118,7 +118,9 @@ it("merges streams of which a server with an empty volume has kept only the name
   await server.kill();
   await rm(server.storeDirectory, { recursive: true });
   await server.launch();
-  await eventually(() => story.run(16, "backup", ...story.repository, ...site.flags), 1_000);
+  await awaitCluster(site.servers);
+  for (const path of paths) await awaitMessages(site, path, 0);
+  await story.run(16, "backup", ...story.repository, ...site.flags);
   await story.restore(0, ...paths, "--yes", "--if-exists", "merge");
   for (const path of paths) await awaitMessages(site, path, 3);
   await story.backUp();

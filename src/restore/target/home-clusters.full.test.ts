@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { connect } from "@nats-io/transport-node";
+import { awaitServers } from "../../../test/support/await-servers.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { jsRequest } from "../../../test/support/js-request.ts";
 import { publishOne } from "../../../test/support/publish.ts";
@@ -58,7 +59,8 @@ for (const version of ["2.10", "2.12", "2.15"]) {
     const relight = await commandsIn(east);
     const user = `-s ${east.url} --user app --password p`.split(" ");
     const site = [...user, ..."--all-accounts --system-user sys --system-password p".split(" ")];
-    await eventually(() => relight(0, "backup", site), 1_000);
+    await awaitServers({ servers: east.url, user: "sys", pass: "p" }, 4);
+    await relight(0, "backup", site);
     const deleteAll = async (): Promise<void> => {
       for (const name of names) await jsRequest(nc, `STREAM.DELETE.${name}`);
     };
