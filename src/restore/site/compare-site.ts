@@ -67,10 +67,7 @@ export async function compareSite(
       for (const one of own) {
         const about = one.stream.name;
         let info = targetStreams(target).byName.get(one.stream.stream);
-        const texts = info
-          ? await differencesOf(run, session, target, one, info)
-          : ["the stream is missing or did not respond"];
-        if (!info) run.incomplete.add(one.stream.key);
+        const texts = info ? await differencesOf(run, session, target, one, info) : [];
         differences.push(...texts.map((text) => ({ about, text })));
         const mayReach =
           one.stream.origins.length === (info ? linksOf(info).length : 0) &&
@@ -81,7 +78,9 @@ export async function compareSite(
           const patience = { ...timings.reachOrigin, withinMs: end - clock.monotonic() };
           info = await until(run.options, patience, () => session.api.findStream(one.stream.stream), hasReached);
         }
-        waiting.push(...(info ? unreached(info) : []).map((text) => ({ about, text })));
+        if (info) waiting.push(...unreached(info).map((text) => ({ about, text })));
+        else differences.push({ about, text: "the stream is missing or did not respond" });
+        if (!info) run.incomplete.add(one.stream.key);
         open.delete(one);
         garbage.used(1);
       }
