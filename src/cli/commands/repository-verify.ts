@@ -66,7 +66,7 @@ export function registerRepositoryVerify(parent: Command): void {
     performCommand(command, {
       validate: () => validate(command, flags),
       call: (context) => verify(context, flags),
-      exitCode: exitCodeOf,
+      exitCode: exitCodeOfVerify,
       renderer: verifyRenderer(flags.shard),
     }),
   );
@@ -170,7 +170,7 @@ async function compare(
   return { streams, isReported };
 }
 
-function exitCodeOf({ verified: { damages, unavailable = [] }, late, live }: Verification): ExitCode {
+export function exitCodeOfVerify({ verified: { damages, unavailable = [] }, late, live }: Verification): ExitCode {
   const has = (verdict: LiveStream["verdict"]): boolean =>
     live?.streams.some((one) => one.verdict === verdict) ?? false;
   if (damages.length > 0 || has("damaged")) return ExitCode.damaged;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { streamStep } from "../../../test/support/scripted-steps.ts";
+import { consumer } from "../../../test/support/sketch-health.ts";
 import {
   backup,
   remembered,
@@ -171,4 +172,68 @@ describe("the postconditions of a stream's step", () => {
         assert.notDeepEqual(evaluate(stream).lacks, [], `case ${index}`);
     });
   }
+});
+
+describe("a step is unfinished", () => {
+  const servers = ["n1", "n2", "n3", "n4"];
+  type Stream = ReturnType<typeof replicated>;
+  const orders = (changes: Parameters<typeof replicated>[3] = {}): Stream =>
+    replicated("ORDERS", ["+n1", "+n2", "+n4"], "n1", changes);
+  const lagging = (name: string): Stream => replicated(name, ["+n1", "+n2", "~n4"], "n1");
+  const evaluate = (changes: Parameters<typeof streamStep>[2], now: Partial<Situation>) =>
+    evaluateStep(
+      streamStep("move", "ORDERS", changes),
+      viewIn({ servers, streams: [orders()] }),
+      viewIn({ servers, streams: [orders()], ...now }),
+    );
+
+  it("while the meta group has no leader", () => {
+    const step = { verify: { ...verifications.leaderStable, done: "one-meta-leader" } } as const;
+    assert.deepEqual(evaluate(step, {}).lacks, []);
+    assert.equal(evaluate(step, { meta: { leader: null, whyNoLeader: "election" } }).lacks.length, 1);
+  });
+
+  it("while its consumer is missing or has no leader", () => {
+    const step = { verify: verifications.leaderStable, target: { consumer: "billing" } };
+    const withConsumer = (name: string, leader: string | null): Partial<Situation> => ({
+      streams: [
+        replicated("A", ["+n1"], "n1", { consumers: [consumer] }),
+        orders({ consumers: [{ ...consumer, name, leader }] }),
+      ],
+    });
+    assert.deepEqual(evaluate(step, withConsumer("billing", "n1")).lacks, []);
+    for (const now of [withConsumer("billing", null), withConsumer("other", "n1"), { streams: [] }])
+      assert.deepEqual(evaluate(step, now).lacks, ["consumer billing has no leader"]);
+  });
+
+  it("while its stream is being moved", () => {
+    const moving = orders({ desired: { description: "moving" } as Stream["desired"] });
+    for (const verify of [verifications.replicasCurrent, verifications.serverEmpty]) {
+      const { lacks, copying } = evaluate({ verify, target: { server: "n3" } }, { streams: [moving] });
+      assert.match(lacks.join(), /is being moved/);
+      assert.equal(copying, true);
+    }
+  });
+
+  it("while a replica is missing for which a server has room, or whose count the step sets", () => {
+    const streams = [replicated("ORDERS", ["+n1", "+n2"], "n1", { wanted: 3 })];
+    const lacksWith = (replicas: number | null, servers: readonly string[]): readonly string[] =>
+      evaluate({ verify: verifications.replicasCurrent, arguments: { replicas } }, { streams, servers }).lacks;
+    assert.deepEqual(lacksWith(null, servers), ["APP/ORDERS has 2 of 3 peers"]);
+    assert.deepEqual(lacksWith(4, ["n1", "n2"]), ["APP/ORDERS has 2 of 4 peers"]);
+    assert.deepEqual(lacksWith(null, ["n1", "n2"]), []);
+  });
+
+  it("while its stream does not report its state", () => {
+    const streams = [orders({ state: { unseen: "no-answer" }, replicas: [] })];
+    for (const verify of [verifications.peerDropped, verifications.survivorLeads])
+      assert.equal(evaluate({ verify }, { streams }).lacks.length, 1);
+  });
+
+  it("and copies data only if a replica of its own stream is catching up", () => {
+    const step = { verify: verifications.replicasCurrent, target: { server: "n1" } };
+    assert.equal(evaluate(step, { streams: [orders(), lagging("OTHER")] }).copying, false);
+    assert.equal(evaluate(step, { streams: [lagging("ORDERS"), replicated("A", ["+n1"], "n1")] }).copying, true);
+    assert.equal(evaluate(step, { streams: [replicated("ORDERS", ["+n1", "+n2", "xn4"], "n1")] }).copying, false);
+  });
 });

@@ -1,6 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchClusterState, sketchPeer, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import { decisionTable } from "../../../test/support/decision-table.ts";
+import {
+  type StreamSketch,
+  sketchClusterState,
+  sketchPeer,
+  sketchProbe,
+  sketchStream,
+} from "../../../test/support/sketch-cluster.ts";
 import { before, remembered, replicated, sketchRequest } from "../../../test/support/sketch-situation.ts";
 import { examine } from "../doctor/examine.ts";
 import type { ObservedConsumer, ObservedStream, Probe } from "../state/cluster-state.ts";
@@ -178,4 +185,56 @@ describe("clusterStatus", () => {
     assert.match(status.notSeen[0]?.what ?? "", /^the stream list of account APP/);
     assert.match(status.notSeen[0]?.hint ?? "", /to elect a meta leader$/);
   });
+});
+
+describe("a stream with healthy replicas", () => {
+  const other = sketchStream("OTHER", { peers: ["+n1"], leader: "n1" });
+  const state = sketchClusterState(sketchProbe(three, [good, other]));
+  const lightsOf = ({ light, streams }: ReturnType<typeof clusterStatus>): string =>
+    [light, ...streams.map(({ stream, light }) => `${stream} ${light}`)].join(", ");
+  const findings = [
+    { account: "APP", stream: "GOOD", text: "differs" },
+    { account: "BANK", stream: "OTHER", text: "differs" },
+  ];
+
+  it("is red if it is a mirror that differs from its origin", () => {
+    assert.equal(lightsOf(clusterStatus(state, emptyLedger, [], findings)), "red, GOOD red, OTHER green");
+  });
+
+  it("is red if it was recreated after a loss", () => {
+    const losses = findings as unknown as Parameters<typeof withLostStreams>[1];
+    assert.equal(lightsOf(withLostStreams(clusterStatus(state), losses)), "red, GOOD red, OTHER green");
+  });
+
+  it("turns the cluster yellow if another account could not be opened", () => {
+    const sight = {
+      ...healthy.sight,
+      unopened: [{ account: "BANK", reason: "refused", hint: "Check the user." }],
+    } as unknown as Probe["sight"];
+    assert.equal(clusterStatus(sketchClusterState({ ...healthy, sight })).light, "yellow");
+  });
+});
+
+type Unfinished = NonNullable<ObservedStream["unfinished"]>;
+
+function statusWith([kind, run, group]: readonly [Unfinished["kind"], Unfinished["run"], StreamSketch?]): string {
+  const stream = {
+    ...(group ? sketchStream("GOOD", group) : good),
+    unfinished: { name: "GOOD", of: "GOOD", kind, run },
+  };
+  const [status] = clusterStatus(sketchClusterState(sketchProbe(three, [stream]))).streams;
+  return `${status?.light} ${status?.state}`;
+}
+
+decisionTable("a stream with an unfinished restore", statusWith, {
+  "is red if a killed restore has left it blocked": [["blocked", "killed"], "red blocked"],
+  "is red if a killed restore has left it incomplete": [["half-made", "killed"], "red leftover"],
+  "is yellow if it is only temporary": [["origin", "killed"], "yellow leftover"],
+  "is yellow if the restore may be running": [["blocked", "unknown"], "yellow blocked"],
+  "is green while the restore is running": [["blocked", "running"], "green healthy"],
+  "is blocked even if it lacks a replica": [
+    ["blocked", "killed", { peers: ["+n1", "+n2"], leader: "n1", replicas: 3 }],
+    "red blocked",
+  ],
+  "keeps a worse state": [["blocked", "killed", { peers: ["+n1", "+n2", "+n3"] }], "red no-leader"],
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sketchClusterState, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
+import { sketchClusterState, sketchPeer, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import type { ObservedReplica, ObservedStream, Probe } from "../state/cluster-state.ts";
 import { compareCounters } from "./compare-counters.ts";
 import type { VerifiedStream } from "./verified-stream.ts";
@@ -79,5 +79,36 @@ describe("compareCounters", () => {
     assert.match(compare(probeOf(all, { leader: null })).reason, /has no leader/);
     assert.match(compare(probeOf(all, { claimants: ["n1", "n2"] })).reason, /claim to be the leader \(n1, n2\)/);
     assert.match(compare(probeOf({ unseen: "no-system-credential" })).reason, /system account/);
+  });
+});
+
+describe("counters that prove nothing", () => {
+  const hidden = { unseen: "no-system-credential" } as const;
+
+  it("are those of a replica that lags, even if they are equal", () => {
+    const peers = (["+n1", "+n2", "~n3"] as const).map(sketchPeer);
+    const found = compare(
+      probeOf(
+        three.map((name) => replica(name)),
+        { peers },
+      ),
+    );
+    assert.equal(found.verdict, "unproven");
+    assert.deepEqual(verdicts(found), { n1: "proven", n2: "proven", n3: "unproven" });
+  });
+
+  it("are those of the leader alone, unless it is the only replica", () => {
+    const single = { peers: [sketchPeer("+n1")] };
+    assert.equal(compare(probeOf(hidden)).verdict, "unproven");
+    assert.equal(compare(probeOf(hidden, { ...single, leader: null })).verdict, "unproven");
+    assert.equal(compare(probeOf(hidden, { ...single, state: hidden })).verdict, "unproven");
+    assert.equal(compare(probeOf(hidden, { peers: hidden })).verdict, "unproven");
+    const { verdict, replicas } = compare(probeOf(hidden, single));
+    assert.deepEqual([verdict, replicas[0]?.counted], ["proven", { messages: 10, firstSeq: 1, lastSeq: 10 }]);
+  });
+
+  it("are missing ones of the leader of a stream without peers", () => {
+    assert.deepEqual(verdicts(compare(probeOf([], { peers: [] }))), { n1: "unproven" });
+    assert.deepEqual(verdicts(compare(probeOf([], { peers: [], leader: null }))), {});
   });
 });

@@ -97,3 +97,17 @@ describe("the comparison of a drill", () => {
     assert.deepEqual(differences({ info }), ["the stream configuration differs: num_replicas: 3 → 1"]);
   });
 });
+
+describe("a recovered stream", () => {
+  it("must keep its retention and storage", () => {
+    const { info } = content();
+    for (const change of [{ retention: "interest" }, { storage: "memory" }] as const)
+      assert.equal(differences({ info: { ...info, config: { ...info.config, ...change } } }).length, 1);
+  });
+
+  it("must have the messages that were acknowledged meanwhile, in whatever order", () => {
+    assert.deepEqual(differences({}, { ...kept, added: [6, 4, 5, 4] }).length, 1);
+    const outline = outlineOf(...[1, 2, 3, 4, 5, 6].map((sequence) => message(sequence)));
+    assert.deepEqual(differences({ outline }, { ...kept, added: [6, 4, 5, 4] }), []);
+  });
+});

@@ -35,6 +35,7 @@ describe("a work queue with a message that is too large for the leaf connection"
       }
       await atHub.api.deleteStream("JOBS");
       await create();
+      assert.deepEqual(await compare(), [["diverged", 0]], "while it is shorter than its backup");
       await publish(20);
       assert.deepEqual(await compare(), [["diverged", 0]]);
       assert.equal(await pair.cuts(), 0);

@@ -62,6 +62,19 @@ describe("the verification of a restored stream", () => {
     await assert.rejects(proveRestored(slow.session, await planWith(), slow.context), { code: "TIMEOUT" });
   });
 
+  it("passes with a note if the user may not read messages", async () => {
+    const server = new FakeServer().put(restored).fail("STREAM.MSG.", permissionError());
+    const { outcome } = await proveRestored(server.session, await planWith(), server.context);
+    assert.match(outcome.notes.join(), /sample messages could not be read/);
+  });
+
+  it("waits for counters that settle after the restore", async () => {
+    let probes = 0;
+    const server = new FakeServer().put(restored);
+    server.on("STREAM.INFO.S", () => (++probes < 4 ? streamInfo({}, 19, 10) : restored));
+    assert.deepEqual((await proveRestored(server.session, await planWith(), server.context)).outcome.mismatches, []);
+  });
+
   it("accepts a failed transfer only if its response was lost and the stream is complete", async () => {
     const isAccepted = async (server: FakeServer, error: Error) =>
       Boolean(await proveAfterLostAnswer(server.session, await planWith(), error, server.context));

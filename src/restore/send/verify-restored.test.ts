@@ -17,12 +17,14 @@ interface Seen {
   readonly state?: Partial<StreamInfo["state"]>;
   readonly consumer?: Partial<ConsumerInfo>;
   readonly config?: Partial<ConsumerInfo["config"]>;
+  readonly archived?: object;
+  readonly route?: RestorePlan["route"];
 }
 
 /** The result for a stream with ten messages, and a consumer with four delivered and six pending ones. */
-function outcomeOf({ retention, state, consumer, config }: Seen): RestoreOutcome {
+function outcomeOf({ retention, state, consumer, config, route = plan.route, ...seen }: Seen): RestoreOutcome {
   const position = { delivered: { consumer_seq: 4, stream_seq: 4 }, ack_floor: { consumer_seq: 2, stream_seq: 2 } };
-  const archived = { name: "c", config: { durable_name: "c" }, state: { ...position, pending: 2 } };
+  const archived = { name: "c", config: { durable_name: "c" }, state: { ...position, pending: 2 }, ...seen.archived };
   const facts = { consumers: [archived] } as unknown as ArchiveFacts;
   const info = { state: { messages: 10, first_seq: 1, last_seq: 12, ...state } } as StreamInfo;
   const live = {
@@ -32,7 +34,9 @@ function outcomeOf({ retention, state, consumer, config }: Seen): RestoreOutcome
     num_pending: 6,
     ...consumer,
   } as ConsumerInfo;
-  return verifyRestored({ ...plan, config: { name: "S", ...(retention && { retention }) } }, facts, info, [live]);
+  return verifyRestored({ ...plan, route, config: { name: "S", ...(retention && { retention }) } }, facts, info, [
+    live,
+  ]);
 }
 
 describe("a restored stream, compared with the plan and the archive", () => {
@@ -69,5 +73,63 @@ describe("a restored stream, compared with the plan and the archive", () => {
     const at = (stream_seq: number): Seen => ({ consumer: { delivered: { consumer_seq: 4, stream_seq } } });
     assert.match(outcomeOf(at(3)).notes.join(), /behind/);
     assert.match(outcomeOf(at(5)).notes.join(), /ahead/);
+  });
+});
+
+describe("the consumer of a restored stream", () => {
+  const at = (count: number, sequence = count): Partial<ConsumerInfo> => ({
+    delivered: { consumer_seq: count, stream_seq: sequence },
+    ack_floor: { consumer_seq: Math.min(count, 2), stream_seq: Math.min(sequence, 2) },
+  });
+  const outcomesOf = (seen: Seen): string =>
+    outcomeOf(seen)
+      .consumers.map(({ outcome }) => outcome)
+      .join();
+
+  it("may be missing only if it is ephemeral or expires within seconds", () => {
+    const missingWith = (config: object): Seen => ({ archived: { config }, consumer: { name: "other" } });
+    for (const [config, outcome, mismatches] of [
+      [{}, "no-state", 0],
+      [{ durable_name: "c", inactive_threshold: 29e9 }, "no-state", 0],
+      [{ durable_name: "c", inactive_threshold: 30e9 }, "missing", 1],
+    ] as const) {
+      assert.equal(outcomesOf(missingWith(config)), outcome);
+      assert.equal(outcomeOf(missingWith(config)).mismatches.length, mismatches);
+    }
+  });
+
+  it("is exact only at a position that its backup has", () => {
+    assert.equal(outcomesOf({ consumer: at(3) }), "behind");
+    assert.equal(outcomesOf({ consumer: at(5) }), "ahead");
+    assert.equal(outcomesOf({ archived: { state: undefined } }), "no-state");
+    assert.equal(outcomesOf({ archived: { setBackFrom: 20 } }), "behind");
+  });
+
+  it("counts as reset if it has delivered less, unless the restore has recreated it", () => {
+    const resetOf = (seen: Seen): unknown => [outcomeOf(seen).overtaken, outcomeOf(seen).unstarted];
+    assert.deepEqual(resetOf({ consumer: at(0) }), [["c"], ["c"]]);
+    for (const consumer of [at(4, 3), at(1, 6)]) assert.deepEqual(resetOf({ consumer }), [["c"], []]);
+    for (const consumer of [at(4, 5), at(1, 4)]) assert.deepEqual(resetOf({ consumer }), [undefined, undefined]);
+    for (const route of ["by-message", "through-mirror"] as const)
+      assert.deepEqual(resetOf({ consumer: at(0), route }), [undefined, undefined]);
+  });
+
+  it("is right before the first message if it was recreated and has delivered nothing", () => {
+    const position = { consumer_seq: 4, stream_seq: 4 };
+    const archived = { state: { delivered: position, ack_floor: position } };
+    const seen = { archived, state: { first_seq: 5 }, route: "by-message" } as const;
+    assert.equal(outcomesOf({ ...seen, consumer: at(0) }), "exact");
+    assert.equal(outcomesOf({ ...seen, consumer: at(0), state: { first_seq: 4 } }), "behind");
+  });
+
+  it("is reported if it has skipped messages, or has other settings", () => {
+    const config = { durable_name: "c", deliver_policy: "new" } as const;
+    const { jumps } = outcomeOf({ archived: { config }, config, consumer: at(0, 12) });
+    assert.deepEqual(
+      jumps?.map(({ first, last }) => [first, last]),
+      [[3, 12]],
+    );
+    assert.equal(outcomeOf({ config: { opt_start_seq: 3 } }).faults?.length, 1);
+    assert.deepEqual([outcomeOf({}).jumps, outcomeOf({}).faults], [undefined, undefined]);
   });
 });
