@@ -303,6 +303,42 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
     assert.deepEqual([...linesWith(command), ...linesWith(flag)], []);
   });
 
+  const filesWith = (pattern: RegExp, within = ""): readonly string[] =>
+    [...new Set(linesWith(pattern, within).map((line) => line.split(":")[0] ?? ""))].sort();
+
+  it("looks for commands in a text only to complete and to display them", () => {
+    assert.deepEqual(filesWith(/\b(?:readHint|commandsIn)\(/), [
+      "hints/read-hint.ts",
+      "hints/suggested-commands.ts",
+      "web/ui/advice.ts",
+    ]);
+    const pattern = /(?:[(=,:] ?|\[)\/[^/ ][^/]*relight[ \\]|\.(?:includes|startsWith)\(["`]relight /;
+    // A released restore has written its mark into the stream's description.
+    assert.deepEqual(filesWith(pattern), ["hints/read-hint.ts", "jetstream/restore-leftovers.ts"]);
+  });
+
+  it("takes the commands that end a loss from lossRemedy", () => {
+    const views = [
+      "maintenance/overview/history-alarms",
+      "maintenance/overview/consumer-alarms",
+      "cli/output/losses",
+      "cli/output/repository-backup-report",
+      "cli/commands/status",
+      "web/ui/",
+    ];
+    assert.deepEqual(
+      views.flatMap((view) => linesWith(/relight (?:undo|release|restore latest)\b/, view)),
+      [],
+    );
+  });
+
+  it("takes the id of a cluster step apart only to display it", () => {
+    const pattern =
+      /(?:startsWith\(["`]|\/\^(?:\(\?:)*)(?:wait|ask|add-node|restore|delete-stub)[:|]|endsWith\(`:|astIndexOf\(":"\)/;
+    const readers = ["cluster/", "cli/output/", "web/"].flatMap((folder) => filesWith(pattern, folder));
+    assert.deepEqual(readers, ["cluster/plan/step-label.ts"]);
+  });
+
   it("sees every way to read the real clock or to set a real timer", () => {
     const real = ["Date.now()", "{ now: Date.now }", "new Date()", "performance.now()", "process.hrtime.bigint()"];
     const timers = ["setTimeout(end, 5)", "setInterval(tick)", "{ setTimeout as sleep }", "AbortSignal.timeout(5)"];

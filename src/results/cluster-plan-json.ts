@@ -17,7 +17,7 @@ export interface ClusterPlanJson extends Omit<ClusterPlan, "hazards" | "steps"> 
   readonly steps: readonly PlanStepJson[];
 }
 
-export interface PlanStepJson extends Omit<PlanStep, "blockers"> {
+export interface PlanStepJson extends Omit<PlanStep, "blockers" | "reason"> {
   /** Why the step cannot be done. */
   readonly blockers: readonly WithCure<Blocker>[];
 }
@@ -43,7 +43,10 @@ export interface ChangeOutcomeJson extends Omit<ChangeOutcome, "step" | "blocker
   readonly blockers: readonly WithCure<Blocker>[];
 }
 
-const planStepJson = (step: PlanStep): PlanStepJson => ({ ...step, blockers: step.blockers.map(withCure) });
+const planStepJson = ({ reason: _reason, ...step }: PlanStep): PlanStepJson => ({
+  ...step,
+  blockers: step.blockers.map(withCure),
+});
 
 export function clusterPlanJson(plan: ClusterPlan): ClusterPlanJson {
   return { ...plan, hazards: plan.hazards.map(withCure), steps: plan.steps.map(planStepJson) };

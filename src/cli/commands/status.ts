@@ -155,9 +155,7 @@ const subjectOf = ({ account, accountName, stream }: AlarmRow): string =>
 function titleWithAccount(title: string, alarms: readonly AlarmRow[]): string {
   const [worst] = alarms;
   if (!worst?.stream || !worst.account || worst.account === "$G" || title !== titleOf(worst, alarms)) return title;
-  // A marker locates the name, which may also be a word of the sentence. A title replaces a long name with a count.
-  const marker = "*".repeat(worst.stream.length);
-  return titleOf({ ...worst, stream: marker }, alarms).replace(marker, () => subjectOf(worst));
+  return titleOf(worst, alarms, subjectOf(worst));
 }
 
 function printStatus({ at, headline, shards, copies, alarms, replicas = [] }: Status, holds: readonly Hold[]): void {

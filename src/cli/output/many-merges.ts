@@ -36,12 +36,17 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
   printText(
     `Restored ${countText(messages, "message")} in ${groupDigits(done.length)} of ${countText(results.length, "stream")}${unchanged}.\n`,
   );
-  const notes = done.flatMap(({ plan: { stream, merge }, outcome }) =>
-    [...orderResultLines(merge?.consumers ?? []), ...outcome.notes].map((text) => ({ stream, text })),
+  const notes = foldedRemarks(
+    done.map(({ plan: { stream, merge }, outcome }) => {
+      // A rewound consumer is listed for each stream.
+      const code = merge?.consumers.some(({ goesBack }) => goesBack) ? undefined : "order";
+      const order = orderResultLines(merge?.consumers ?? []).map((text) => ({ text, code: code ?? text }));
+      return [stream, [...order, ...outcome.notes], outcome];
+    }),
   );
   // The plan shows only the streams that change, so the warnings about the others appear here.
   for (const warning of manyMergesWarnings(skipped)) printText(`  warning: ${warning}\n`);
-  for (const note of foldedRemarks(notes)) printText(`  note: ${suggest(note)}\n`);
+  for (const note of notes) printText(`  note: ${suggest(note)}\n`);
   for (const { plan, outcome } of done)
     printText(
       faultLines(outcome, `${plan.stream}: `)

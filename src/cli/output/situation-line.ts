@@ -106,8 +106,8 @@ function lossText({ steps, outlook }: ClusterPlan, view: View, missing: readonly
   const { ledger } = view.request;
   const keyOf = ({ target }: PlanStep): string => streamKey(target.account ?? "", target.stream ?? "");
   const restores = steps.filter(({ kind }) => kind === "restore");
-  const undecided = steps.filter(({ id, target, blockers }) => {
-    return target.stream !== null && (id.startsWith("ask:lost:") || blockers.some(({ code }) => uncovered.test(code)));
+  const undecided = steps.filter(({ reason, target, blockers }) => {
+    return target.stream !== null && (reason === "lost" || blockers.some(({ code }) => uncovered.test(code)));
   });
   const restored = new Set(restores.map(keyOf));
   const open = new Set(undecided.map(keyOf).filter((key) => !restored.has(key)));

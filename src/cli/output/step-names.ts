@@ -6,8 +6,7 @@ type NamedStep = Pick<PlanStep, "id" | "kind" | "target">;
 
 /** What a step changes: "n2", "APP/ORDERS", "APP/ORDERS > billing" or "APP/ORDERS on n2". */
 export function targetOf({ id, target: { server, account, stream, consumer } }: NamedStep): string {
-  // After a removal the target is the removed server, but the step waits for the replicas that replace it.
-  if (stream === null) return server === null || id.startsWith("wait:healed:") ? stepObject(id) : server;
+  if (stream === null) return stepObject(id, server);
   const name = `${account}/${stream}${consumer === null ? "" : ` > ${consumer}`}`;
   return server === null ? name : `${name} on ${server}`;
 }

@@ -12,7 +12,7 @@ import {
 } from "../../../test/support/sketch-situation.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
-import { type Allowances, isForServer, leftOf, needsConfirmation, nextRecoveryStep } from "./next-step.ts";
+import { type Allowances, leftOf, needsConfirmation, nextRecoveryStep } from "./next-step.ts";
 
 const planOf = (situation: Situation): ClusterPlan => planCluster(sketchRequest(situation));
 const all: Allowances = { accounts: new Set(["APP"]), only: undefined, done: new Set(), declined: new Set() };
@@ -202,14 +202,10 @@ describe("the choice among the steps of a plan", () => {
     const due = [streamStep("wait", "A"), streamStep("wait", "B", { waiting: true })];
     const next = choose([
       streamStep("wait", "C", { after: ["x"] }),
-      streamStep("wait", "D", { id: "returned:n3" }),
+      streamStep("wait", "D", { id: ["returned", "n3"] }),
       ...due,
     ]);
     assert.deepEqual([next.step, next.waits, next.left.map(({ step }) => step)], [null, due, ["wait:returned:n3"]]);
-    assert.deepEqual(
-      ["wait:server:n3", "wait:healed:n3"].map((id) => isForServer({ id })),
-      [true, false],
-    );
     assert.deepEqual(leftOf(streamStep("wait")), {
       step: "wait:APP/ONE",
       text: "the reason",
@@ -265,8 +261,8 @@ describe("the choice among the steps of a plan", () => {
       id(choose(steps, { deleted, ...allowances }).step);
     assert.equal(overdue([laterRestore("delete-stub:APP/ONE2")]), "restore:APP/ONE");
     assert.equal(overdue([laterRestore("delete-stub:APP/ONE")]), null);
-    assert.equal(overdue([laterRestore("add-node:C")]), null);
-    assert.equal(overdue([laterRestore(), streamStep("wait", "A", { id: "restore:APP/A" })]), null);
+    assert.equal(overdue([streamStep("add-node", "C", { id: "C", by: "operator" }), laterRestore("add-node:C")]), null);
+    assert.equal(overdue([laterRestore(), streamStep("wait", "A", { id: ["restore", "APP/A"] })]), null);
     assert.equal(overdue([laterRestore()], { failed }), null);
     assert.equal(overdue([laterRestore()], { only: new Set() }), null);
     assert.equal(overdue([laterRestore()], { deleted: new Set(["OTHER/ONE"]) }), null);

@@ -15,7 +15,7 @@ export interface Allowances {
   /** Ids of the steps that may be carried out. Undefined: all. */
   readonly only: ReadonlySet<string> | undefined;
   /** Ids of the steps that this run has carried out and must not repeat. */
-  readonly done: ReadonlySet<string>;
+  readonly done: Pick<ReadonlySet<string>, "has">;
   /** Steps that failed in this run, by stream key. Nothing more is done to these streams. */
   readonly failed?: ReadonlyMap<string, Failure>;
   /** Ids of the steps that the operator declined. */
@@ -74,7 +74,7 @@ function classifySteps(plan: ClusterPlan, allowances: Allowances): ClassifiedSte
     } else if (failedDependency !== undefined) {
       skippedBy.set(id, failedDependency);
       if (kind !== "wait") left.push(describeSkippedStep(id, failedDependency));
-    } else if (id.startsWith("wait:returned:")) {
+    } else if (step.reason === "returned") {
       // Only the operator knows whether the server should rejoin, and a stream that needs it is down in the meantime.
       left.push({ step: id, text: step.why, hint: "Rerun the command after the server has rejoined the cluster." });
     } else if (kind === "wait") {
@@ -115,15 +115,17 @@ function pickStep(ready: readonly PlanStep[], overdueRestore: PlanStep | null): 
  */
 function findOverdueRestore({ steps, outlook }: ClusterPlan, allowances: Allowances): PlanStep | null {
   // The wait for an interrupted restore takes only seconds.
-  if (outlook === "hold" || steps.some(({ id }) => id.startsWith("wait:restore:"))) return null;
-  return steps.find((step) => canRestoreOutOfOrder(step, allowances)) ?? null;
+  if (outlook === "hold" || steps.some(({ reason }) => reason === "restore")) return null;
+  return steps.find((step) => canRestoreOutOfOrder(step, steps, allowances)) ?? null;
 }
 
-function canRestoreOutOfOrder(step: PlanStep, allowances: Allowances): boolean {
+function canRestoreOutOfOrder(step: PlanStep, steps: readonly PlanStep[], allowances: Allowances): boolean {
   const key = streamOfStep(step.target) ?? "";
   if (step.kind !== "restore" || !allowances.deleted?.has(key)) return false;
   if (step.blockers.length > 0 || allowances.failed?.has(key)) return false;
-  const hasHardDependency = step.after.some((id) => id === `delete-stub:${key}` || id.startsWith("add-node:"));
+  const hasHardDependency =
+    step.after.includes(`delete-stub:${key}`) ||
+    steps.some(({ id, kind }) => kind === "add-node" && step.after.includes(id));
   return !hasHardDependency && findRestriction(step, allowances) === null;
 }
 
@@ -189,9 +191,6 @@ const confirmedKinds: ReadonlySet<PlanStep["kind"]> = new Set([
 /** A restore counts if it merges with a live stream (`newer` is set), which it blocks and deletes. */
 export const needsConfirmation = ({ kind, arguments: { newer } }: PlanStep): boolean =>
   confirmedKinds.has(kind) || (kind === "restore" && newer !== null);
-
-/** True for a wait for a server that may never come back, so the wait can be long. */
-export const isForServer = ({ id }: Pick<PlanStep, "id">): boolean => id.startsWith("wait:server:");
 
 /** The leftover for a wait that took too long. */
 export const leftOf = (wait: PlanStep): LeftOver => ({

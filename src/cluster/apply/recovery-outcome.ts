@@ -8,6 +8,7 @@ import type { View } from "../plan/view.ts";
 import type { ManualCheck } from "../state/ledger.ts";
 import type { LeftOver, RecoveryOutcome, StepRecord } from "./recovery-request.ts";
 import type { Tally } from "./tally.ts";
+import { streamOfStep } from "./tally.ts";
 
 /** The state of a run when it ends. */
 export interface EndedRun {
@@ -64,9 +65,13 @@ function withoutDuplicates(items: readonly LeftOver[]): readonly LeftOver[] {
 }
 
 /** Missing data that no step mentions. A run that was interrupted may not have reached it yet. */
-function unreportedMissingData({ missing }: EndedRun, reported: readonly LeftOver[]): readonly LeftOver[] {
-  // A step id ends with its stream key, as in "restore:APP/ORDERS".
-  const reportedKeys = new Set(reported.map(({ step }) => step?.slice(step.lastIndexOf(":") + 1)));
+function unreportedMissingData({ missing, steps, plan }: EndedRun, reported: readonly LeftOver[]): readonly LeftOver[] {
+  const ids = new Set(reported.map(({ step }) => step));
+  const reportedKeys = new Set(
+    [...steps, ...(plan?.steps ?? [])]
+      .filter(({ id, target }) => ids.has(id) && target.consumer === null)
+      .map(({ target }) => streamOfStep(target)),
+  );
   return missing
     .filter(({ key }) => !reportedKeys.has(key))
     .map(({ key, text, hint }) => ({ step: `missing:${key}`, text, hint }));
@@ -140,14 +145,9 @@ export function manualChecks(step: PlanStep, { steps }: ClusterPlan, view: View)
   if (step.kind === "peer-remove")
     return copiesAmong(step.givesUp, view).map((copy) => lostCopy(copy.account, copy.stream));
   if (step.kind !== "restore" && step.kind !== "restore-consumers") return [];
-  const { account, stream } = step.target;
-  const downstreamCheckIds = new Set(
-    (view.copies.get(`${account}/${stream}`) ?? []).map(({ key }) => `ask:flow:${key}`),
-  );
+  const key = streamOfStep(step.target) ?? "";
+  const downstream = new Set(view.copies.get(key)?.map((copy) => `ask:flow:${copy.key}`));
   return steps
-    .filter(({ id, target }) => {
-      const isSameStream = target.account === account && target.stream === stream;
-      return downstreamCheckIds.has(id) || (isSameStream && id.startsWith("ask:consumer:"));
-    })
+    .filter(({ id, reason, target }) => downstream.has(id) || (reason === "consumer" && streamOfStep(target) === key))
     .map(({ id, why, blockers }) => ({ step: id, text: why, hint: blockers[0]?.hint ?? why }));
 }

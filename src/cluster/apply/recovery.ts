@@ -19,7 +19,7 @@ import type { AuditLog } from "./audit-log.ts";
 import { ClusterObserver, gapAfter } from "./cluster-observer.ts";
 import { sessionOf, sessionsByAccount } from "./cluster-session.ts";
 import { Consent } from "./consent.ts";
-import { type Allowances, isForServer, leftOf, type NextStep, nextRecoveryStep } from "./next-step.ts";
+import { type Allowances, leftOf, type NextStep, nextRecoveryStep } from "./next-step.ts";
 import { performStep } from "./perform-step.ts";
 import { type FailedStep, inOrderOf, performTogether, type TargetOf } from "./perform-together.ts";
 import { isBack, whatChanged } from "./probe-changes.ts";
@@ -195,7 +195,7 @@ export class Recovery {
     const giveUpMs = this.#waitDeadline - this.#now();
     const canWait = wait !== null && giveUpMs > 0 && !this.#isUnapprovedWait(wait);
     // Failed steps are retried last: after a short wait, but before a wait for a server, which can be long.
-    const isRetryDue = !canWait || isForServer(wait);
+    const isRetryDue = !canWait || wait.reason === "server";
     if (isRetryDue && this.#tally.scheduleRetries()) return null;
     if (wait === null) return { status: left.length > 0 ? "left" : "recovered", left };
     if (!canWait) return { status: "left", left: [...left, ...waits.map(leftOf)] };
@@ -265,8 +265,8 @@ export class Recovery {
   }
 
   /** True for a wait for a server that is not in the given plan: its author has not agreed to it. */
-  #isUnapprovedWait({ id }: PlanStep): boolean {
-    return isForServer({ id }) && this.#request.only !== undefined && !this.#request.only.has(id);
+  #isUnapprovedWait({ id, reason }: PlanStep): boolean {
+    return reason === "server" && this.#request.only !== undefined && !this.#request.only.has(id);
   }
 
   async #replan(): Promise<Planning> {
@@ -321,7 +321,7 @@ export class Recovery {
     this.#steps.push(record);
     this.#backups.add(backups);
     if (error !== null) return error;
-    this.#tally.done.add(step.id);
+    this.#tally.done.set(step.id, step.kind);
     for (const { account, stream, backup } of step.givesUp) {
       if (backup === null) this.#released.add(streamKey(account, stream));
     }

@@ -44,13 +44,14 @@ describe("the record of a run's steps", () => {
 
   it("allows one retry, with all its steps, for a stream whose failure may have been temporary", () => {
     const tally = new Tally();
-    for (const id of ["peer-remove:n3", "delete-stub:APP/ONE", "delete-stub:APP/LONE"]) tally.done.add(id);
+    tally.done.set("peer-remove:n3", "peer-remove");
+    for (const key of ["APP/ONE", "APP/LONE"]) tally.done.set(`delete-stub:${key}`, "delete-stub");
     tally.fail(restore, timeout, false);
     tally.fail(as("restore", { stream: "TWO" }), refused, false);
     assert.deepEqual([...tally.failed.keys()], ["APP/ONE", "APP/TWO"]);
     assert.equal(tally.scheduleRetries(), true);
     assert.deepEqual([...tally.failed.keys()], ["APP/TWO"]);
-    assert.deepEqual([...tally.done], ["peer-remove:n3", "delete-stub:APP/LONE"]);
+    assert.deepEqual([...tally.done.keys()], ["peer-remove:n3", "delete-stub:APP/LONE"]);
     tally.fail(restore, timeout, false);
     assert.equal(tally.scheduleRetries(), false);
     assert.deepEqual(tally.failures.map(({ error }) => error.code).sort(), ["RESTORE_REFUSED", "TIMEOUT"]);

@@ -42,8 +42,8 @@ export const streamOfStep = ({ account, stream }: PlanStep["target"]): string | 
 
 /** Records which steps of a run were carried out, which failed, and which of those may be retried. */
 export class Tally {
-  /** Ids of the steps that were carried out. None is repeated, except those of a stream that is retried. */
-  readonly done = new Set<string>();
+  /** The kinds of the steps that were carried out, by id. None is repeated, except those of a stream that is retried. */
+  readonly done = new Map<string, PlanStep["kind"]>();
   /** By stream key. */
   readonly failed = new Map<string, Failure>();
   /** The stream keys and step ids that have used their one retry. */
@@ -73,7 +73,7 @@ export class Tally {
     for (const [key] of retryable) {
       this.#retried.add(key);
       this.failed.delete(key);
-      for (const id of this.done) if (id.endsWith(`:${key}`)) this.done.delete(id);
+      for (const kind of new Set(this.done.values())) this.done.delete(`${kind}:${key}`);
     }
     return retryable.length > 0;
   }

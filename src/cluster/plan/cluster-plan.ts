@@ -55,6 +55,9 @@ export type StepKind =
   /** Restores the positions that consumers have lost with their server. */
   | "restore-consumers";
 
+/** What a wait or a review is about, for those that are treated differently from the rest of their kind. */
+export type StepReason = "server" | "starting" | "returned" | "move" | "restore" | "healed" | "lost" | "consumer";
+
 /** What a step changes or waits for. Fields that do not apply are null. */
 export interface StepTarget {
   readonly server: string | null;
@@ -79,6 +82,7 @@ export interface PlanStep {
   /** The same in every plan for the same trouble: "peer-remove:n2", "restore:APP/ORDERS". */
   readonly id: string;
   readonly kind: StepKind;
+  readonly reason?: StepReason | undefined;
   readonly target: StepTarget;
   readonly by: "relight" | "operator";
   readonly why: string;

@@ -244,7 +244,7 @@ function fromInterruptedRestore(view: View, entry: LedgerStream): LostStream | n
   const until = new Date(Date.parse(restoringAt) + timings.abandonedRestore.withinMs).toISOString();
   const why = `the restore of ${key} started at ${restoringAt} was interrupted`;
   const wait = waitStep({
-    id: `restore:${key}`,
+    id: ["restore", key],
     target: { account, stream: name },
     why: `${why}. The server may still be processing the restore and could delete a new stream with the same name`,
     verify: verifications.streamGone,

@@ -6,6 +6,7 @@ import type {
   PlanStep,
   StepArguments,
   StepKind,
+  StepReason,
   StepState,
   StepTarget,
   Verification,
@@ -14,8 +15,8 @@ import type {
 /** What a planner says of a step. `makeStep` fills in the usual values for the rest. */
 export interface StepDraft {
   readonly kind: StepKind;
-  /** Without the kind: "APP/ORDERS" becomes the step id "restore:APP/ORDERS". */
-  readonly id: string;
+  /** Without the kind: "APP/ORDERS" becomes the step id "restore:APP/ORDERS". A reason becomes part of it. */
+  readonly id: string | readonly [StepReason, string];
   readonly target?: Partial<StepTarget>;
   readonly by?: "relight" | "operator";
   readonly why: string;
@@ -41,8 +42,9 @@ export function makeStep(draft: StepDraft): PlanStep {
   const after = [...new Set(draft.after ?? [])];
 
   return {
-    id: `${draft.kind}:${draft.id}`,
+    id: [draft.kind, draft.id].flat().join(":"),
     kind: draft.kind,
+    ...(typeof draft.id !== "string" && { reason: draft.id[0] }),
     target: { server: null, peer: null, account: null, stream: null, consumer: null, ...draft.target },
     by: draft.by ?? "relight",
     why: draft.why,

@@ -80,7 +80,7 @@ function planLeaderlessConsumer(view: View, stream: StreamHealth, consumer: Obse
     const why =
       `consumer ${id} still has no leader after a step-down, although its peers ` + `(${online.join(", ")}) are online`;
     return [
-      askOperatorStep(`consumer:${id}`, why, `Check the network between the consumer's peers first. ${hint}`, {
+      askOperatorStep(["consumer", id], why, `Check the network between the consumer's peers first. ${hint}`, {
         target,
       }),
     ];
@@ -88,7 +88,7 @@ function planLeaderlessConsumer(view: View, stream: StreamHealth, consumer: Obse
   // An unreachable peer may still return and restore the quorum.
   if (servers.some(({ kind }) => kind === "silent")) return [];
   const why = `the peers of consumer ${id} (${peers.join(", ")}) cannot elect a leader`;
-  return [askOperatorStep(`consumer:${id}`, why, hint, { target })];
+  return [askOperatorStep(["consumer", id], why, hint, { target })];
 }
 
 /** Consumers whose ack floor rolled back, except for those that `planLostPositions` handles. */
@@ -101,7 +101,7 @@ function planResetConsumers(view: View): readonly PlanStep[] {
     const floor = health?.remembered?.consumers.find(({ name }) => name === consumer)?.ackFloor ?? null;
     steps.push(
       askOperatorStep(
-        `consumer:${account}/${stream} > ${consumer}`,
+        ["consumer", `${account}/${stream} > ${consumer}`],
         text,
         "To avoid duplicate deliveries, recreate the consumer with opt_start_seq " +
           `${floor === null ? "set after the last acknowledged message" : floor + 1}. ` +
@@ -178,7 +178,7 @@ export function planConsumersNotFound(view: View, planned: readonly PlanStep[]):
     return notFound.map(({ name: consumer }) => {
       const floor = remembered?.consumers.find((one) => one.name === consumer)?.ackFloor;
       return askOperatorStep(
-        `consumer:${key} > ${consumer}`,
+        ["consumer", `${key} > ${consumer}`],
         `consumer ${key} > ${consumer} is listed, but no server has it, so it is not delivering messages`,
         `Delete the consumer and recreate it${floor ? ` with opt_start_seq ${floor + 1}` : ""}.`,
         { target: { account, stream: name, consumer } },
@@ -198,7 +198,7 @@ export function planPendingConsumers(view: View): readonly PlanStep[] {
       .filter(({ name }) => !existing.some((consumer) => consumer.name === name))
       .map(({ name, ackFloor }) =>
         askOperatorStep(
-          `consumer:${key} > ${name}`,
+          ["consumer", `${key} > ${name}`],
           `consumer ${key} > ${name} (ack floor: ${ackFloor ?? "unknown"}) is missing from the restored stream`,
           `Recreate the consumer${ackFloor ? ` with opt_start_seq ${ackFloor + 1}` : ""}. ` +
             `If it is no longer needed, pass ${shellCommand`--accept ${key}`}.`,

@@ -37,7 +37,7 @@ export function planFaults(view: View): readonly PlanStep[] {
 function startingServerStep({ name, peer, seen }: ServerHealth): PlanStep {
   const isHealthy = seen !== null && isKnown(seen.health) && seen.health.ok;
   return waitStep({
-    id: `starting:${name}`,
+    id: ["starting", name],
     target: { server: name, peer },
     why: isHealthy
       ? `${name} just came online and reports healthy, pending a second probe`
@@ -70,7 +70,7 @@ function returnedServerStep(view: View, { name, peer, member, removedAt }: Serve
     return askOperatorStep(`returned:${name}`, why, removedHint, { target: { server: name, peer } });
   }
   return waitStep({
-    id: `returned:${name}`,
+    id: ["returned", name],
     target: { server: name, peer },
     why:
       `${why}. This nats-server version blocks rejoining for ${view.rules.keepsRemovedOutMs / 60_000} minutes ` +
@@ -207,7 +207,7 @@ function planMove(view: View, stream: StreamHealth): readonly PlanStep[] {
   if (elapsedMs(ledgerEntry?.movingSince, now) < thresholds.stuckMs) {
     return [
       waitStep({
-        id: `move:${key}`,
+        id: ["move", key],
         target,
         why: `${key} is being moved, which must finish before any other peer change`,
         verify: verifications.replicasCurrent,

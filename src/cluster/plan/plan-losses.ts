@@ -121,7 +121,7 @@ function planWithoutBackup({ view, prerequisites }: LossContext, loss: LostStrea
   if (coverage.released && pendingRestore === null)
     return { deletion: discardStep(view, loss, coverage, prerequisites) };
   const details = { target: { account, stream: name }, evidence: [coverage.text] };
-  return { preparations: [askOperatorStep(`lost:${key}`, why, hintWithoutBackup(loss, pendingRestore), details)] };
+  return { preparations: [askOperatorStep(["lost", key], why, hintWithoutBackup(loss, pendingRestore), details)] };
 }
 
 function backUpCopies({ view, lostKeys }: LossContext, { account, key }: LostStream): PlanStep[] {
@@ -203,7 +203,7 @@ function missingConsumerSteps({ key, account, name }: LostStream, { consumersBeh
     const from = ackFloor === null || ackFloor === 0 ? "" : ` with opt_start_seq ${ackFloor + 1}`;
     const why = `consumer ${id} (ack floor: ${ackFloor ?? "unknown"}) is not in the backup`;
     return [
-      askOperatorStep(`consumer:${id}`, why, `After the restore, recreate the consumer${from}.`, {
+      askOperatorStep(["consumer", id], why, `After the restore, recreate the consumer${from}.`, {
         target: { account, stream: name, consumer },
       }),
     ];

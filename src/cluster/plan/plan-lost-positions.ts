@@ -30,7 +30,7 @@ export function planLostPositions(view: View, earlierSteps: readonly PlanStep[])
       const target = { account: stream.account, stream: stream.name, consumer: loss.name };
       return hint === undefined
         ? []
-        : [askOperatorStep(`consumer:${stream.key} > ${loss.name}`, loss.text, hint, { target })];
+        : [askOperatorStep(["consumer", `${stream.key} > ${loss.name}`], loss.text, hint, { target })];
     });
     const restorable = findRestorablePositions(view, stream);
     if (restorable.length === 0) return questions;

@@ -81,9 +81,9 @@ const waitForMetaChange = ({ meta }: View): readonly PlanStep[] =>
 /** Ids of the steps that every removal waits for: starting servers, moves that carry data, and a meta group change. */
 function clusterWidePrerequisites(view: View, faultSteps: readonly PlanStep[]): readonly string[] {
   const emptyMoves = new Set(view.streams.filter(isMovingNothing).map(({ key }) => `wait:move:${key}`));
-  const prefixes = ["wait:starting:", "wait:move:", "cancel-move:"];
   const blockingSteps = faultSteps.filter(
-    ({ id }) => prefixes.some((prefix) => id.startsWith(prefix)) && !emptyMoves.has(id),
+    ({ id, kind, reason }) =>
+      kind === "cancel-move" || reason === "starting" || (reason === "move" && !emptyMoves.has(id)),
   );
   return [...blockingSteps, ...waitForMetaChange(view)].map(({ id }) => id);
 }

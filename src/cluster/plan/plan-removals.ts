@@ -78,7 +78,7 @@ function removeAndWaitSteps(
     givesUp,
   });
   const wait = waitStep({
-    id: `healed:${name}`,
+    id: ["healed", name],
     target,
     why: `${affectedStreamsText(name, streamCount)} must be healthy before the next change`,
     after: [removal.id],

@@ -30,7 +30,7 @@ export function planSilent(view: View): readonly PlanStep[] {
           `permanently lost if the cluster has marked it offline. Pass ${Flag.gone} to skip the wait`;
     steps.push(
       waitStep({
-        id: `server:${name}`,
+        id: ["server", name],
         target: { server: name, peer },
         why: `${name} has been unreachable ${since} and may still rejoin. ${deadlineText}`,
         risk:

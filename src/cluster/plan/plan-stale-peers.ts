@@ -57,7 +57,7 @@ export function planStalePeers(
         verify: verifications.replicasCurrent,
       });
       const wait = waitStep({
-        id: `healed:${key}>${name}`,
+        id: ["healed", `${key}>${name}`],
         target: { account, stream: stream.name },
         why: `${key} must be healthy before the next change`,
         after: [removal.id],

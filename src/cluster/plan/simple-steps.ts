@@ -32,7 +32,7 @@ export function holdStep(
 
 /** A person has to decide or repair something, because Relight has no safe way to do it. */
 export function askOperatorStep(
-  id: string,
+  id: StepDraft["id"],
   why: string,
   hint: string,
   more: Pick<StepDraft, "target" | "evidence"> = {},

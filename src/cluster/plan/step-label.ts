@@ -29,12 +29,13 @@ const objects: ReadonlyMap<string, string> = new Map([
 
 export const stepVerb = (kind: string): string => verbs.get(kind) ?? kind;
 
-/** What a step acts on, derived from its id alone: "APP/ORDERS" for "restore:APP/ORDERS". */
-export function stepObject(id: string): string {
-  if (id.startsWith("add-node:")) return "server capacity";
+/** For display only, because stored reports name a step by its id: "APP/ORDERS" for "restore:APP/ORDERS". */
+export function stepObject(id: string, server: string | null = null): string {
+  if (id.startsWith("add-node:")) return server ?? "server capacity";
+  // After a removal the target is the removed server, but the step waits for the replicas that replace it.
   if (id.startsWith("wait:healed:")) return "the replicas to recover";
   // The ids of waits and reviews can have a reason after the kind, as in "ask:lost:APP/ORDERS".
-  return objects.get(id) ?? id.replace(/^(?:(?:wait|ask):[a-z-]+|[a-z-]+):/, "");
+  return server ?? objects.get(id) ?? id.replace(/^(?:(?:wait|ask):[a-z-]+|[a-z-]+):/, "");
 }
 
 /** A step id for display: "back up APP/ORDERS" for "back-up-first:APP/ORDERS". */

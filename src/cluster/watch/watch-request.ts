@@ -94,6 +94,8 @@ export function proposalSignature({ plan, unasked }: Proposal): string {
 }
 
 /** Whether a step is worth reporting: all except waits that end by themselves. */
-export function isReportableStep({ kind, id, blockers }: PlanStep): boolean {
-  return kind !== "wait" || blockers.length > 0 || /^wait:(?:server|starting|returned):/.test(id);
+export function isReportableStep({ kind, reason, blockers }: PlanStep): boolean {
+  return (
+    kind !== "wait" || blockers.length > 0 || reason === "server" || reason === "starting" || reason === "returned"
+  );
 }

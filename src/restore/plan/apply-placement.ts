@@ -6,10 +6,12 @@ export interface PlacementOptions {
   readonly dropPlacement?: boolean | undefined;
 }
 
+export const replicasChange = (from: unknown, to: unknown): string => `num_replicas: ${from ?? 1} → ${to}`;
+
 /** Applies the placement to `config`, and adds the differences to `changes`. */
 export function applyPlacement(config: Record<string, unknown>, options: PlacementOptions, changes: string[]): void {
   if (options.replicas !== undefined && options.replicas !== config.num_replicas) {
-    changes.push(`num_replicas: ${config.num_replicas ?? 1} → ${options.replicas}`);
+    changes.push(replicasChange(config.num_replicas, options.replicas));
     config.num_replicas = options.replicas;
   }
   if (options.dropPlacement && config.placement != null) {

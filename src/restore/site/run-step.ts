@@ -151,10 +151,9 @@ async function openRestoreOptions(
     repository: action === "merge" || isRecorded ? repository : undefined,
     shared: { elsewhere, restored: restoredOrigins(streams, context) },
     agree: async (plans) => {
-      const remarks = plans.flatMap((plan) =>
-        streamPlanWarnings(plan).map((text) => ({ stream: byName.get(plan.stream)?.name ?? plan.stream, text })),
-      );
-      for (const warning of foldedRemarks(remarks)) run.options.onWarning?.(warning);
+      const nameOf = (stream: string): string => byName.get(stream)?.name ?? stream;
+      const warnings = foldedRemarks(plans.map((plan) => [nameOf(plan.stream), streamPlanWarnings(plan), plan]));
+      for (const warning of warnings) run.options.onWarning?.(warning);
       return true;
     },
     onEvent: (event) => {

@@ -1,7 +1,6 @@
 // Turns the restore engine's result into a step's evidence (the lines of its report), manual checks and loss report.
 
 import { RelightError } from "../../../errors.ts";
-import { commandsIn } from "../../../hints/read-hint.ts";
 import { consumerResultLines } from "../../../restore/merge/report/merge-report.ts";
 import { configuredOrigins } from "../../../restore/plan/copying-rules.ts";
 import { notesWithFaults } from "../../../restore/plan/fault.ts";
@@ -65,10 +64,7 @@ export function restoreEvidenceOrThrow(result: StreamRestoreResult | undefined, 
       : `${matchingConsumers} of ${outcome.consumers.length} consumer positions match the backup`,
     ...(merge ? consumerResultLines(merge) : []).map((text) => warningMark + text),
     ...notesWithFaults({ faults: outcome.faults }),
-    // Only marked lines reach the final report, and the operator must see a note that suggests a command.
-    ...outcome.notes.map((note) => (commandsIn(note).length > 0 ? warningMark + note : note)),
-    // The number of replicas is changed only until the next step.
-    ...[...warnings, ...changes.filter((text) => !/replicas/.test(text))].map((text) => warningMark + text),
+    ...[...outcome.notes, ...warnings, ...changes].map((text) => warningMark + text),
   ];
 }
 

@@ -156,7 +156,7 @@ describe("the result of a restore", () => {
     assert.throws(() => evidence("changed", "failed"), { code: "RESTORE_FAILED" });
   });
 
-  it("CU-13: shows each consumer's bound on duplicates, and notes that suggest a command", () => {
+  it("CU-13: shows each consumer's bound on duplicates, and the notes of the restore", () => {
     const move = { name: "ship", cause: "ahead", backup: null, from: 40, position: 20, missed: 9, again: 0, unsure: 9 };
     const merge = withMoveDuplicates({
       moved: { moves: [move] },
@@ -174,7 +174,7 @@ describe("the result of a restore", () => {
     const shown = evidence.filter((line) => line.startsWith(warningMark)).join("\n");
     assert.match(shown, /"ship".*Up to 12 messages may be delivered twice.*\n.*Up to 3 messages.*"bill"/);
     assert.match(shown, /relight undo APP\/ONE --consumer bill --at 2026-01-01T00:00:00.000Z$/);
-    assert.doesNotMatch(shown, /a detail/);
+    assert.match(shown, /a detail/);
   });
 
   it("overrides the estimated loss only where it knows better", () => {

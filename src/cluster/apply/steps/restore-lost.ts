@@ -13,6 +13,7 @@ import { watchOf } from "../../../restore/job/await-workers.ts";
 import type { SharedByCalls } from "../../../restore/job/run-options.ts";
 import type { UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
 import { allowsReplicas } from "../../../restore/plan/account-limits.ts";
+import { replicasChange } from "../../../restore/plan/apply-placement.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
 import { configuredOrigins } from "../../../restore/plan/copying-rules.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
@@ -162,7 +163,8 @@ async function runEngine(
   const { backups, engine, restored: restoredStreams } = context;
   const { cluster, dropPlacement } = context.view.request.words;
   const replicas = allowedReplicas(context, shared.target);
-  const origins = (await backups[0]?.describe(context.signal))?.config.sources ?? [];
+  const config = (await backups[0]?.describe(context.signal))?.config;
+  const origins = config?.sources ?? [];
   noteOriginsElsewhere(context, origins);
   const wereOriginsRestored = origins.every((origin) =>
     restoredStreams?.has(origin.external ? originInHeaders(origin) : origin.name),
@@ -203,7 +205,10 @@ async function runEngine(
   });
   // At its end, the recovery waits for the workers of the streams in `watched`.
   if (result && watchOf(result)) context.watched?.push({ ...result, stream: stepStreamKey(context) });
-  return result;
+  if (result?.status !== "restored") return result;
+  // The number of replicas is changed only until the next step.
+  const changes = result.plan.changes.filter((text) => text !== replicasChange(config?.num_replicas, replicas));
+  return { ...result, plan: { ...result.plan, changes } };
 }
 
 /** The planned replica count, unless the account has no limits for it. Undefined leaves the count to the restore. */

@@ -3,13 +3,22 @@ import { describe, it } from "node:test";
 import { foldedRemarks } from "./many-merges.ts";
 
 describe("warnings of many merges", () => {
+  const folded = (remarkOf: (stream: string) => string | { text: string; code: string }): readonly string[] =>
+    foldedRemarks(["A", "B"].map((stream) => [stream, [remarkOf(stream)], {}]));
+
   it("prints a shared warning once, with the streams that it applies to", () => {
-    const remarks = ["A", "B"].map((stream) => ({ stream, text: "restart the watchers" }));
-    assert.deepEqual(foldedRemarks(remarks), ["A and B: restart the watchers"]);
+    assert.deepEqual(
+      folded(() => "restart the watchers"),
+      ["A and B: restart the watchers"],
+    );
   });
 
   it("does not attribute the numbers of one stream to another", () => {
-    const remarks = ["A", "B"].map((stream, index) => ({ stream, text: `skipping ${index + 2} messages` }));
-    assert.deepEqual(foldedRemarks(remarks), ["A: skipping 2 messages (similar for B)"]);
+    const lines = folded((stream) => ({ code: "gone", text: `skipping ${stream === "A" ? 2 : 3} messages` }));
+    assert.deepEqual(lines, ["A: skipping 2 messages (similar for B)"]);
+  });
+
+  it("hides no warning that only looks like another", () => {
+    assert.equal(folded((stream) => `consumer "${stream}" will be deleted`).length, 2);
   });
 });

@@ -1,13 +1,12 @@
-import { Flag } from "../../../hints/flag.ts";
 import { countText, shortNameList } from "../../../text/text.ts";
 import { spanText } from "../../../time/duration.ts";
+import { codedRemarks } from "../../plan/remarks.ts";
 import type { MergePlan, RestorePlan } from "../../plan/restore-plan.ts";
 import { manyConsumersLines, runningWorkersLines } from "./consumer-lines.ts";
 import { mergeDoubts } from "./merge-report.ts";
 
 /** The plans of more streams than this are summed up. */
 export const fewMerges = 10;
-const maxWarnings = 8;
 
 const namesOf = (some: readonly { readonly stream: string }[]): string =>
   shortNameList(
@@ -59,24 +58,23 @@ export function manyMergesLines(plans: readonly RestorePlan[]): readonly string[
 
 /** What the plans warn of or leave out. Pure. */
 export const manyMergesWarnings = (plans: readonly RestorePlan[]): readonly string[] =>
-  foldedRemarks(
-    plans.flatMap((plan) =>
-      (plan.merge ? mergeDoubts(plan, plan.merge) : plan.warnings).map((text) => ({ stream: plan.stream, text })),
-    ),
-  );
+  foldedRemarks(plans.map((plan) => [plan.stream, plan.merge ? mergeDoubts(plan, plan.merge) : plan.warnings, plan]));
 
-/** Remarks that differ only in their numbers and names are told once, so that a rare one is not cut off. Pure. */
-export function foldedRemarks(
-  remarks: readonly { readonly stream: string; readonly text: string }[],
-): readonly string[] {
-  const groups = [...Map.groupBy(remarks, ({ text }) => text.replace(/"[^"]*"|\d[\d,.]*/g, "")).values()];
-  const lines = groups.slice(0, maxWarnings).map((group) => {
+/** `holder` is the plan or the outcome that has the codes of those remarks that are only text. */
+type StreamRemarks = readonly [stream: string, remarks: readonly (string | Coded)[], holder: object];
+type Coded = { readonly text: string; readonly code: string };
+
+/** Remarks with the same code, or else with the same text, are printed once. Pure. */
+export function foldedRemarks(streams: readonly StreamRemarks[]): readonly string[] {
+  const all = streams.flatMap(([stream, remarks, holder]) =>
+    remarks.map((remark) => {
+      if (typeof remark !== "string") return { ...remark, stream };
+      return { code: remark, text: remark, ...codedRemarks(holder).find(({ text }) => text === remark), stream };
+    }),
+  );
+  return Array.from(Map.groupBy(all, ({ code }) => code).values(), (group) => {
     const [first, ...similar] = group;
     if (similar.every(({ text }) => text === first?.text)) return `${namesOf(group)}: ${first?.text}`;
     return `${first?.stream}: ${first?.text} (similar for ${namesOf(similar)})`;
   });
-  const more = groups.length - lines.length;
-  return more > 0
-    ? [...lines, `${countText(more, "more warning")} not shown (use ${Flag.json} for the full list)`]
-    : lines;
 }

@@ -45,7 +45,7 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
     ...consumerLines(unmoved(merge), { copiesAgain: copiesAgain(plan, merge) }),
     ...(isAppend ? appendLines : []),
     ...(isAppend || found === "missing" ? [] : swapLines(merge)),
-    ...roomLines(plan, merge),
+    ...roomRemarks(plan, merge).map(({ text }) => text),
     ...(merge.otherSettings.length > 0
       ? [`These settings differ from the backup and will not be changed: ${merge.otherSettings.join(", ")}.`]
       : []),
@@ -86,7 +86,7 @@ function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | 
       ({ name, twice }) =>
         `Consumer "${name}" has unacknowledged messages and may receive up to ${countText(twice, "message")} twice.`,
     ),
-    ...roomLines(plan, merge),
+    ...roomRemarks(plan, merge).map(({ text }) => text),
   ];
   return block(`${moveText(move)}:`, [
     ...deliveryLines(move),
@@ -101,12 +101,12 @@ function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | 
 }
 
 /** The lines of a plan that a summary must not lose. */
-export const mergeDoubts = (plan: RestorePlan, merge: MergePlan): readonly string[] => [
+export const mergeDoubts = (plan: RestorePlan, merge: MergePlan): readonly (string | Remark)[] => [
   ...(merge.moved?.moves ?? []).map((move) => moveText(move)),
-  ...leftOutRemarks(merge).map(({ text }) => text),
+  ...leftOutRemarks(merge),
   ...(plan.action === "skip"
     ? []
-    : [...roomLines(plan, merge), ...plan.changes, ...generalWarnings(plan, merge), ...plan.warnings]),
+    : [...roomRemarks(plan, merge), ...plan.changes, ...generalWarnings(plan, merge), ...plan.warnings]),
 ];
 
 const appendLines = [
@@ -129,9 +129,9 @@ const swapLines = ({ refusedSeconds, waiting, consumers }: MergePlan): string[] 
     : []),
 ];
 
-function roomLines({ config }: RestorePlan, { roomBytes, isClustered }: MergePlan): string[] {
+function roomRemarks({ config }: RestorePlan, { roomBytes, isClustered }: MergePlan): Remark[] {
   const text = roomText(roomBytes, config, isClustered);
-  return text ? [`${capitalized(text)}.`] : [];
+  return text ? [{ text: `${capitalized(text)}.`, code: "room", isWarning: false }] : [];
 }
 
 /** What the plan's fields say, and people have to be told. */
@@ -234,6 +234,7 @@ const limitTexts: Readonly<Record<string, string>> = {
 
 interface Remark {
   readonly text: string;
+  readonly code: string;
   readonly isWarning: boolean;
 }
 
@@ -241,20 +242,21 @@ interface Remark {
 function leftOutRemarks({ removedAgain, inNoBackup, consumed, leftOut }: MergePlan): Remark[] {
   const remarks: Remark[] = leftOut.map((span) => ({
     text: leftOutTexts[span.why](span),
+    code: span.why,
     isWarning: span.why !== "appended",
   }));
   for (const span of removedAgain) {
     const limit = limitTexts[span.limit] ?? span.limit;
     const text = `skipping ${countText(span.messages, "message")} (${sequencesText(span)}) that ${limit} would remove immediately`;
-    remarks.push({ text, isWarning: true });
+    remarks.push({ text, code: limit, isWarning: true });
   }
   if (consumed > 0) {
     const text = `Skipped ${countText(consumed, "message")} that may have been acknowledged or purged.`;
-    remarks.push({ text, isWarning: false });
+    remarks.push({ text, code: "consumed", isWarning: false });
   }
   if (inNoBackup) {
     const text = `cannot restore ${countText(inNoBackup, "message")} published between the backup and the data loss`;
-    remarks.push({ text, isWarning: true });
+    remarks.push({ text, code: "in-no-backup", isWarning: true });
   }
   return remarks;
 }

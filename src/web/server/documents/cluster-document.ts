@@ -104,9 +104,7 @@ export function stepText({
   arguments: { takenAt },
 }: Pick<PlanStep, "id" | "kind" | "target" | "arguments">): string {
   const { server, account, stream, consumer } = target;
-  // After a removal the target is the removed server, but the step waits for the replicas that replace it.
-  const object = server === null || id.startsWith("wait:healed:") ? stepObject(id) : server;
-  const name = stream === null ? object : `${account}/${stream}`;
+  const name = stream === null ? stepObject(id, server) : `${account}/${stream}`;
   const from = kind === "restore" && takenAt !== null ? ` from the backup at ${timeText(takenAt)}` : "";
   return `${verbs[kind](consumer === null ? name : `consumer ${consumer} of ${name}`)}${from}`;
 }

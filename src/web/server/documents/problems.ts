@@ -71,11 +71,11 @@ const streamOf = ({ account, stream }: Named): string => `${account}/${stream}`;
 const isGone = ({ code }: Named): boolean => code === "vanished";
 
 /** One short sentence about the first alarm and the others of its kind. It has no text of an error. Pure. */
-export function titleOf(worst: Named, alarms: readonly Named[]): string {
+export function titleOf(worst: Named, alarms: readonly Named[], label = worst.stream ?? ""): string {
   const same = alarms.filter((alarm) => alarm.kind === worst.kind && isTailRestore(alarm) === isTailRestore(worst));
   const count = new Set(same.map(streamOf)).size;
   const name = worst.stream ?? "";
-  const who = count > 1 || name === "" || name.length > longestName ? countText(count, "stream") : name;
+  const who = count > 1 || name === "" || name.length > longestName ? countText(count, "stream") : label;
   if (same.every(({ code }) => code === "blocked")) return `A restore of ${who} did not finish.`;
   if (same.every(({ code }) => code === "unfinished" || code === "blocked"))
     return `An undo or merge of ${who} did not finish.`;
