@@ -266,6 +266,34 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
     assert.ok(readers.length <= 25, `use wasPresent or the loss status instead of vanishedAt:\n${readers.join("\n")}`);
   });
 
+  it("chooses backups, and starts a restore from a repository, only through restoreFromRepository", () => {
+    const callersOf = (names: string): readonly string[] => {
+      const lines = linesWith(new RegExp(`(?<!function )\\b(?:${names})\\(`));
+      return [...new Set(lines.map((line) => line.split(":")[0] ?? ""))].sort();
+    };
+    const entryPoint = "restore/restore-from-repository.ts";
+    // A recovery step looks at the choice first, and then passes it to the entry point.
+    assert.deepEqual(callersOf("chooseBackups"), ["cluster/apply/recovery-backups.ts", entryPoint]);
+    assert.deepEqual(callersOf("optionsToRestore"), [entryPoint]);
+    const choosers = callersOf("withLosses|recoveryStates|markAfterLoss");
+    assert.deepEqual(
+      choosers.filter((file) => !file.startsWith("restore/choose/")),
+      [],
+    );
+    assert.deepEqual(callersOf("restoreSources|restoreStreams|restoreWithoutWaiting"), [
+      // These two restore directories.
+      "account/restore-configuration.ts",
+      "cluster/apply/recovery-backups.ts",
+      // A drill restores its sample on its own server.
+      "drill/restore/restore-batch.ts",
+      entryPoint,
+      // The restore of all accounts, which has its own plan.
+      "restore/restore-missing.ts",
+      "restore/restore-sources.ts",
+      "restore/restore-streams.ts",
+    ]);
+  });
+
   it("requests snapshots only through the guard for replicated queues", () => {
     const callers = linesWith(/(?<!\* .*)\bsnapshotStream\(/).map((line) => line.split(":")[0]);
     assert.deepEqual([...new Set(callers)].sort(), ["jetstream/request-snapshot.ts", "jetstream/snapshot.ts"]);

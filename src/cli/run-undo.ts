@@ -15,7 +15,7 @@ import { withAccountKeys } from "../repository/sites/site-records.ts";
 import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { type Accident, accidentText, toldAccident } from "../restore/choose/accident.ts";
-import { chooseBackups, limitsWithoutRoom, optionsToRestore } from "../restore/choose/choose-backups.ts";
+import { limitsWithoutRoom } from "../restore/choose/choose-backups.ts";
 import { consumerAccidents, consumerAccidentText } from "../restore/choose/consumer-accident.ts";
 import { Accidents } from "../restore/choose/find-accidents.ts";
 import type { UnprovenRemoval } from "../restore/choose/queue-purges.ts";
@@ -25,7 +25,7 @@ import { RepositoryJournal } from "../restore/journal/repository-journal.ts";
 import { cancelUndo } from "../restore/merge/cancel-undo.ts";
 import { entryWord, type KeysPlan } from "../restore/plan/keys-plan.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../restore/plan/restore-plan.ts";
-import { awaitWorkersOf, restoreSources } from "../restore/restore-sources.ts";
+import { restoreFromRepository } from "../restore/restore-from-repository.ts";
 import { requireTargetAccount } from "../restore/target/check-account.ts";
 import { exitCodeOfRestore } from "../results/restore-result-json.ts";
 import type { StreamState } from "../source/choose-state.ts";
@@ -117,26 +117,18 @@ export async function undoStream(
 ): Promise<UndoneStream> {
   const { session } = context;
   const { at: to, key: keys, consumer } = flags;
-  const request = { purpose: "undo", snapshot: "latest", at: to, streams: [stream], keys, consumer } as const;
-  const chosen = await chooseBackups(repository, session, request);
+  const { chosen, results } = await restoreFromRepository(context, session, repository, {
+    backups: { purpose: "undo", snapshot: "latest", at: to, streams: [stream], keys, consumer },
+    options: engineOptions(context, { ...flags, ifExists: "merge" }, await oneStreamOptions(flags)),
+    onChosen: async ({ selected, accidents: [latest], consumerAccident }) => {
+      suggestTargetAccount((selected.states[0] as StreamState).entry.account);
+      const text = consumerAccident ? consumerAccidentText(consumerAccident) : latest && accidentText(latest);
+      if (text) await context.onEvent({ kind: "accident", text });
+    },
+    agreeToOverwrite: confirmOverwrite(flags, context.signal),
+  });
   const { accidents, consumerAccident } = chosen;
   const { entry } = chosen.selected.states[0] as StreamState;
-  suggestTargetAccount(entry.account);
-  const text = consumerAccident ? consumerAccidentText(consumerAccident) : accidents[0] && accidentText(accidents[0]);
-  if (text) await context.onEvent({ kind: "accident", text });
-  const options = await optionsToRestore(repository, chosen);
-  const mayOverwriteFiles = accidents.some(({ mayHaveFailedToLoad }) => mayHaveFailedToLoad);
-  const agree = mayOverwriteFiles ? confirmOverwrite(flags, context.signal) : undefined;
-  const opened = await restoreSources(context, session, {
-    ...engineOptions(
-      context,
-      { ...flags, ifExists: "merge" },
-      { ...chosen.choices, ...(await oneStreamOptions(flags)) },
-    ),
-    ...options,
-    ...(agree && { agree }),
-  });
-  const results = await awaitWorkersOf(context, opened);
   const name = nameToType(session, entry);
   const skipped = results[0]?.status === "skipped" ? results[0].plan : undefined;
   const limits = skipped ? limitsWithoutRoom(chosen, skipped) : [];

@@ -25,16 +25,16 @@ import { pruneSites } from "../repository/retention/prune.ts";
 import { pickSite, pickSites } from "../repository/sites/pick-sites.ts";
 import { doubtAbout, questionHint, questionText } from "../repository/sites/site-questions.ts";
 import { untilMoved } from "../repository/sites/until-moved.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import type { StreamEntry, Unexpected } from "../repository/snapshots/snapshot.ts";
 import { storeAsOf } from "../repository/store/store-as-of.ts";
 import { openStore, type StoreSettings } from "../repository/store/store-kinds.ts";
 import type { Damage } from "../repository/verify/findings.ts";
 import { verifySites } from "../repository/verify/verify-repository.ts";
-import { chooseBackups, optionsToRestore } from "../restore/choose/choose-backups.ts";
 import { chooseSites, newerSiteText, newerText } from "../restore/choose/choose-sites.ts";
-import { lossReportOf } from "../restore/job/restore-result.ts";
 import { type PlainLossReport, plainReport } from "../restore/plan/loss-report.ts";
-import { restoreStreams } from "../restore/restore-streams.ts";
+import { restoreFromRepository } from "../restore/restore-from-repository.ts";
+import type { RestoreEvent } from "../restore/restore-sources.ts";
 import { readChosenStates } from "../source/choose-state.ts";
 import { streamSource } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
@@ -231,31 +231,30 @@ export class BackupRepository {
       onWarning?.({ stream: "", text: `${newerSiteText(route?.from ?? "", newer)}. ${hint}` });
     }
     for (const claim of route?.questions ?? []) onWarning?.({ stream: "", text: questionText(claim) });
-    const expired: string[] = [];
-    const chosen = await chooseBackups(repository, session, {
-      ...momentOf(at),
-      purpose: "restore",
-      streams,
-      onExpired: (skipped) => expired.push(...skipped.map(({ account, stream }) => `${account}/${stream}`)),
+    let firstStream = "";
+    const onEvent = (event: RestoreEvent): void => {
+      if (event.kind === "unrecorded") onWarning?.({ stream: firstStream, text: event.warning });
+    };
+    const restored = await restoreFromRepository({ signal, onEvent }, session, repository, {
+      backups: { ...momentOf(at), purpose: "restore", streams },
+      options: {
+        choices: { ifExists: "fail", as },
+        accountChoice: "flag",
+        logins: async () => ({ users: [{ label: "server", settings: () => resolveConnectionSettings(server) }] }),
+        tool,
+      },
+      onChosen: ({ states }) => {
+        firstStream = states[0]?.entry.stream ?? "";
+        if (as === undefined || states.length === 1) return;
+        throw new RelightError("USAGE", `"as" requires exactly one stream, but ${states.length} are selected`, {
+          hint: "Specify a single stream in `streams`.",
+        });
+      },
     });
-    const { states } = chosen;
-    if (as !== undefined && states.length !== 1) {
-      throw new RelightError("USAGE", `"as" requires exactly one stream, but ${states.length} are selected`, {
-        hint: "Specify a single stream in `streams`.",
-      });
-    }
-    const results = await restoreStreams(session, {
-      ...(await optionsToRestore(repository, chosen)),
-      choices: { ...chosen.choices, ifExists: "fail", as },
-      accountChoice: "flag",
-      logins: async () => ({ users: [{ label: "server", settings: () => resolveConnectionSettings(server) }] }),
-      tool,
-      signal,
-      onUnrecorded: (text) => onWarning?.({ stream: states[0]?.entry.stream ?? "", text }),
-    });
+    const { results, lossReport } = restored;
+    const expired = restored.expired.map(keyOf);
     for (const { stream, plan } of results) for (const text of plan?.warnings ?? []) onWarning?.({ stream, text });
-    const report = lossReportOf(results);
-    if (report) options.onLossReport?.(plainReport(report, commandText));
+    if (lossReport) options.onLossReport?.(plainReport(lossReport, commandText));
     for (const result of results) if ("error" in result) throw result.error;
     if (expired.length === 0) return;
     const message = `the backups of ${expired.join(", ")} have expired; the other streams were restored`;

@@ -10,7 +10,7 @@ import { isInShard } from "../repository/snapshots/shard.ts";
 import { ShardCover } from "../repository/snapshots/shard-cover.ts";
 import { isSafetySnapshot, type StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { existedAt } from "./bases-at.ts";
-import type { StreamState } from "./stream-state.ts";
+import { plainState, type StreamState } from "./stream-state.ts";
 
 /** The backups around a time of the store, by "ACCOUNT/STREAM". */
 export interface BackupsAround {
@@ -36,7 +36,7 @@ export async function backupsAt(repository: Repository, at: Date, withSafety: bo
   }
   const states = new Map<string, StreamState>();
   for (const [key, base] of bases) states.set(key, stateFromBase(base, nextBackups.get(key), at));
-  for (const [key, next] of nextBackups) if (!bases.has(key)) states.set(key, { entry: next, until: at });
+  for (const [key, next] of nextBackups) if (!bases.has(key)) states.set(key, { ...plainState(next), until: at });
   return { states, expired: expiredBases, withExpiredNext };
 }
 
@@ -80,7 +80,7 @@ function stateFromBase(base: StreamEntry, next: StreamEntry | undefined, at: Dat
   const wasDeletedLater = base.vanishedAt !== null && base.vanishedAt > atIso;
   const entry = wasDeletedLater ? { ...base, vanishedAt: null } : base;
   // The exact time of a backup selects all of it, even if the server's clock is ahead of the store's.
-  return base.takenAt === atIso ? { entry } : { entry, next, until: at };
+  return base.takenAt === atIso ? plainState(entry) : { ...plainState(entry), next, until: at };
 }
 
 type InitialBases = Pick<LastBackups, "entries" | "expired" | "saved">;

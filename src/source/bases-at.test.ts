@@ -14,6 +14,7 @@ import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { basesAt } from "./bases-at.ts";
 import type { StreamState } from "./stream-state.ts";
+import { plainState } from "./stream-state.ts";
 
 const withClock = (story: RepositoryStory, aheadMs: number): Promise<Repository> =>
   story.open({ ...watchedStore(story.store, (_, work) => work()), now: async () => new Date(Date.now() + aheadMs) });
@@ -98,7 +99,11 @@ describe("the base of a moment", { concurrency: true }, () => {
       const index = entries.findLastIndex(({ takenAt }) => takenAt <= until.toISOString());
       const entry = entries[index];
       const next = entries[index + 1];
-      return new Map(entry && [["A/S", entry.takenAt === until.toISOString() ? { entry } : { entry, next, until }]]);
+      return new Map(
+        entry && [
+          ["A/S", entry.takenAt === until.toISOString() ? plainState(entry) : { ...plainState(entry), next, until }],
+        ],
+      );
     };
     const baseAt = async (ms: number): Promise<string | undefined> =>
       (await basesAt(repository, new Date(ms), backupsAt)).states.get("A/S")?.entry.takenAt;

@@ -14,7 +14,7 @@ import type { StreamRecord } from "../repository/snapshots/stream-record.ts";
 import { inParallel } from "../system/in-parallel.ts";
 import { timeText } from "../text/text.ts";
 import { spanText } from "../time/duration.ts";
-import type { StreamState } from "./stream-state.ts";
+import { plainState, type StreamState } from "./stream-state.ts";
 
 type States = ReadonlyMap<string, StreamState>;
 type BackupsAt = (at: Date) => Promise<States>;
@@ -83,7 +83,7 @@ function createSearch(repository: Repository, at: Date, proposeAllAt: (storeMs: 
     // The exact time of a backup returns it without its successor, so ask again 1 ms later. That may hit the successor.
     const after = await proposeAt(storeMs + 1, key);
     const isSuccessor = after && Date.parse(after.entry.takenAt) === storeMs + 1 && !state.entry.isSafety;
-    return isSuccessor ? { entry: state.entry, next: after.entry, until: at } : after;
+    return isSuccessor ? { ...plainState(state.entry), next: after.entry, until: at } : after;
   };
   return { repository, at, proposeAt };
 }

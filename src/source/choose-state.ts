@@ -17,7 +17,7 @@ import { timeText } from "../text/text.ts";
 import { type BackupsAround, backupsAt } from "./backups-at.ts";
 import { findShortfalls, type Shortfall } from "./find-shortfalls.ts";
 import { followedAt } from "./followed-moments.ts";
-import type { StreamState } from "./stream-state.ts";
+import { plainState, type StreamState } from "./stream-state.ts";
 import { withRecreated } from "./with-recreated.ts";
 import { withRestores } from "./with-restores.ts";
 
@@ -118,11 +118,11 @@ async function resolveSnapshot(repository: Repository, moment: Moment): Promise<
   const { entries, areLast, expired: allExpired } = await readEntries(repository, moment);
   const expired = allExpired.filter((entry) => !entries.has(keyOf(entry)));
   if (moment.snapshot !== "latest")
-    return { states: new Map([...entries].map(([key, entry]) => [key, { entry }])), expired };
+    return { states: new Map([...entries].map(([key, entry]) => [key, plainState(entry)])), expired };
   const latest = await latestStates(repository, entries, { areLast, until: moment.latestAt });
   const expiredAt = new Map(allExpired.map((entry) => [keyOf(entry), entry.takenAt]));
   const states = [...latest].map(([key, { entry, warnings }]): KeyedStates[number] => {
-    const state: StreamState = { entry, isLatest: true, ...(warnings.length > 0 && { warnings }) };
+    const state: StreamState = { ...plainState(entry), isLatest: true, ...(warnings.length > 0 && { warnings }) };
     return [key, entry.takenAt < (expiredAt.get(key) ?? "") ? withExpiryWarning(state) : state];
   });
   return { states: new Map(states), expired };

@@ -5,11 +5,12 @@ import { it } from "node:test";
 import { MergeScene } from "../../test/support/memory-jetstream/merge-scene.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { type ExportRequest, exportStreams } from "./export-streams.ts";
+import { plainState } from "./stream-state.ts";
 
 it("an export replaces a directory only with force, only if it is a backup, and not in a dry run", async () => {
   const scene = new MergeScene();
   scene.publish(1);
-  const states = [{ entry: await scene.backUp() }];
+  const states = [plainState(await scene.backUp())];
   await inTemporaryDirectory(async (directory) => {
     const run = (options: Partial<ExportRequest>) =>
       exportStreams({}, scene.repository, { states, directory, ...options });

@@ -16,7 +16,7 @@ import { BackupGaps } from "./backup-gaps.ts";
 import { aheadMsOf, ignoreUnreadableBase } from "./bases-at.ts";
 import { describeSequences } from "./moment-warnings.ts";
 import { StreamReader } from "./stream-reader.ts";
-import type { StreamState } from "./stream-state.ts";
+import { plainState, type StreamState } from "./stream-state.ts";
 
 /** Why the remaining backups of a stream cannot stand for a point in time. */
 export interface Shortfall {
@@ -123,7 +123,7 @@ async function findUnstored(
   const isUnchangedSince = Date.parse(later.serverTime ?? later.takenAt) <= at.getTime();
   if (missing.count === 0 || isUnchangedSince) return undefined;
   if (repository.readsMessages) {
-    const storedByThen = await (await StreamReader.open(repository, { entry: next, until: at })).sequences();
+    const storedByThen = await (await StreamReader.open(repository, { ...plainState(next), until: at })).sequences();
     const wasFull = storedByThen.count >= limitOf(later.config.max_msgs);
     if (wasFull) return undefined;
     // Times ascend, so whatever follows a message that is too new is too new as well.

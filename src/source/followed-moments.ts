@@ -8,7 +8,7 @@ import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { inParallel } from "../system/in-parallel.ts";
 import { timeText } from "../text/text.ts";
 import { type Bases, basesAt } from "./bases-at.ts";
-import type { StreamState } from "./stream-state.ts";
+import { plainState, type StreamState } from "./stream-state.ts";
 
 type States = ReadonlyMap<string, StreamState>;
 
@@ -117,7 +117,7 @@ function namedState(at: Date, chains: readonly Continued[]): StreamState | undef
   const time = at.toISOString();
   for (const { base, states } of chains) {
     const named = states.find(({ seen }) => seen.at === time);
-    if (named) return { entry: followedEntry(base, named) };
+    if (named) return plainState(followedEntry(base, named));
   }
   return undefined;
 }
@@ -135,8 +135,14 @@ function inChain(at: Date, lastBackup: StreamEntry, chains: readonly Continued[]
     // The last state that may still add a message from before the moment.
     const lastToRead = states.slice(index).findLast(({ seen }) => seen.from - commitMs <= at.getTime());
     // Without a state before the moment, only the base's times can show that it has no later message.
-    if (lastToRead === undefined) return lastBefore ? { entry } : { entry, next: entry, until: at };
-    return { entry, next: followedEntry(base, lastToRead), until: at, warnings: spanWarnings(at, firstAfter) };
+    if (lastToRead === undefined)
+      return lastBefore ? plainState(entry) : { ...plainState(entry), next: entry, until: at };
+    return {
+      ...plainState(entry),
+      next: followedEntry(base, lastToRead),
+      until: at,
+      warnings: spanWarnings(at, firstAfter),
+    };
   }
   return undefined;
 }
@@ -165,15 +171,16 @@ function afterChain(
   const lastChain = endedChains.sort((a, b) => a.last.seen.to - b.last.seen.to).at(-1);
   const entry = lastChain ? followedEntry(lastChain.base, lastChain.last) : lastBackup;
   // The chain ended with a rollback. The next backup is unusable: it reuses these sequences, and may not record that.
-  if (lastChain?.changes.at(-1)?.end?.wentBack) return { entry, until: at, warnings: damageWarnings(log) };
-  if (!nextBackup) return { entry, next: undefined, until: at, warnings: damageWarnings(log) };
+  if (lastChain?.changes.at(-1)?.end?.wentBack)
+    return { ...plainState(entry), until: at, warnings: damageWarnings(log) };
+  if (!nextBackup) return { ...plainState(entry), next: undefined, until: at, warnings: damageWarnings(log) };
   // If the next backup is no newer than the chain's end, it adds nothing, and that state serves as its own successor.
   const isBackupNewer = nextBackup.takenAt > entry.takenAt || nextBackup.lastSequence > entry.lastSequence;
   const next = isBackupNewer ? nextBackup : entry;
   const hasExpired = hasExpiredChanges(entry, log.expired, new Date(atByStoreMs));
   const isGap = next.lastSequence !== entry.lastSequence && logStartMs <= atByStoreMs && !hasExpired;
   const gap = isGap ? [gapWarning(entry.takenAt, next.takenAt)] : [];
-  return { entry, next, until: at, warnings: [...damageWarnings(log), ...gap] };
+  return { ...plainState(entry), next, until: at, warnings: [...damageWarnings(log), ...gap] };
 }
 
 const gapWarning = (from: string, to: string): string =>

@@ -19,11 +19,11 @@ import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import type { StoredConsumer } from "../repository/snapshots/stream-record.ts";
 import { countText } from "../text/text.ts";
 import type { BackupDescription, BackupSource, ConsumerOutcome } from "./backup-source.ts";
-import type { StreamState } from "./choose-state.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
 import { momentWarnings, restoreWarnings } from "./moment-warnings.ts";
 import { consumersWithStartFloors } from "./stored-start-floors.ts";
 import { type LostMessages, StreamReader } from "./stream-reader.ts";
+import { plainState, type StreamState } from "./stream-state.ts";
 import { measureTail } from "./tail/measure-tail.ts";
 
 /** If set, damaged messages are left out, and reported here once. */
@@ -169,7 +169,7 @@ export class RepositorySource implements BackupSource {
     const { entry: current, until } = this.state;
     const entry = (await this.#latest()).get(keyOf(current));
     if (!entry || (entry.takenAt === current.takenAt && !until)) return undefined;
-    return await new RepositorySource(this.repository, { entry }).describe().catch(unlessDamaged);
+    return await new RepositorySource(this.repository, plainState(entry)).describe().catch(unlessDamaged);
   }
 
   /** The stream's last backup or followed state. */

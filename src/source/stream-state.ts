@@ -5,10 +5,20 @@ import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import type { AuditedPurge } from "../repository/snapshots/stream-record.ts";
 import type { StreamStart } from "./tail/stream-start.ts";
 
+/**
+ * A state's relation to the losses that a restore reverts. Merging a state from `before` a loss closes that loss, even if
+ * no message is restored. A state `after` the last of them is no evidence of what the stream had. `unrelated`: the state
+ * is read for another reason, such as its time.
+ */
+export type LossRelation = "before" | "after" | "unrelated";
+
+export const plainState = (entry: StreamEntry): StreamState => ({ entry, relation: "unrelated" });
+
 /** Says how to read a stream as it was at one moment: from which backups, and with which adjustments. */
 export interface StreamState {
   /** The backup to read: normally the last one up to the moment. It may be a state from the continuous backup log. */
   readonly entry: StreamEntry;
+  readonly relation: LossRelation;
   /** The next backup, which may have more messages from before that time: see docs/design/repository.md, RP-41. */
   readonly next?: StreamEntry | undefined;
   /** Leave out messages that are newer than this. */
@@ -32,8 +42,6 @@ export interface StreamState {
   readonly deletedUpTo?: number | undefined;
   /** Leave out the messages that this purge cannot have removed, because workers may have finished them since. */
   readonly onlyPurged?: Pick<AuditedPurge, "survivors" | "subjects"> | undefined;
-  /** This is the state before an open loss. Merging it closes the loss, even if no message is restored. */
-  readonly isBeforeLoss?: boolean | undefined;
   /** The operator chose this time or its snapshot, and so accepts that later messages are left out; RFC 3339. */
   readonly chosenAt?: string | undefined;
   /** The filters of earlier partial restores of this backup. */

@@ -2,7 +2,7 @@ import type { Repository } from "../repository/repository.ts";
 import { isOtherBranch, type StreamRecord } from "../repository/snapshots/stream-record.ts";
 import { inParallel } from "../system/in-parallel.ts";
 import { ignoreUnreadableBase } from "./bases-at.ts";
-import type { StreamState } from "./stream-state.ts";
+import { plainState, type StreamState } from "./stream-state.ts";
 
 type States = ReadonlyMap<string, StreamState>;
 
@@ -24,7 +24,7 @@ export async function withRecreated(repository: Repository, states: States): Pro
       const earlier = await repository.readRecord(entry.record);
       // Older servers change the time of creation at a restart, so the messages must differ too.
       if (createdMs <= Date.parse(seenAt(earlier)) || !hasOtherMessages(earlier, later)) return;
-      corrected.set(key, { entry: next, until, seenUntil: new Date(seenAt(later)).toISOString(), warnings });
+      corrected.set(key, { ...plainState(next), until, seenUntil: new Date(seenAt(later)).toISOString(), warnings });
     } catch (error) {
       ignoreUnreadableBase(error);
     }

@@ -10,6 +10,7 @@ import { snapshotId } from "../../src/repository/snapshots/snapshot.ts";
 import { encodeRecord, type StreamRecord } from "../../src/repository/snapshots/stream-record.ts";
 import { unlimitedAccount } from "../../src/restore/plan/account-limits.ts";
 import { RepositorySource } from "../../src/source/repository-source.ts";
+import { plainState } from "../../src/source/stream-state.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { entryOf, hoursAgo } from "./plain-catalogue.ts";
 
@@ -89,5 +90,5 @@ export async function writeEmptyBackups(
     unexpected: [],
     addedBytes: 0,
   });
-  return streams.map((entry) => new RepositorySource(repository, { entry }));
+  return streams.map((entry) => new RepositorySource(repository, plainState(entry)));
 }

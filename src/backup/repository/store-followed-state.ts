@@ -2,6 +2,7 @@ import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
 import { StreamReader } from "../../source/stream-reader.ts";
+import { plainState } from "../../source/stream-state.ts";
 import { SegmentStore } from "./segment-store.ts";
 import type { StoreContext } from "./store-context.ts";
 
@@ -26,7 +27,7 @@ export async function storeFollowedState(
   { repository, run, now, signal }: Storing,
   { entry, base, isGone }: FollowedState,
 ): Promise<StreamEntry> {
-  const reader = await StreamReader.openToRestore(repository, { entry, coveredAcksOnly: isGone });
+  const reader = await StreamReader.openToRestore(repository, { ...plainState(entry), coveredAcksOnly: isGone });
   const { followed: _followed, ...state } = reader.record;
   const isInBaseBackup = ({ isPart, first }: Segment): boolean => isPart === undefined && first <= base.lastSequence;
   const kept = state.segments.filter(isInBaseBackup);

@@ -19,13 +19,12 @@ import { inTemporaryDirectory } from "../../../test/support/temporary-directory.
 import { writeBackup } from "../../../test/support/write-backup.ts";
 import { WrittenRepository } from "../../../test/support/written-repository.ts";
 import { type EarlierStream, encodeRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import type { RepositorySource } from "../../source/repository-source.ts";
 import { noWords, type OperatorWords } from "../plan/plan-request.ts";
 import { emptyLedger } from "../state/ledger.ts";
 import { peerIdOf } from "../state/peer-id.ts";
 import { checkNames } from "./check-names.ts";
 import { type DirectoryBackup, findBackups, withEarlierBackups } from "./find-backups.ts";
-import { findInRepository, type RepositoryBackup } from "./find-in-repository.ts";
+import { findInRepository } from "./find-in-repository.ts";
 import { RecoveryBackups } from "./recovery-backups.ts";
 import { selectForCluster, usableBackups } from "./usable-backups.ts";
 
@@ -140,33 +139,6 @@ describe("the backups in a repository", () => {
 
     const unreachable = Object.assign(written.open(), { readRecord: failWith("STORE_FAILED") });
     await assert.rejects(findInRepository(unreachable), { code: "STORE_FAILED" });
-  });
-
-  it("are merged only with later, non-empty backups of the same stream and account", async () => {
-    const { repository } = await WrittenRepository.init();
-    const stored = (hours: number, changes = {}, account = "APP"): RepositoryBackup => ({
-      repository,
-      entry: sketchEntry({ account, takenAt: hour(hours) }),
-      backup: backup("S", 1, { path: `at ${hours}`, ...changes }),
-    });
-    const timesFor = async (chosen: RepositoryBackup) => {
-      const inRepository = [
-        stored(7),
-        stored(1),
-        chosen,
-        stored(3),
-        stored(4, { messages: 0 }),
-        stored(5, {}, "APP2"),
-        stored(6, { stream: "S2" }),
-      ];
-      const sources = await new RecoveryBackups({ backups: [], refused: [], inRepository }, new Set()).sourcesAt(
-        "at 2",
-        "S",
-      );
-      return sources.map((source) => (source as RepositorySource).state.entry.takenAt);
-    };
-    assert.deepEqual(await timesFor(stored(2)), [2, 3, 7].map(hour));
-    assert.deepEqual(await timesFor(stored(2, { settings: { mirror: {} } })), [hour(2)]);
   });
 });
 

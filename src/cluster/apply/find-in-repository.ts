@@ -162,7 +162,9 @@ class BackupCollector {
       if (isExtended) {
         this.#add(extended, await this.#repository.readRecord(extended.record), traits);
       } else {
-        const earlierEntry = { ...entry, record: location, packs, takenAt: record.takenAt, beforeLosses: undefined };
+        // A quiet stream's record is older than the last run that backed it up.
+        const lastRun = backupsBeforeLosses(entry, lastRecord).find((backup) => backup.record === location) ?? record;
+        const earlierEntry = { ...entry, record: location, packs, takenAt: lastRun.takenAt, beforeLosses: undefined };
         this.#add(earlierEntry, record, traits);
       }
     }

@@ -132,7 +132,7 @@ describe("the write-ahead record of a step", () => {
     for (const code of [...early, ...late]) {
       using cluster = new ScriptedCluster(lost);
       await perform(cluster, streamStep("restore", "ONE", { arguments: { backup: "b" } }), {
-        sourcesAt: failWith(code),
+        backupsAt: failWith(code),
       });
       assert.equal(cluster.ledger.streams[0]?.restoringAt !== null, late.includes(code), code);
     }
@@ -149,7 +149,7 @@ describe("the write-ahead record of a step", () => {
     const merge = streamStep("restore", "ONE", { arguments: { backup: "backups/APP/ONE", newer: "follow" } });
     const share = async () => (cluster.ledger.streams[0]?.owed ? failWith("LOCKED")() : undefined);
     assert.equal(
-      await perform(cluster, merge, { ...sharedBy(share), sourcesAt: async () => [{} as never] }),
+      await perform(cluster, merge, { ...sharedBy(share), backupsAt: async () => ({ backups: [{}] }) as never }),
       "failed LOCKED",
     );
   });

@@ -27,7 +27,7 @@ import type { StepContext } from "./steps/step-context.ts";
 export interface StepExecution {
   readonly request: Pick<RecoveryRequest, "system" | "account" | "ledger" | "tool" | "choices">;
   readonly options: RecoveryOptions;
-  readonly sourcesAt?: StepContext["sourcesAt"];
+  readonly backupsAt?: StepContext["backupsAt"];
   readonly restoreLog?: StepContext["restoreLog"];
   readonly watched?: StepContext["watched"];
   readonly snapshots?: StepContext["snapshots"];
@@ -133,7 +133,7 @@ function buildStepContext(step: PlanStep, execution: StepExecution, say: StepCon
     newBackups: execution.newBackups,
     restored: execution.restored,
     target: execution.target,
-    sourcesAt: execution.sourcesAt,
+    backupsAt: execution.backupsAt,
     restoreLog: execution.restoreLog,
     watched: execution.watched,
     snapshots: execution.snapshots,

@@ -62,7 +62,12 @@ describe("the backups of a recovery", () => {
     const { damaged, step } = await removal();
     const pending = noteBegun(emptyLedger, step, now).streams[0]?.owed ?? assert.fail("no restore is pending");
     const { available } = await removal();
-    const [source = assert.fail()] = await available.sourcesAt(pending.backup, "ONE");
+    const { backups } = await available.open(server.session, {
+      path: pending.backup,
+      stream: "ONE",
+      isRequested: false,
+    });
+    const [source = assert.fail()] = backups;
     assert.deepEqual([damaged, (await source.describe()).facts.messages], [[], 20]);
   });
 

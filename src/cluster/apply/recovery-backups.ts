@@ -1,14 +1,16 @@
-import { isDeepStrictEqual } from "node:util";
 import { proveArchive } from "../../archive/prove-archive.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { withLosses } from "../../restore/choose/find-accidents.ts";
-import type { BackupSource } from "../../source/backup-source.ts";
+import { chooseBackups } from "../../restore/choose/choose-backups.ts";
+import { Accidents } from "../../restore/choose/find-accidents.ts";
+import { restoreFromRepository } from "../../restore/restore-from-repository.ts";
+import { restoreSources } from "../../restore/restore-sources.ts";
 import { directorySources } from "../../source/directory-source.ts";
 import { drain, readEdited } from "../../source/read-edited.ts";
-import { RepositorySource } from "../../source/repository-source.ts";
+import { RepositorySource, repositorySources } from "../../source/repository-source.ts";
+import { plainState } from "../../source/stream-state.ts";
 import type { Context } from "../../system/context.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { coverageOf } from "../plan/coverage.ts";
@@ -23,6 +25,7 @@ import type { RepositoryBackup } from "./find-in-repository.ts";
 import { needsConfirmation } from "./next-step.ts";
 import { type ProveBackupsOptions, proveBackups } from "./prove-backups.ts";
 import type { RecoveryOptions } from "./recovery-request.ts";
+import type { StepBackups } from "./steps/step-context.ts";
 import { selectForCluster } from "./usable-backups.ts";
 
 export interface BackupVerification {
@@ -50,7 +53,7 @@ export class RecoveryBackups {
   readonly #verified = new Set<UsableBackup>();
   /** Backups that turned out to be damaged, or that this cluster cannot restore. */
   readonly #excluded = new Set<UsableBackup>();
-
+  readonly #accidents = new Map<Session, Accidents>();
   readonly #needed: ReadonlySet<string>;
 
   /** `needed`: names of streams whose backups are needed although the streams look healthy. */
@@ -125,19 +128,39 @@ export class RecoveryBackups {
     return failures;
   }
 
-  /**
-   * Opens the backup that a step names, with the repository's backups to merge into it, oldest first. Passing a
-   * `session` also includes the backups from before earlier losses. Throws the errors of reading a backup.
-   */
-  async sourcesAt(path: string, stream: string, session?: Session): Promise<BackupSource[]> {
+  /** Opens the backup that a step names, and those to merge with it. Throws the errors of reading a backup. */
+  async open(
+    session: Session,
+    { path, stream, isRequested }: { readonly path: string; readonly stream: string; readonly isRequested: boolean },
+  ): Promise<StepBackups> {
     const sameName = (this.#candidates.inRepository ?? []).filter(({ backup }) => backup.stream === stream);
-    const chosen = sameName.find(({ backup }) => backup.path === path);
-    if (!chosen) return directorySources((await readBackup(path)).filter((stored) => stored.stream === stream));
-    const history = sameName
-      .filter(({ entry, backup }) => entry.account === chosen.entry.account && !this.#excluded.has(backup))
-      .sort((a, b) => (a.entry.takenAt < b.entry.takenAt ? -1 : 1));
-    const selected = await selectForMerge(chosen, history, session);
-    return selected.map(({ entry }) => new RepositorySource(chosen.repository, { entry, coveredAcksOnly: true }));
+    const named = sameName.find(({ backup }) => backup.path === path);
+    if (!named) {
+      const sources = directorySources((await readBackup(path)).filter((stored) => stored.stream === stream));
+      return {
+        backups: sources,
+        restore: (context, to, options) => restoreSources(context, to, { ...options, sources }),
+      };
+    }
+    const { repository, entry: planned } = named;
+    const history = sameName.filter(({ entry }) => entry.account === planned.account);
+    const excluded = history.filter(({ backup }) => this.#excluded.has(backup)).map(({ entry }) => entry);
+    const accidents = this.#accidents.get(session) ?? (await Accidents.open(repository, session));
+    this.#accidents.set(session, accidents);
+    // "latest" is pinned to the start of the recovery, whose own safety backups are in its journal.
+    const latest = history.reduce((newest, { entry }) => (entry.takenAt > newest.takenAt ? entry : newest), planned);
+    const recovered = { planned, isRequested, excluded, accidents };
+    const request = { purpose: "merge", snapshot: "latest", streams: [stream], recovered } as const;
+    const chosen = await chooseBackups(repository, session, request, { states: [plainState(latest)] });
+    return {
+      backups: repositorySources(repository, chosen.states),
+      restore: async (context, to, stepOptions) => {
+        // The step has its own restore log and safety store, which work even if the repository cannot be written.
+        const options = { ...stepOptions, repository: undefined };
+        return (await restoreFromRepository(context, to, repository, { backups: chosen, options, defersWorkers: true }))
+          .results;
+      },
+    };
   }
 
   /** Streams that hold less than a backup that cannot be restored. Such a backup still shows that something is lost. */
@@ -165,28 +188,6 @@ export class RecoveryBackups {
 }
 
 /**
- * Picks `chosen` and the backups to merge with it from `history`, the usable backups of that stream name, oldest first.
- */
-async function selectForMerge(
-  chosen: RepositoryBackup,
-  history: readonly RepositoryBackup[],
-  session: Session | undefined,
-): Promise<readonly RepositoryBackup[]> {
-  const newest = history.at(-1) ?? chosen;
-  const hasOlderBackups = history[0] !== chosen;
-  const beforeLosses =
-    session && hasOlderBackups ? await withLosses(chosen.repository, session, [{ entry: newest.entry }]) : [];
-  return history.filter((candidate) => {
-    if (candidate === chosen) return true;
-    // A merge renumbers messages, but a mirror must keep the sequences of its origin.
-    if (chosen.backup.settings?.mirror) return false;
-    const isOfSuccessorStream = candidate.entry.takenAt > chosen.entry.takenAt;
-    if (isOfSuccessorStream) return candidate.backup.messages > 0;
-    return beforeLosses.some(({ entry }) => isDeepStrictEqual(entry.record, candidate.entry.record));
-  });
-}
-
-/**
  * Checks that the cluster can restore the backup, and that it is readable.
  * Throws the repository's read errors, and RESTORE_REFUSED.
  */
@@ -195,7 +196,7 @@ async function verifyInRepository(
   { repository, entry, backup }: RepositoryBackup,
   probe: Probe,
 ): Promise<void> {
-  const source = new RepositorySource(repository, { entry });
+  const source = new RepositorySource(repository, plainState(entry));
   const { config, facts } = await source.describe();
   // Describe the backup as a directory, so that the same compatibility rules apply to it.
   const stored = {

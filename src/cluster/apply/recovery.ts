@@ -302,7 +302,6 @@ export class Recovery {
   async #perform(step: PlanStep, { plan, planInput }: Planning, targetOf: TargetOf): Promise<RelightError | null> {
     const probe = planInput.clusterState.later;
     const session = sessionOf(step, probe, this.#request);
-    // Backups from before earlier losses are merged in only if the operator asked for the stream.
     const isRequested = isNamedByOperator(this.#request.words, streamOfStep(step.target) ?? "");
     const { record, backups, error } = await performStep(step, {
       ...this.#restores.forAccount(step.target.account ?? "", session),
@@ -312,7 +311,7 @@ export class Recovery {
       planned: planInput,
       checks: manualChecks(step, plan, viewOf(planInput)),
       observer: this.#observer,
-      sourcesAt: (path, stream) => this.#backups.sourcesAt(path, stream, isRequested ? session : undefined),
+      backupsAt: session && ((path, stream) => this.#backups.open(session, { path, stream, isRequested })),
       log: this.#log,
       newBackups: this.#places.newBackups,
       shared: this.#shared,

@@ -4,6 +4,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type CopyFinder, chooseStarts, findCopies } from "../../restore/choose/choose-starts.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
+import { plainState } from "../../source/stream-state.ts";
 import { hourMs } from "../../time/duration.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { judgedFacts } from "./judged-facts.ts";
@@ -41,7 +42,7 @@ export class TailShares {
     if (!this.#copies || now.getTime() - this.#copies.atMs > hourMs)
       this.#copies = { copyOf: await findCopies(repository), atMs: now.getTime() };
     const request = { choice: { tail: true }, copyOf: this.#copies.copyOf, isEstimate: true };
-    const [state = { entry }] = await chooseStarts(repository, [{ entry }], request);
+    const [state = plainState(entry)] = await chooseStarts(repository, [plainState(entry)], request);
     const { tail } = await new RepositorySource(repository, state).describe();
     return tail?.history.bytes ? tail.restored.bytes / (tail.restored.bytes + tail.history.bytes) : null;
   }

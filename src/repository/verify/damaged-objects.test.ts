@@ -9,6 +9,7 @@ import { isRelightError } from "../../errors.ts";
 import { entriesOf } from "../../source/choose-state.ts";
 import { exportStream } from "../../source/export-stream.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
+import { plainState } from "../../source/stream-state.ts";
 import { newKeyPair } from "../packs/keys.ts";
 import { writeReport } from "../reports/reports.ts";
 import { Repository } from "../repository.ts";
@@ -35,7 +36,7 @@ describe("a damaged repository", () => {
     await writeReport(made, "alarm", { text: "something happened" });
     const good = new Map<string, Buffer>();
     for (const [name, entry] of await entriesOf(made, "latest")) {
-      await exportStream(new RepositorySource(made, { entry }), story.path(`good-${entry.stream}`));
+      await exportStream(new RepositorySource(made, plainState(entry)), story.path(`good-${entry.stream}`));
       good.set(name, await readFile((await readBackup(story.path(`good-${entry.stream}`)))[0]?.archive ?? ""));
     }
     const objects = (await readdir(place, { recursive: true, withFileTypes: true }))
@@ -86,7 +87,8 @@ describe("a damaged repository", () => {
             void assert.ok(isDamage(error) && error.message.includes(object), String(error));
           for (const [name, entry] of (await entriesOf(repository, "latest").catch(namesIt)) ?? []) {
             const copy = story.path(`copy-${planted}-${entry.stream}`);
-            if (!(await exportStream(new RepositorySource(repository, { entry }), copy).catch(namesIt))) continue;
+            if (!(await exportStream(new RepositorySource(repository, plainState(entry)), copy).catch(namesIt)))
+              continue;
             const [stored] = await readBackup(copy);
             assert.ok((await readFile(stored?.archive ?? "")).equals(good.get(name) as Buffer), `${name} differs`);
           }

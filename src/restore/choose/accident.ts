@@ -60,6 +60,8 @@ export interface FoundAccident extends Accident {
   readonly states: readonly StreamState[];
   /** The limits that its undo sets back. */
   readonly limits?: Limits | undefined;
+  /** Only the counters of a queue show it, so no alarm keeps it open. */
+  readonly isUnrecordedPurge?: true | undefined;
 }
 
 /** Open losses are undone first, also if a limit was lowered after them. `all`: those of the stream. Pure. */
@@ -72,7 +74,12 @@ export function locateFiles({ server, account, stream }: Accident): StreamLocati
 }
 
 /** The accident without what only its undo needs. Pure. */
-export const toldAccident = ({ states: _states, limits: _limits, ...told }: FoundAccident): Accident => told;
+export const toldAccident = ({
+  states: _states,
+  limits: _limits,
+  isUnrecordedPurge: _purge,
+  ...told
+}: FoundAccident): Accident => told;
 
 /** Whether the backup before a loss is one that a merge has read or saved. */
 export function isNoted({ backup, states }: FoundAccident, { backups, saved }: MergeNote): boolean {
@@ -94,6 +101,14 @@ export function inTimeOrder(states: readonly StreamState[]): readonly StreamStat
   return [...byTime.values()].sort((a, b) => (timeOf(a) < timeOf(b) ? -1 : 1));
 }
 
+/** Marks the states that follow the last one before a loss. `states`: of one stream, oldest first. Pure. */
+export function markAfterLoss(states: readonly StreamState[]): StreamState[] {
+  const lastBefore = states.findLastIndex(({ relation }) => relation === "before");
+  return states.map((state, index) =>
+    lastBefore >= 0 && index > lastBefore ? { ...state, relation: "after" } : state,
+  );
+}
+
 /** Whether two backups show the loss. What consumers have got since then cannot explain it. */
 export const isBetweenBackups = (found: Accident | undefined, last: StreamEntry): boolean =>
   found?.kind === "purged" && found.backup < last.takenAt;
@@ -101,8 +116,9 @@ export const isBetweenBackups = (found: Accident | undefined, last: StreamEntry)
 export function accident(
   kind: LossKind | "unfinished",
   entry: StreamEntry,
-  states: readonly StreamState[],
+  backups: readonly Omit<StreamState, "relation">[],
 ): FoundAccident {
+  const states = backups.map((backup): StreamState => ({ ...backup, relation: "before" }));
   const { account, stream, takenAt: backup, messages } = (kind === "unfinished" && states.at(-1)?.entry) || entry;
   return { account, stream, kind: accidentKinds[kind], backup, messages, states };
 }

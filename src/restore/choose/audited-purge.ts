@@ -5,7 +5,7 @@ import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { AuditedPurge } from "../../repository/snapshots/stream-record.ts";
 import { stateBeforePurge } from "../../source/state-before-purge.ts";
-import type { StreamState } from "../../source/stream-state.ts";
+import { plainState, type StreamState } from "../../source/stream-state.ts";
 import { type FoundAccident, inTimeOrder } from "./accident.ts";
 import { lastStates, type Search } from "./search.ts";
 
@@ -43,7 +43,7 @@ export async function statesBeforePurge(
   // A restore may have changed the sequences, but not the subjects.
   const states = [
     ...restored.map((state) => ({ ...state, onlyPurged: { subjects } })),
-    ...entries.map((entry) => ({ entry, onlyPurged: { survivors, subjects } })),
+    ...entries.map((entry) => ({ ...plainState(entry), onlyPurged: { survivors, subjects } })),
   ];
   return { states: inTimeOrder(states), newest };
 }

@@ -1,5 +1,5 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
-import { RelightError } from "../../errors.ts";
+import { ignoring, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
@@ -7,32 +7,42 @@ import type { Session } from "../../jetstream/session.ts";
 import { newestEntries } from "../../repository/log/latest-followed.ts";
 import { readPriorities } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { Moment, StreamState } from "../../source/choose-state.ts";
 import { type BackupCommand, listCommand } from "../../source/expired-streams.ts";
+import { findLatestTime } from "../../source/latest-time.ts";
 import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import { repositorySources } from "../../source/repository-source.ts";
-import { matchStreams, type StreamSelection, selectStreams } from "../../source/select-streams.ts";
+import { matchStreams, selectStreams } from "../../source/select-streams.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import type { RunOptions } from "../job/run-options.ts";
 import type { Choices } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { settleSubjects } from "../plan/settle-subjects.ts";
 import { fetchLeaderInfo } from "../swap/leader-info.ts";
-import { type Accident, type FoundAccident, inTimeOrder, isLaterLimit, toldAccident } from "./accident.ts";
+import {
+  type Accident,
+  type FoundAccident,
+  inTimeOrder,
+  isLaterLimit,
+  markAfterLoss,
+  toldAccident,
+} from "./accident.ts";
 import { chooseConsumer } from "./choose-consumer.ts";
 import type { ConsumerAccident } from "./consumer-accident.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
 import { warnOfMixedRuns } from "./mixed-runs.ts";
 import type { UnprovenRemoval } from "./queue-purges.ts";
+import { type RecoveredLoss, recoveryStates } from "./recovery-states.ts";
 
 // A state is a backup of one stream as of a point in time. An accident is a loss that an undo can revert, such as a
 // purge or a deletion.
 
 /** What to restore from a repository into one account. */
-export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks">, Pick<StreamSelection, "onExpired"> {
+export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks"> {
   /** `restore` creates or replaces streams. `undo` is a merge that reverts the latest loss of one stream. */
   readonly purpose: "restore" | "merge" | "undo";
   /** Names such as "ORDERS" or "APP/ORDERS", or patterns. Empty: all streams. */
@@ -43,6 +53,8 @@ export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks"
   readonly keys?: readonly string[] | undefined;
   /** Limits an undo to this consumer. `at` is then the time of the position to return to. */
   readonly consumer?: string | undefined;
+  /** Set in the merge of one stream by a cluster recovery. */
+  readonly recovered?: RecoveredLoss | undefined;
 }
 
 /** The selection that follows from the repository alone, without asking a server. */
@@ -51,6 +63,10 @@ export interface SelectedBackups {
   readonly states: readonly StreamState[];
   /** Streams that "all streams" leaves out, because the account no longer had them. */
   readonly gone?: readonly StreamEntry[] | undefined;
+  /** Streams that "all streams" or a pattern leaves out, because their backups have expired. */
+  readonly expired?: readonly StreamName[] | undefined;
+  /** The time that "latest" stands for. */
+  readonly latestAt?: Date | undefined;
 }
 
 /** The backups to restore for a request, as plain data. */
@@ -64,6 +80,8 @@ export interface ChosenBackups {
   /** Set if an undo has found no accident in a queue, and cannot rule out a purge. */
   readonly unproven?: UnprovenRemoval | undefined;
   readonly consumerAccident?: ConsumerAccident | undefined;
+  /** The streams that would be created although they may only have failed to load, which overwrites their files. */
+  readonly maybeNotLoaded: readonly string[];
   /**
    * Restore options that follow from the selection. `endsLoss`: record the loss as resolved even if no message is
    * restored. `evenIfConsumed`: restore queue messages that consumers may already have processed.
@@ -72,8 +90,7 @@ export interface ChosenBackups {
 }
 
 /**
- * Chooses the backups for a restore, a merge or an undo, without changing anything. The CLI, the web UI and the
- * library all call this, and pass {@link optionsToRestore} on to `restoreStreams`.
+ * Chooses the backups for a restore, a merge or an undo, without changing anything.
  *
  * `preselected`: an earlier selection, or a shard's part of it. Throws what {@link selectBackups} and the API throw.
  */
@@ -87,18 +104,21 @@ export async function chooseBackups(
     preselected ??
     (await selectBackups(repository, { ...request, account: request.account ?? (await accountName(session.api)) }));
   const { states } = selected;
-  const base: ChosenBackups = { request, selected, states, accidents: [], choices: {} };
-  if (request.purpose === "undo") return await chooseForUndo(repository, session, base);
+  const base: ChosenBackups = { request, selected, states, accidents: [], maybeNotLoaded: [], choices: {} };
   if (request.purpose === "restore") return base;
-  if (isLatestMerge(request))
-    return {
-      ...base,
-      states: await withLosses(repository, session, states, {
-        inspectsBuckets: true,
-        isNamed: request.streams.length > 0,
-      }),
-    };
-  return { ...base, states: await withInterruptedMerge(repository, session, states) };
+  if (request.purpose === "undo") {
+    const chosen = await chooseForUndo(repository, session, base);
+    const doubtful = chosen.accidents.filter(({ mayHaveFailedToLoad }) => mayHaveFailedToLoad);
+    return { ...chosen, maybeNotLoaded: doubtful.map(({ stream }) => stream) };
+  }
+  if (request.recovered)
+    return { ...base, states: await recoveryStates(repository, states[0] as StreamState, request.recovered) };
+  const toMerge = isLatestMerge(request)
+    ? await withLosses(repository, session, states, { inspectsBuckets: true, isNamed: request.streams.length > 0 })
+    : await withInterruptedMerge(repository, session, states);
+  // This is only a warning, so a failed check must not block the recovery.
+  const maybeNotLoaded = (await findMaybeNotLoaded(repository, session, base).catch(ignoring())) ?? [];
+  return { ...base, states: toMerge, maybeNotLoaded };
 }
 
 /**
@@ -120,8 +140,11 @@ export const statesToMerge = (
  * BACKUP_EXPIRED, USAGE if the names are ambiguous, and the repository's read errors.
  */
 export async function selectBackups(repository: Repository, request: BackupRequest): Promise<SelectedBackups> {
-  const { purpose, snapshot, at, latestAt, streams, account } = request;
-  const withGone = isLatestMerge(request) || (await isEmptied(repository, request));
+  const { purpose, snapshot, at, streams, account } = request;
+  // Pin "latest" to a time, because concurrent backups record the streams that are not restored yet as deleted.
+  const latestAt = request.latestAt ?? (await findLatestTime(repository));
+  const withGone = isLatestMerge(request) || (await isEmptied(repository, { ...request, latestAt }));
+  const expired: StreamName[] = [];
   let gone: readonly StreamEntry[] = [];
   const matches = await selectStreams(repository, {
     snapshot,
@@ -133,7 +156,7 @@ export async function selectBackups(repository: Repository, request: BackupReque
     withGone,
     withSafety: purpose !== "restore",
     withAllAcks: purpose === "undo",
-    onExpired: request.onExpired,
+    onExpired: purpose === "undo" ? undefined : (skipped) => expired.push(...skipped),
     backupCommand: backupCommands[purpose],
     onGone: (entries) => {
       gone = entries;
@@ -146,11 +169,16 @@ export async function selectBackups(repository: Repository, request: BackupReque
   }
   gone = gone.filter((entry) => entry.account === matches[0]?.entry.account);
   const includesDeletedStreams = withGone && matches.some(({ entry }) => wasMissing(entry));
-  if (!includesDeletedStreams) return { states: await warnOfMixedRuns(repository, matches), gone };
+  if (!includesDeletedStreams) return { states: await warnOfMixedRuns(repository, matches), gone, expired, latestAt };
   // Another stream may have taken over the subjects of a deleted one, and both cannot be restored.
   const isDeleted = (entry: StreamEntry): boolean => wasMissing(entry) && streams.length === 0;
   const { states, superseded } = await settleSubjects(repository, matches, isDeleted);
-  return { states: await warnOfMixedRuns(repository, states), gone: superseded.map(({ entry }) => entry) };
+  return {
+    states: await warnOfMixedRuns(repository, states),
+    gone: superseded.map(({ entry }) => entry),
+    expired,
+    latestAt,
+  };
 }
 
 const backupCommands: Readonly<Record<BackupRequest["purpose"], BackupCommand>> = {
@@ -210,7 +238,7 @@ async function chooseForLatestLoss(
     isBucketName(newest.entry.stream) && states.every(({ entry }) => entry.takenAt < newest.entry.takenAt);
   return {
     ...base,
-    states: needsNewestBackup ? [...states, newest] : states,
+    states: needsNewestBackup ? markAfterLoss([...states, newest]) : states,
     accidents: accidents.map(toldAccident),
     unproven,
     choices: {
@@ -225,9 +253,9 @@ async function chooseForLatestLoss(
 function statesBeforeLoss(loss: FoundAccident, accidents: readonly FoundAccident[]): readonly StreamState[] {
   const beforeLowerLimit = accidents.find((accident) => isLaterLimit(accident, accidents))?.backup;
   // No alarm keeps an unrecorded purge open, so the summary has to mention it.
-  const otherPurge = accidents.slice(1).find(({ states }) => states[0]?.isBeforeLoss);
+  const otherPurge = accidents.slice(1).find(({ isUnrecordedPurge }) => isUnrecordedPurge);
   const unclear = otherPurge && { backup: otherPurge.backup };
-  return loss.states.map((state) => ({ ...state, isBeforeLoss: true, beforeLowerLimit, unclear }));
+  return loss.states.map((state) => ({ ...state, beforeLowerLimit, unclear }));
 }
 
 /** An undo to a time needs no accident, but it would also overwrite the files of a stream that failed to load. */
@@ -246,12 +274,12 @@ async function findPossibleLoadFailure(
  * The streams that a merge would create although they may only have failed to load. The backups of another site or
  * account say nothing about that. Throws the errors of the repository and the API.
  */
-export async function findMaybeNotLoaded(
+async function findMaybeNotLoaded(
   repository: Repository,
   session: Session,
   { request, selected }: ChosenBackups,
 ): Promise<readonly string[]> {
-  if (request.purpose !== "merge" || repository.target !== repository) return [];
+  if (request.account === undefined || repository.target !== repository) return [];
   const newest = await newestEntries(repository);
   const lastBackups = selected.states
     .filter(({ entry }) => entry.account === request.account)
@@ -276,7 +304,7 @@ async function withInterruptedMerge(
     const key = keyOf(state.entry);
     // A bucket is reverted to the point in time, so it must not get later values.
     const lastBackup = repaired.has(key) && !isBucketName(state.entry.stream) ? newest.get(key) : undefined;
-    return lastBackup ? inTimeOrder([...(await finder.leftByRepair(lastBackup)), state]) : [state];
+    return lastBackup ? markAfterLoss(inTimeOrder([...(await finder.leftByRepair(lastBackup)), state])) : [state];
   });
   return statesPerStream.flat();
 }
@@ -284,7 +312,7 @@ async function withInterruptedMerge(
 export type ChosenOptions = Pick<RunOptions, "repository" | "priority"> & { readonly sources: readonly BackupSource[] };
 
 /**
- * What `restoreStreams` needs to plan or to restore the chosen backups. Each call has new sources. With `onLost`,
+ * What the engine needs to plan or to restore the chosen backups. Each call has new sources. With `onLost`,
  * damaged messages are left out and reported there. Throws the repository's read errors.
  */
 export async function optionsToRestore(

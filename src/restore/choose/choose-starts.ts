@@ -5,7 +5,7 @@ import { isOtherBranch, type StreamRecord } from "../../repository/snapshots/str
 import type { BackupSource } from "../../source/backup-source.ts";
 import { firstSince, openHistory } from "../../source/merge/history.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
-import type { StreamState } from "../../source/stream-state.ts";
+import { plainState, type StreamState } from "../../source/stream-state.ts";
 import { consumerNeeds, decideStart, wholeStart } from "../../source/tail/decide-start.ts";
 import type { StartChoice, StreamStart } from "../../source/tail/stream-start.ts";
 import type { Context } from "../../system/context.ts";
@@ -39,7 +39,7 @@ export async function findCopies(
   repository: Repository,
   liveConfigs: readonly StreamConfig[] = [],
 ): Promise<CopyFinder> {
-  const states = Array.from((await latestEntries(repository)).values(), (entry) => ({ entry }));
+  const states = Array.from((await latestEntries(repository)).values(), plainState);
   const originCopyPairs = (config: StreamConfig, account?: string): (readonly [string, string])[] =>
     configuredOrigins(config).map(({ name, external }) => [
       external || account === undefined ? name : keyOf({ account, stream: name }),

@@ -10,7 +10,7 @@ import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { statesAt } from "../../source/choose-state.ts";
-import type { StreamState } from "../../source/stream-state.ts";
+import { plainState, type StreamState } from "../../source/stream-state.ts";
 import { currentDate } from "../../system/context.ts";
 
 /** The keys of a live bucket. Undefined for other streams, and if nothing has changed. Throws what reading throws. */
@@ -61,7 +61,7 @@ export async function backupsBetween(
   const found = new Map<string, StreamState>();
   for (const name of later.slice(0, count).filter((_, at) => (count - 1 - at) % step === 0)) {
     const entry = (await readUndamaged(repository, name))?.streams.find((one) => keyOf(one) === keyOf(start));
-    if (entry && entry.takenAt <= until) found.set(pieceLocationKey(entry.record), { entry });
+    if (entry && entry.takenAt <= until) found.set(pieceLocationKey(entry.record), plainState(entry));
   }
   found.delete(pieceLocationKey(start.record));
   return [...found.values()];

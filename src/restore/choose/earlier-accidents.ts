@@ -11,6 +11,8 @@ import {
   type StreamRecord,
 } from "../../repository/snapshots/stream-record.ts";
 import { earlierStreams } from "../../source/backups-at.ts";
+import { plainState } from "../../source/stream-state.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import { accident, type FoundAccident, inTimeOrder, withCause, withDeletion } from "./accident.ts";
 import { joinPurgeLoops, type StatesBeforeLoss, statesBeforePurge } from "./audited-purge.ts";
 import { backupsBetween, followedAround } from "./deleted-keys.ts";
@@ -63,8 +65,10 @@ async function pinnedAccidents(
           end,
           later: kind === "messages-lost" && index === 0 ? record : undefined,
         });
+    // A quiet stream's record is older than the last run that backed it up. A followed state may be newer.
+    const lastIntact = { ...newest, takenAt: newestTime([newest.takenAt, pin.takenAt]) };
     const cause = losses.find(({ backupAt }) => backupAt === pin.takenAt);
-    accidents.push(withCause(withDeletion(accident(kind, newest, states), pin.deletion), cause));
+    accidents.push(withCause(withDeletion(accident(kind, lastIntact, states), pin.deletion), cause));
   }
   return joinPurgeLoops(accidents);
 }
@@ -102,7 +106,7 @@ async function statesBeforeLoss(search: Search, { entry, pin, end, later }: Pinn
   const small = span ? await search.log.statesBefore(span) : [];
   const isEnd = end?.record.pack === entry.record.pack && end.record.offset === entry.record.offset;
   const entries = [entry, ...small.filter(({ takenAt }) => takenAt !== end?.takenAt), ...(isEnd ? [end] : [])];
-  const states = entries.map((stateEntry) => ({ entry: stateEntry }));
+  const states = entries.map(plainState);
   const during = [
     ...(pin.deletion?.during ? await backupsBetween(repository, entry, pin.deletion.during) : []),
     ...(await followedAround(repository, entry, pin.deletion?.moments)),

@@ -28,7 +28,7 @@ import type { StreamState } from "../../source/choose-state.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { stateOfNote } from "../journal/repository-journal.ts";
 import { fetchLeaderInfo } from "../swap/leader-info.ts";
-import { accident, type FoundAccident, inTimeOrder, isNoted, isSameStart } from "./accident.ts";
+import { accident, type FoundAccident, inTimeOrder, isNoted, isSameStart, markAfterLoss } from "./accident.ts";
 import { accidentSinceBackup, deletionAccident } from "./accident-since-backup.ts";
 import { combineInterrupted, withLoweredLimit, withoutReported } from "./combine-accidents.ts";
 import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
@@ -67,6 +67,7 @@ export interface MergeSearch {
   readonly inspectsBuckets?: boolean;
   /** The operator has named the streams. Only then does a merge revive what a memory stream had before a restart. */
   readonly isNamed?: boolean;
+  readonly skipsQueuePurges?: boolean;
 }
 
 /** The search depth for unreported losses: deep for a stream that the operator has named, shallow in a listing. */
@@ -226,6 +227,11 @@ export class Accidents {
     const lastBackup = state.entry;
     const keyLoss = inspectsBuckets ? await this.#keyLossSinceBackup(lastBackup) : undefined;
     const losses = withLatest(keyLoss, await this.stillOpen(lastBackup));
+    if (options.skipsQueuePurges)
+      return await this.#withLastBackup(
+        losses.toReversed().flatMap(({ states }) => states),
+        state,
+      );
     const { config } = await this.#search.repository.readRecord(lastBackup.record);
     const needsLiveState = removesAcknowledged(config) && !isOffline;
     const info = needsLiveState ? await fetchLeaderInfo(this.#search.session, lastBackup.stream) : undefined;
@@ -270,11 +276,9 @@ export class Accidents {
     const precedesLoss = duplicate !== undefined || isLostSince;
     // If a merge has followed the last backup, the messages that it restored are only in older backups.
     const mergedSinceBackup = (await lastStates(this.#search, lastBackup)).slice(0, -1);
-    return [
-      ...earlierStates.map((state) => ({ ...state, isBeforeLoss: true })),
-      ...mergedSinceBackup,
-      { ...lastState, ...duplicate, ...(precedesLoss && { isBeforeLoss: true }) },
-    ].sort((a, b) => Date.parse(a.entry.takenAt) - Date.parse(b.entry.takenAt));
+    const last: StreamState = { ...lastState, ...duplicate, ...(precedesLoss && { relation: "before" }) };
+    const states = [...earlierStates, ...mergedSinceBackup, last];
+    return markAfterLoss(states.sort((a, b) => Date.parse(a.entry.takenAt) - Date.parse(b.entry.takenAt)));
   }
 
   /**

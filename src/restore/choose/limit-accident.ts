@@ -10,6 +10,7 @@ import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts"
 import { keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type StreamState, statesAt } from "../../source/choose-state.ts";
+import { plainState } from "../../source/stream-state.ts";
 import { currentDate } from "../../system/context.ts";
 import { timeText } from "../../text/text.ts";
 import { accident, type FoundAccident, inTimeOrder } from "./accident.ts";
@@ -66,10 +67,10 @@ async function statesSince(
   const { entries, isCut } = await log.statesWithRemoved(span);
   const warning = `the continuous backup contains more messages that the limit removed after ${timeText(entries.at(-1)?.takenAt ?? "")}. To restore the messages from a specific point in time, add ${Flag.at} to the undo command`;
   return inTimeOrder([
-    { entry: span.entry, ...(isCut && { warnings: [warning] }) },
-    ...entries.map((entry) => ({ entry })),
+    { ...plainState(span.entry), ...(isCut && { warnings: [warning] }) },
+    ...entries.map(plainState),
     ...(await backupsAfter(repository, span.entry, last)),
-    { entry: last },
+    plainState(last),
   ]);
 }
 
@@ -91,7 +92,7 @@ async function backupsAfter(repository: Repository, start: StreamEntry, last: St
     const own = await sequencesOf(entry);
     if (own.difference(covered).difference(await sequencesOf(between[at + 1] ?? last)).count === 0) continue;
     covered = covered.union(own);
-    needed.push({ entry });
+    needed.push(plainState(entry));
   }
   return needed;
 }

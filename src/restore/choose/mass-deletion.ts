@@ -3,6 +3,7 @@ import { objectDeletionMoments } from "../../backup/loss/deletion-moments.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { plainState } from "../../source/stream-state.ts";
 import { accident, type FoundAccident, inTimeOrder, withDeletion } from "./accident.ts";
 import { backupsBetween, deletionSince, followedAround } from "./deleted-keys.ts";
 import type { Span } from "./losses-in-log.ts";
@@ -31,10 +32,10 @@ export async function massDeletionAccident(
     (count.moments ?? (await objectDeletionMoments({}, search.session, info, base.record.through)));
   const followed = await followedAround(search.repository, base.entry, moments);
   const states = inTimeOrder([
-    { entry: keys.start },
+    plainState(keys.start),
     ...during,
     ...followed,
-    { entry: base.entry },
+    plainState(base.entry),
     ...(await lastStates(search, last)),
   ]);
   const found = accident("messages-lost", keys.start, states);

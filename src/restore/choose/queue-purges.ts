@@ -6,6 +6,7 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isOtherBranch, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { statesAt } from "../../source/choose-state.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
+import { plainState } from "../../source/stream-state.ts";
 import type { ConsumerReading, CounterResult, QueueState, UnprovenReason } from "../merge/counter-rule.ts";
 import {
   checkCounters,
@@ -91,7 +92,7 @@ export async function findQueuePurges(
   const releases = candidates.length > 0 ? await readReleases(search.repository) : [];
   const chosen = candidates.filter(({ entry }) => !isReleased(releases, entry));
   const purges = chosen.map(({ entry, result }): FoundAccident => {
-    const purge = accident("messages-lost", entry, [{ entry, isBeforeLoss: true }]);
+    const purge = { ...accident("messages-lost", entry, [{ entry }]), isUnrecordedPurge: true } as const;
     return result.kind === "unproven" ? { ...purge, isUnclear: true } : purge;
   });
   const [largestFall] = steps
@@ -138,7 +139,7 @@ async function checkSteps(
     const after = next.queue;
     const fall = before.sequences.count - after.sequences.count;
     const interval = { before, after, laterReadings: readingsAfter(following), maxPayload: sessionMaxPayload(session) };
-    const result = await checkCounters(interval, () => new RepositorySource(repository, { entry }));
+    const result = await checkCounters(interval, () => new RepositorySource(repository, plainState(entry)));
     return { entry, result, isPurge: provesPurge(result, before), fall };
   };
 

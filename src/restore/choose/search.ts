@@ -7,6 +7,7 @@ import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts"
 import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type StreamState, statesAt } from "../../source/choose-state.ts";
+import { plainState } from "../../source/stream-state.ts";
 import type { LossesInLog, Span } from "./losses-in-log.ts";
 
 /** What the search for the accidents of one account knows. Its functions throw the errors of repository and API. */
@@ -58,5 +59,5 @@ export async function lastStates(search: Search, last: StreamEntry): Promise<Str
   const states = await Array.fromAsync(times, async (time) =>
     (await statesAt(search.repository, new Date(time), { withSafety: true })).get(keyOf(last)),
   );
-  return [...states.filter((state) => state !== undefined), { entry: last }];
+  return [...states.filter((state) => state !== undefined), plainState(last)];
 }

@@ -1,7 +1,7 @@
 import type { Repository } from "../../repository/repository.ts";
 import { isDamage, unlessDamaged } from "../../repository/snapshots/latest-entries.ts";
 import { earlierStreams } from "../../source/backups-at.ts";
-import type { StreamState } from "../../source/choose-state.ts";
+import { plainState, type StreamState } from "../../source/stream-state.ts";
 
 /**
  * For a stream whose losses cannot be worked out: states that include the unreadable record. Their merge then fails by
@@ -16,7 +16,7 @@ export async function statesWithDamage(
   const pinned = await earlierStreams(repository, latest.entry).catch(unlessDamaged);
   if (!pinned) return [latest];
   for (const entry of pinned) {
-    if (!(await repository.readRecord(entry.record).catch(unlessDamaged))) return [{ entry }, latest];
+    if (!(await repository.readRecord(entry.record).catch(unlessDamaged))) return [plainState(entry), latest];
   }
   throw error;
 }

@@ -237,5 +237,6 @@ const noteOfState = ({ entry, next, until, seenUntil, continuesAfter, onlyPurged
 
 export const stateOfNote = ({ until, ...state }: NotedState): StreamState => ({
   ...state,
+  relation: "unrelated",
   until: until === undefined ? undefined : new Date(until),
 });

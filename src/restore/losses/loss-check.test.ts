@@ -305,7 +305,7 @@ describe("a loss", () => {
       const { scene, last } = await afterPurge(original);
       scene.publish(1);
       scene.configure(lowered!);
-      const sources = [scene.source(last, { isBeforeLoss: true })];
+      const sources = [scene.source(last, { relation: "before" })];
       assert.equal(outcomeText(await scene.undo({}, { sources })), "skipped");
       assert.deepEqual(await scene.openLosses(), [last.takenAt]);
     }
@@ -314,7 +314,7 @@ describe("a loss", () => {
   it("is resolved by an undo that finds nothing missing, but not by its dry run", async () => {
     const { scene, last, messages } = await afterPurge();
     scene.stream.messages = messages;
-    const sources = [scene.source(last, { isBeforeLoss: true })];
+    const sources = [scene.source(last, { relation: "before" })];
     for (const dryRun of [true, false]) {
       assert.equal(outcomeText(await scene.undo({ dryRun }, { sources })), "skipped");
       assert.deepEqual(await scene.openLosses(), dryRun ? [last.takenAt] : []);

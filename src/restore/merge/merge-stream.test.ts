@@ -215,7 +215,7 @@ describe("the swap of a merge", () => {
 
   it("restores the jobs of a recorded loss, but none that were finished since", async () => {
     const scene = await afterPurge({ retention: "workqueue" });
-    const beforeLoss = scene.source(await scene.lastBackup(), { isBeforeLoss: true });
+    const beforeLoss = scene.source(await scene.lastBackup(), { relation: "before" });
     const sources = [beforeLoss, scene.source(await scene.backUp())];
     scene.stream.remove(5);
     scene.stream.setConsumer("ship", 5);

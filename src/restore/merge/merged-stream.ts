@@ -2,7 +2,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Appended } from "../../repository/restores/appended.ts";
 import { restoredState } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import { RepositorySource } from "../../source/repository-source.ts";
+import { repositoryStates } from "../../source/repository-source.ts";
 import type { LoggedStream } from "../job/restore-log.ts";
 import { sourceText } from "../job/restored-stream.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
@@ -17,7 +17,7 @@ export interface MergeEnd {
 
 /** Whether a merge of these backups is recorded although it brings nothing back. Pure. */
 export const endsLoss = (choices: Choices, backups: readonly BackupSource[]): boolean =>
-  choices.endsLoss ?? backups.some((one) => one instanceof RepositorySource && one.state.isBeforeLoss);
+  choices.endsLoss ?? repositoryStates(backups).some(({ relation }) => relation === "before");
 
 /** Whether all that a merge leaves out would be gone without the accident too. Throws what its backups throw. */
 export async function lacksOnlyExpired({ prepared: { plan }, backups }: PlannedMerge): Promise<boolean> {

@@ -4,7 +4,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, repositoryStates, streamSource } from "../../source/repository-source.ts";
-import type { StreamState } from "../../source/stream-state.ts";
+import { plainState, type StreamState } from "../../source/stream-state.ts";
 import { countText, shortNameList, timeText } from "../../text/text.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { changesSettings, raisedLimits } from "../plan/choices.ts";
@@ -47,7 +47,7 @@ export async function planBucket(
   const live = streams.find(({ config }) => config.name === stream);
   const candidates = (
     await Array.fromAsync(sources, (source) =>
-      to ? aroundMoment(source, to) : [{ source, isAfterLoss: isAfterLoss(source, sources) }],
+      to ? aroundMoment(source, to) : [{ source, isAfterLoss: isAfterLoss(source) }],
     )
   ).flat();
   const described = await Array.fromAsync(candidates, ({ source }) => source.describe(signal));
@@ -128,11 +128,8 @@ function chooseAction({ refusals, writes }: PreparedKeys): RestorePlan["action"]
 export const deletionsIn = (states: readonly StreamState[]): NonNullable<KeysOptions["deletions"]> =>
   states.flatMap(({ entry, deletedUpTo }) => (deletedUpTo ? { after: entry.lastSequence, upTo: deletedUpTo } : []));
 
-/** Whether a source is newer than all that are known to be from before a loss. */
-function isAfterLoss(source: BackupSource, all: readonly BackupSource[]): boolean {
-  const last = all.findLastIndex((one) => one instanceof RepositorySource && one.state.isBeforeLoss);
-  return last >= 0 && all.indexOf(source) > last;
-}
+const isAfterLoss = (source: BackupSource): boolean =>
+  source instanceof RepositorySource && source.state.relation === "after";
 
 /** "replaced": the bucket began afresh between the backup and the moment. "unclear": it may have. */
 type Age = "current" | "replaced" | "unclear";
@@ -175,7 +172,7 @@ async function aroundMoment(source: BackupSource, to: Date): Promise<readonly Bu
   const brought = restoredFrom && new RepositorySource(repository, restoredFrom);
   if (brought && (await isAsRestored(brought))) {
     const later = isEvidence(entry)
-      ? [{ source: new RepositorySource(repository, { entry }), isAfterMoment: true }]
+      ? [{ source: new RepositorySource(repository, plainState(entry)), isAfterMoment: true }]
       : [];
     return [{ source: brought, ...ofRestore }, ...later];
   }
@@ -186,7 +183,7 @@ async function aroundMoment(source: BackupSource, to: Date): Promise<readonly Bu
     async (one): Promise<BucketBackup> => {
       const { exactThrough, state } = await repository.readRecord(one.record);
       return {
-        source: new RepositorySource(repository, { entry: one }),
+        source: new RepositorySource(repository, plainState(one)),
         takenAt: one === entry && seenUntil === undefined ? before : undefined,
         restoredThrough: one === entry && !seenUntil ? restoredThrough : undefined,
         isAfterMoment: one === next || seenUntil !== undefined,

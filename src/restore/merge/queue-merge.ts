@@ -24,7 +24,7 @@ export async function withoutBackupAfterLoss(
   const earlier = backups.slice(0, -1);
   const config = unfinished?.config ?? live?.info.config;
   if (earlier.length === 0 || !config || !removesAcknowledged(config)) return backups;
-  if (!(last instanceof RepositorySource) || last.state.isBeforeLoss || last.state.next) return backups;
+  if (!(last instanceof RepositorySource) || last.state.relation === "before" || last.state.next) return backups;
   if (unfinished?.saved.length) {
     // The saved queue has all unfinished jobs of a backup that the killed run has left out.
     const wasLeftOut = !unfinished.backups.some(({ location }) => location === last.location);

@@ -268,7 +268,7 @@ function isLossConfirmed(
   pastRestores: PastRestores,
   options: PlanMergeOptions,
 ): boolean {
-  const isRecorded = repositoryStates(backups).some(({ isBeforeLoss }) => isBeforeLoss);
+  const isRecorded = repositoryStates(backups).some(({ relation }) => relation === "before");
   return Boolean(options.evenIfConsumed) || isRecorded || pastRestores.isAppendBegun || pastRestores.isPartlyRestored;
 }
 

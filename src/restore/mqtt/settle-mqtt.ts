@@ -95,7 +95,7 @@ const planSkip = async (
 /** Compares only backups that the operator or an undo has chosen. With `latest`, only recorded losses count. */
 async function differsFromChosenBackup(backups: readonly BackupSource[], live: StreamInfo): Promise<boolean> {
   const isChosen = (source: BackupSource): boolean =>
-    !(source instanceof RepositorySource) || source.state.chosenAt !== undefined || source.state.isBeforeLoss === true;
+    !(source instanceof RepositorySource) || source.state.chosenAt !== undefined || source.state.relation === "before";
   const chosen = await Array.fromAsync(backups.filter(isChosen), (source) => source.describe());
   return chosen.some(
     ({ facts }) => facts.streamLastSequence !== live.state.last_seq || facts.messages !== live.state.messages,

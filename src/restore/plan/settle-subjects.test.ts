@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { hoursAgo } from "../../../test/support/plain-catalogue.ts";
 import { RepositoryScene } from "../../../test/support/repository-scene.ts";
+import { plainState } from "../../source/stream-state.ts";
 import { settleSubjects } from "./settle-subjects.ts";
 
 it("gives a subject to the newest stream of each account, and to a deleted stream last", async (context) => {
@@ -17,7 +18,7 @@ it("gives a subject to the newest stream of each account, and to a deleted strea
   ];
   const { states, superseded } = await settleSubjects(
     scene.repository,
-    entries.map((entry) => ({ entry })),
+    entries.map(plainState),
     ({ vanishedAt }) => vanishedAt !== null,
   );
 

@@ -9,26 +9,19 @@ import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import type { ExpiredEvent } from "../../source/expired-streams.ts";
-import { findLatestTime } from "../../source/latest-time.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
-import {
-  type BackupRequest,
-  chooseBackups,
-  findMaybeNotLoaded,
-  optionsToRestore,
-  selectBackups,
-} from "../choose/choose-backups.ts";
+import { type BackupRequest, selectBackups } from "../choose/choose-backups.ts";
 import { lossReportOf } from "../job/restore-result.ts";
 import { runTasks } from "../job/schedule.ts";
 import type { Times } from "../journal/run-place.ts";
 import { accountTarget } from "../journal/run-record.ts";
 import { joinReports, type LossReport } from "../plan/loss-report.ts";
+import { restoreFromRepository } from "../restore-from-repository.ts";
 import {
   awaitWorkersOf,
   type RestoreEvent,
   restoreErrors,
-  restoreSources,
   type SourcesRequest,
   withTimes,
 } from "../restore-sources.ts";
@@ -91,7 +84,7 @@ interface AccountFacts {
 
 /**
  * Restores streams from a repository into one account, or a shard's part of them. Repeating the call, on any host,
- * resumes an interrupted run. Throws what `joinRun`, `selectBackups` and `restoreSources` throw.
+ * resumes an interrupted run. Throws what `joinRun`, `selectBackups` and `restoreFromRepository` throw.
  */
 export async function restoreAccount(
   context: EventContext<AccountEvent>,
@@ -181,19 +174,22 @@ async function restorePart(
   };
   const restoreStep = async (streams: ReadonlySet<PlannedPart>): Promise<void> => {
     if (streams.size === 0) return;
-    const states = [...streams].map(({ state }) => state);
-    const chosen = await chooseBackups(repository, session, backupRequest(request, facts.times), { states });
-    // This is only a warning, so a failed check must not block the recovery.
-    const maybeNotLoaded = (await findMaybeNotLoaded(repository, session, chosen).catch(ignoring())) ?? [];
-    if (maybeNotLoaded.length > 0) onEvent({ kind: "maybe-not-loaded", streams: maybeNotLoaded });
-    const stepResults = await restoreSources({ ...context, onEvent }, session, {
-      ...options,
-      ...(maybeNotLoaded.length > 0 && request.agreeToOverwrite && { agree: request.agreeToOverwrite }),
-      ...(await optionsToRestore(repository, chosen, onLost)),
-      choices: withTimes({ ...options.choices, ...chosen.choices }, facts.times),
-      shared: { ...options.shared, journal, restored: restoredOrigins },
-      account,
-      total: shard?.plan.streams,
+    const { results: stepResults } = await restoreFromRepository({ ...context, onEvent }, session, repository, {
+      backups: backupRequest(request, facts.times),
+      selected: { states: [...streams].map(({ state }) => state) },
+      options: {
+        ...options,
+        choices: withTimes(options.choices, facts.times),
+        shared: { ...options.shared, journal, restored: restoredOrigins },
+        account,
+        total: shard?.plan.streams,
+      },
+      onChosen: ({ maybeNotLoaded }) => {
+        if (maybeNotLoaded.length > 0) onEvent({ kind: "maybe-not-loaded", streams: maybeNotLoaded });
+      },
+      onLost,
+      agreeToOverwrite: request.agreeToOverwrite,
+      defersWorkers: true,
     });
     for (const result of stepResults) {
       results.push(result);
@@ -245,16 +241,9 @@ function backupRequest(request: AccountRequest, { at, latestAt }: Times): Backup
   return { purpose, snapshot, streams, at: dateOf(at), latestAt: dateOf(latestAt), account: accountNameOf(connected) };
 }
 
-/** Pins "latest" to a time, because concurrent backups record the streams that are not restored yet as deleted. */
 async function choose(repository: Repository, request: AccountRequest, pinned: Times): Promise<Chosen<AccountFacts>> {
-  const times = { ...pinned, latestAt: pinned.latestAt ?? (await findLatestTime(repository))?.toISOString() };
-  let expired: readonly StreamName[] | undefined;
-  const { states, gone = [] } = await selectBackups(repository, {
-    ...backupRequest(request, times),
-    onExpired: (streams) => {
-      expired = streams;
-    },
-  });
+  const { states, gone = [], expired, latestAt } = await selectBackups(repository, backupRequest(request, pinned));
+  const times = { ...pinned, latestAt: latestAt?.toISOString() };
   return { states, facts: { times, gone: gone.map(({ stream }) => ({ stream })), expired } };
 }
 

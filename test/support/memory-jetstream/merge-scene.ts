@@ -17,7 +17,7 @@ import {
   type StreamRestoreResult,
 } from "../../../src/restore/restore-streams.ts";
 import { RepositorySource, repositorySources } from "../../../src/source/repository-source.ts";
-import type { StreamState } from "../../../src/source/stream-state.ts";
+import { plainState, type StreamState } from "../../../src/source/stream-state.ts";
 import { MemoryStore } from "../memory-store.ts";
 import { SleeplessClock } from "../test-clock.ts";
 import { MemoryJetStream } from "./memory-jetstream.ts";
@@ -93,7 +93,7 @@ export class MergeScene {
   }
 
   source(entry: StreamEntry, state: Partial<StreamState> = {}): RepositorySource {
-    return new RepositorySource(this.repository, { entry, ...state });
+    return new RepositorySource(this.repository, { ...plainState(entry), ...state });
   }
 
   /** Runs `relight undo` on the stream. */

@@ -3,17 +3,17 @@ import { accountName } from "../../../jetstream/accounts/account-name.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { StreamEntry } from "../../../repository/snapshots/snapshot.ts";
 import type { FormerConsumer } from "../../../repository/snapshots/stream-record.ts";
-import { chooseBackups, optionsToRestore, selectBackups } from "../../../restore/choose/choose-backups.ts";
+import { selectBackups } from "../../../restore/choose/choose-backups.ts";
 import { chooseConsumer } from "../../../restore/choose/choose-consumer.ts";
 import { Accidents } from "../../../restore/choose/find-accidents.ts";
 import { watchOf } from "../../../restore/job/await-workers.ts";
 import { deliveryLines, goneLine, moveText } from "../../../restore/merge/report/move-lines.ts";
 import type { ConsumerUndo } from "../../../restore/plan/choices.ts";
 import { notesWithFaults } from "../../../restore/plan/fault.ts";
-import { restoreWithoutWaiting } from "../../../restore/restore-streams.ts";
+import { restoreFromRepository } from "../../../restore/restore-from-repository.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
 import { warningMark } from "../recovery-request.ts";
-import { faultChecks } from "./describe-restore.ts";
+import { faultChecks, stepEvents } from "./describe-restore.ts";
 import { accountOf, type CarriedOut, type StepContext, stepStreamKey, streamOf } from "./step-context.ts";
 
 /** Reads and restores the consumer positions of a step's stream, with the code behind `relight undo --consumer`. */
@@ -50,26 +50,22 @@ export class ConsumerBackups {
 
   async runUndo(undo: ConsumerUndo): Promise<CarriedOut> {
     const context = this.#context;
-    const repository = this.#repository;
-    const session = accountOf(context);
     const key = stepStreamKey(context);
-    const request = { purpose: "undo", snapshot: "latest", streams: [streamOf(context)], consumer: undo.name } as const;
-    const chosen = await chooseBackups(repository, session, request);
-    const [result] = await restoreWithoutWaiting(session, {
-      ...(await optionsToRestore(repository, chosen)),
-      choices: { ...chosen.choices, consumer: undo, ifExists: "merge" },
-      shared: { log: context.restoreLog },
-      tool: context.tool,
-      signal: context.signal,
-      agree: async (plans) => {
-        for (const text of plans.flatMap(({ warnings }) => warnings)) context.warn?.(text);
-        return true;
+    const events = stepEvents(context, "the stream rejects publishes until it is rebuilt");
+    const { results } = await restoreFromRepository(events, accountOf(context), this.#repository, {
+      backups: { purpose: "undo", snapshot: "latest", streams: [streamOf(context)], consumer: undo.name },
+      options: {
+        choices: { consumer: undo, ifExists: "merge" },
+        shared: { log: context.restoreLog },
+        tool: context.tool,
+        agree: async (plans) => {
+          for (const text of plans.flatMap(({ warnings }) => warnings)) context.warn?.(text);
+          return true;
+        },
       },
-      onEvent: (event) => {
-        if (event.kind === "notice") context.say(event.text);
-        if (event.kind === "blocking") context.say("the stream rejects publishes until it is rebuilt");
-      },
+      defersWorkers: true,
     });
+    const [result] = results;
     if (result?.status === "failed" || result?.status === "refused") throw result.error;
     if (result?.status === "skipped") return { evidence: [`the consumer positions of ${key} are already correct`] };
     if (result?.status !== "restored")

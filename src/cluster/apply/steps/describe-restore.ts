@@ -6,13 +6,29 @@ import { configuredOrigins } from "../../../restore/plan/copying-rules.ts";
 import { notesWithFaults } from "../../../restore/plan/fault.ts";
 import type { MergePlan } from "../../../restore/plan/restore-plan.ts";
 import { addressLines } from "../../../restore/plan/stream-address.ts";
+import type { RestoreEvent } from "../../../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
-import { countText } from "../../../text/text.ts";
+import type { EventContext } from "../../../system/context.ts";
+import { countText, formatBytes } from "../../../text/text.ts";
 import type { ManualCheck } from "../../state/ledger.ts";
 import type { RestoredLoss } from "../recovery-losses.ts";
 import { warningMark } from "../recovery-request.ts";
 import { type StepContext, stepStreamKey } from "./step-context.ts";
+
+/** Reports the engine's progress as that of a step. `blocking`: the text for a stream that begins to reject publishes. */
+export const stepEvents = ({ signal, say }: StepContext, blocking: string): EventContext<RestoreEvent> => ({
+  signal,
+  onEvent: (restoreEvent) => {
+    if (restoreEvent.kind !== "stream") return;
+    const { event } = restoreEvent;
+    if (event.kind === "notice") say(event.text);
+    if (event.kind === "blocking") say(blocking);
+    if (event.kind === "sending") say(`uploaded ${formatBytes(event.bytes)} of ${formatBytes(event.totalBytes)}`);
+    if (event.kind === "finishing") say("waiting for the server to create the stream");
+    if (event.kind === "replicating") say("verified on the leader, waiting for the other replicas to catch up");
+  },
+});
 
 /** Manual checks for problems that no later plan shows, such as a client that has not reconnected. Pure. */
 export function faultChecks(key: string, result: StreamRestoreResult | undefined): readonly ManualCheck[] {

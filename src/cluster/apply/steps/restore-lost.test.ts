@@ -8,13 +8,14 @@ import { unverifiedNote } from "../../../restore/merge/consumers/unverified-cons
 import { withMoveDuplicates } from "../../../restore/merge/merge-summary.ts";
 import { emptyReport } from "../../../restore/plan/loss-report.ts";
 import type { MergePlan } from "../../../restore/plan/restore-plan.ts";
-import type { RestoreStreamsOptions, StreamRestoreResult } from "../../../restore/restore-streams.ts";
+import type { SourcesRequest } from "../../../restore/restore-sources.ts";
+import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import type { Ledger } from "../../state/ledger.ts";
 import { warningMark } from "../recovery-request.ts";
 import { describeRestoredLoss, restoreEvidenceOrThrow } from "./describe-restore.ts";
 import { restoreLost } from "./restore-lost.ts";
-import type { StepContext } from "./step-context.ts";
+import type { StepBackups, StepContext } from "./step-context.ts";
 
 const config = { name: "ONE", subjects: ["one"] };
 const source = { describe: async () => ({ config }) } as unknown as BackupSource;
@@ -33,12 +34,13 @@ const inPlace = { newer: "follow" } as const;
 function scriptRestore(results: StreamRestoreResult[], stepArguments = {}, situation: Partial<Situation> = {}) {
   const step = streamStep("restore", "ONE", { arguments: { backup: "backups/APP/ONE", ...stepArguments } });
   const script = scriptStep(step, { backups: [backup("ONE", 9, { path: "other" }), backup("ONE")], ...situation });
-  const calls: (RestoreStreamsOptions & { readonly ledger: Ledger })[] = [];
-  const run = (changes: Partial<StepContext> = {}) =>
-    restoreLost({ ...script.context, sourcesAt: async () => [source], ...changes }, async (_session, options) => {
-      calls.push({ ...options, ledger: script.ledger() });
-      return results.splice(0, 1);
-    });
+  const calls: (Omit<SourcesRequest, "sources"> & { readonly ledger: Ledger })[] = [];
+  const restore: StepBackups["restore"] = async (_context, _session, options) => {
+    calls.push({ ...options, ledger: script.ledger() });
+    return results.splice(0, 1);
+  };
+  const run = ({ backups = [source], ...changes }: Partial<StepContext & StepBackups> = {}) =>
+    restoreLost({ ...script.context, backupsAt: async () => ({ backups, restore }), ...changes });
   return { ...script, run, calls, modes: () => calls.map(({ choices }) => choices.ifExists) };
 }
 
@@ -90,7 +92,7 @@ describe("the restore of a lost stream", () => {
         assert.deepEqual([server.writes, ledger().accepted], [[], undefined]);
       }
     }
-    await assert.rejects(scriptRestore([]).run({ sourcesAt: async () => [] }), { code: "BACKUP_NOT_FOUND" });
+    await assert.rejects(scriptRestore([]).run({ backups: [] }), { code: "BACKUP_NOT_FOUND" });
   });
 
   it("merges if later backups, a saved stub or a mirror have more messages", async () => {
@@ -100,7 +102,7 @@ describe("the restore of a lost stream", () => {
       return modes().join();
     };
     const journal = { unfinished: async () => ({ config, saved: [source] }) };
-    assert.equal(await modeWith({ sourcesAt: async () => [source, source] }), "merge");
+    assert.equal(await modeWith({ backups: [source, source] }), "merge");
     assert.equal(await modeWith({ snapshots: async () => ({ journal }) }), "merge");
     assert.equal(await modeWith({}, { streams: [mirrorOf("ONE", whole("COPY"))] }), "merge");
     assert.equal(await modeWith({}, { streams: [mirrorOf("TWO", whole("COPY"))] }), "fail");
@@ -136,7 +138,7 @@ describe("the restore of a lost stream", () => {
       [{}, inPlace, 0],
     ] as const) {
       const { run, ledger } = scriptRestore([success(plan)], stepArguments);
-      const { checks } = await run({ sourcesAt: async () => [source, source] });
+      const { checks } = await run({ backups: [source, source] });
       assert.deepEqual([Object.keys(ledger().accepted ?? {}).length, checks?.length], [count, count]);
     }
   });

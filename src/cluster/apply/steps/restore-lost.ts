@@ -18,49 +18,45 @@ import type { Choices } from "../../../restore/plan/choices.ts";
 import { configuredOrigins } from "../../../restore/plan/copying-rules.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
-import { restoreWithoutWaiting, type StreamRestoreResult } from "../../../restore/restore-streams.ts";
+import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import { releaseOrigins } from "../../../restore/swap/keep-at-origins.ts";
-import type { BackupSource } from "../../../source/backup-source.ts";
 import { currentDate } from "../../../system/context.ts";
 import { pause } from "../../../system/until.ts";
-import { formatBytes } from "../../../text/text.ts";
 import { lostCopy } from "../../plan/lost-copies.ts";
 import { withMerged } from "../../plan/record-step.ts";
 import type { ManualCheck } from "../../state/ledger.ts";
 import { skippedText } from "../../state/loss-text.ts";
 import { mergeBegan, notePendingRestores, pendingBackup, withAbsolutePath } from "../../state/pending-restores.ts";
 import { warningMark } from "../recovery-request.ts";
-import { describeRestoredLoss, faultChecks, restoreEvidenceOrThrow } from "./describe-restore.ts";
+import { describeRestoredLoss, faultChecks, restoreEvidenceOrThrow, stepEvents } from "./describe-restore.ts";
 import { copiesElsewhere, noteOriginsElsewhere } from "./other-accounts.ts";
 import { RecoverySafety } from "./recovery-safety.ts";
 import {
   accountOf,
   type CarriedOut,
   pendingRestoreOf,
+  type StepBackups,
   type StepContext,
   sendStepRequest,
   stepStreamKey,
   streamOf,
 } from "./step-context.ts";
 
-interface RestoreContext extends StepContext {
+interface RestoreContext extends StepContext, StepBackups {
   readonly backupPath: string;
-  /** That backup and any others to merge with it, oldest first. */
-  readonly backups: readonly BackupSource[];
-  readonly engine: typeof restoreWithoutWaiting;
 }
 
-/** Throws the errors of the restore, which removes a half-restored stream. Tests replace `engine`. */
-export async function restoreLost(stepContext: StepContext, engine = restoreWithoutWaiting): Promise<CarriedOut> {
-  const { step, sourcesAt } = stepContext;
+/** Throws the errors of the restore, which removes a half-restored stream. */
+export async function restoreLost(stepContext: StepContext): Promise<CarriedOut> {
+  const { step, backupsAt } = stepContext;
   const stream = streamOf(stepContext);
   const backupPath = step.arguments.backup;
-  if (backupPath === null || !sourcesAt)
+  if (backupPath === null || !backupsAt)
     throw new RelightError("INTERNAL", `step ${step.id} does not specify a backup`);
-  const backups = await sourcesAt(backupPath, stream);
+  const { backups, restore } = await backupsAt(backupPath, stream);
   if (backups.length === 0)
     throw new RelightError("BACKUP_NOT_FOUND", `${backupPath} does not contain a backup of ${stream}`);
-  const context: RestoreContext = { ...stepContext, backupPath, backups, engine };
+  const context: RestoreContext = { ...stepContext, backupPath, backups, restore };
   const safety = await RecoverySafety.open(context);
   const unfinished = await safety.unfinished(stream);
   const accountState = await context.target?.();
@@ -160,7 +156,7 @@ async function runEngine(
   context: RestoreContext,
   { choices, ...shared }: EngineOptions,
 ): Promise<StreamRestoreResult | undefined> {
-  const { backups, engine, restored: restoredStreams } = context;
+  const { backups, restore, restored: restoredStreams } = context;
   const { cluster, dropPlacement } = context.view.request.words;
   const replicas = allowedReplicas(context, shared.target);
   const config = (await backups[0]?.describe(context.signal))?.config;
@@ -169,8 +165,8 @@ async function runEngine(
   const wereOriginsRestored = origins.every((origin) =>
     restoredStreams?.has(origin.external ? originInHeaders(origin) : origin.name),
   );
-  const [result] = await engine(accountOf(context), {
-    sources: backups,
+  const events = stepEvents(context, "the stream rejects publishes until the merge finishes");
+  const [result] = await restore(events, accountOf(context), {
     choices: {
       ...context.choices,
       ifExists: "fail",
@@ -187,20 +183,10 @@ async function runEngine(
       log: context.restoreLog,
     },
     tool: context.tool,
-    signal: context.signal,
     agree: async (plans) => {
       const swaps = plans.filter(({ merge }) => merge && merge.found !== "missing");
       for (const text of swaps.flatMap(({ warnings }) => warnings)) context.warn?.(text);
       return true;
-    },
-    onEvent: (event) => {
-      if (event.kind === "notice") context.say(event.text);
-      if (event.kind === "blocking") context.say("the stream rejects publishes until the merge finishes");
-      if (event.kind === "sending")
-        context.say(`uploaded ${formatBytes(event.bytes)} of ${formatBytes(event.totalBytes)}`);
-      if (event.kind === "finishing") context.say("waiting for the server to create the stream");
-      if (event.kind === "replicating")
-        context.say("verified on the leader, waiting for the other replicas to catch up");
     },
   });
   // At its end, the recovery waits for the workers of the streams in `watched`.

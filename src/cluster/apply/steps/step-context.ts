@@ -10,14 +10,26 @@ import type { StreamRestoreResult } from "../../../restore/job/restore-result.ts
 import type { SwapJournal } from "../../../restore/journal/swap-journal.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
+import type { RestoreEvent, SourcesRequest } from "../../../restore/restore-sources.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
-import type { Context } from "../../../system/context.ts";
+import type { Context, EventContext } from "../../../system/context.ts";
 import { timestamp } from "../../../system/timestamp.ts";
 import type { PlanStep } from "../../plan/cluster-plan.ts";
 import type { UsableBackup } from "../../plan/plan-request.ts";
 import type { View } from "../../plan/view.ts";
 import type { Ledger, ManualCheck, PendingRestore } from "../../state/ledger.ts";
 import type { RestoredLoss } from "../recovery-losses.ts";
+
+export interface StepBackups {
+  /** The step's backup and any others to merge with it, oldest first. */
+  readonly backups: readonly BackupSource[];
+  /** Restores them, without waiting for workers. */
+  readonly restore: (
+    context: EventContext<RestoreEvent>,
+    session: Session,
+    options: Omit<SourcesRequest, "sources">,
+  ) => Promise<readonly StreamRestoreResult[]>;
+}
 
 /** What a step needs to be carried out. */
 export interface StepContext extends Context {
@@ -28,8 +40,8 @@ export interface StepContext extends Context {
   readonly account: Session | undefined;
   /** The directory for backups that the step makes. */
   readonly newBackups: string;
-  /** Opens the backup at `path` and the other backups that must be merged with it, oldest first. */
-  readonly sourcesAt?: ((path: string, stream: string) => Promise<BackupSource[]>) | undefined;
+  /** Opens the backup at `path`. */
+  readonly backupsAt?: ((path: string, stream: string) => Promise<StepBackups>) | undefined;
   /** The repository for safety snapshots, with its journal of the account. Undefined: there is none. */
   readonly snapshots?: (() => Promise<{ readonly repository: Repository; readonly journal: SwapJournal }>) | undefined;
   readonly tool: string;

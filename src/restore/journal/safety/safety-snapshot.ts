@@ -6,6 +6,7 @@ import type { StreamEntry } from "../../../repository/snapshots/snapshot.ts";
 import { type History, openHistory, readOnly } from "../../../source/merge/history.ts";
 import { drain } from "../../../source/read-edited.ts";
 import { RepositorySource } from "../../../source/repository-source.ts";
+import { plainState } from "../../../source/stream-state.ts";
 import type { Context } from "../../../system/context.ts";
 
 export interface SnapshotOptions extends Context {
@@ -67,7 +68,7 @@ export async function readBackSnapshot(
   stream: string,
   after = 0,
 ): Promise<History> {
-  const history = await openHistory(new RepositorySource(repository, { entry: entries.get(stream) as StreamEntry }));
+  const history = await openHistory(new RepositorySource(repository, plainState(entries.get(stream) as StreamEntry)));
   await drain(readOnly(history.source, history.sequences.above(after), () => {}));
   return history;
 }

@@ -93,7 +93,7 @@ function findRedeliveryObstacle({ startsAtFloors, alignment }: Merge): MoveConte
 async function findSkipping({ live, backups }: MovesInput, now: Date): Promise<readonly ConsumerUndo[]> {
   if (live.reported.length === 0) return [];
   const sources = backups.filter((backup) => backup instanceof RepositorySource);
-  const source = sources.findLast(({ state }) => state.isBeforeLoss) ?? sources.at(-1);
+  const source = sources.findLast(({ state }) => state.relation !== "after");
   return skippingConsumers({
     consumers: live.reported,
     lastSequence: live.lastSequence,

@@ -7,6 +7,7 @@ import { keyOf, readUndamaged, unlessUnreadable } from "../../../repository/snap
 import type { StreamEntry } from "../../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../../repository/snapshots/stream-record.ts";
 import { RepositorySource } from "../../../source/repository-source.ts";
+import { plainState } from "../../../source/stream-state.ts";
 import { hourMs } from "../../../time/duration.ts";
 import type { DetectedDeletion } from "./deletion-extent.ts";
 import type { BucketBackup } from "./read-contents.ts";
@@ -47,7 +48,7 @@ export async function findDeletionEvidence(
     deletions.push({ ...deletion, earliest: earliest?.lastSequence });
     for (const entry of [earliest, detecting]) {
       const isRead = [...sources, ...extra].some((other) => isDeepStrictEqual(other.state.entry.record, entry?.record));
-      if (entry && !isRead) extra.push(new RepositorySource(repository, { entry }));
+      if (entry && !isRead) extra.push(new RepositorySource(repository, plainState(entry)));
     }
   }
   return { deletions, backups: extra.map((source) => ({ source })) };
@@ -71,7 +72,7 @@ function sourceIfBeforeLoss({ source, isAfterLoss }: BucketBackup): readonly Rep
   const isClassified = isAfterLoss !== undefined;
   if (!isClassified) return [source];
   // `isAfterLoss` cannot decide this: it is also false if there was no loss at all.
-  return source.state.isBeforeLoss ? [source] : [];
+  return source.state.relation === "before" ? [source] : [];
 }
 
 async function* entriesIn(repository: Repository, snapshots: readonly SnapshotName[], bucket: StreamEntry) {

@@ -57,5 +57,7 @@ function originsInAccount({ account }: StreamEntry, config: StreamConfig): reado
 /** A state that was stored as JSON. */
 export const revivedState = (state: StreamState): StreamState => ({
   ...state,
+  // The plan of an older release has none.
+  relation: "unrelated",
   until: state.until && new Date(state.until),
 });

@@ -7,27 +7,18 @@ import { lostStreams } from "../../../maintenance/overview/lost-streams.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { readSites } from "../../../repository/sites/site-list.ts";
 import { accidentText, isLaterLimit } from "../../../restore/choose/accident.ts";
-import {
-  type ChosenBackups,
-  chooseBackups,
-  limitsWithoutRoom,
-  optionsToRestore,
-  selectBackups,
-} from "../../../restore/choose/choose-backups.ts";
+import { type ChosenBackups, limitsWithoutRoom, selectBackups } from "../../../restore/choose/choose-backups.ts";
 import { acrossSites, chooseSites, isGuarded } from "../../../restore/choose/choose-sites.ts";
 import { consumerAccidentText } from "../../../restore/choose/consumer-accident.ts";
-import { lossReportOf } from "../../../restore/job/restore-result.ts";
 import { defaultNotesDirectory } from "../../../restore/journal/pending/note-files.ts";
 import { type RestoredFrom, restoreWords } from "../../../restore/journal/pending/pending-restore.ts";
 import { PendingRestores } from "../../../restore/journal/pending/pending-restores.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import { addressLines } from "../../../restore/plan/stream-address.ts";
-import {
-  type RestoreStreamsOptions,
-  restoreStreams,
-  type StreamRestoreResult,
-} from "../../../restore/restore-streams.ts";
+import { restoreFromRepository } from "../../../restore/restore-from-repository.ts";
+import type { RestoreEvent, SourcesRequest } from "../../../restore/restore-sources.ts";
+import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import { repositorySources } from "../../../source/repository-source.ts";
 import { type Clock, systemClock } from "../../../system/clock.ts";
 import { countText, nameList, shortNameList } from "../../../text/text.ts";
@@ -155,12 +146,12 @@ export class RestoreService implements AsyncDisposable {
       await using session = await this.#servers.openAccount(account, signal);
       isConnected = true;
       const repository = await this.#towards(session, request, { signal, dryRun: true });
-      chosen = await chooseBackups(repository, session, wanted, selected);
-      results = await restoreStreams(session, {
+      ({ chosen, results } = await restoreFromRepository({ signal }, session, repository, {
+        backups: wanted,
+        selected,
         // Everybody who sees the page may plan, and the command may run elsewhere, with other permissions.
-        ...(await this.#optionsOf(repository, request, chosen, { dryRun: true, isReadOnly: true })),
-        signal,
-      });
+        options: this.#optionsOf(request, { dryRun: true, isReadOnly: true }),
+      }));
     } catch (error) {
       if (!isRelightError(error) || error.code === "SITE_MISMATCH" || signal.aborted) throw error;
       const what = isConnected ? "Failed to create a plan" : "Could not check the plan against a server";
@@ -200,20 +191,19 @@ export class RestoreService implements AsyncDisposable {
     }
     job.show({ target: document.target });
     const isSeveral = requestedNames(request).length > 1;
-    const results = await restoreStreams(session, {
-      ...(await this.#optionsOf(await this.#towards(session, request, { signal }), request, chosen, {
-        safetySnapshot: true,
-      })),
-      signal,
-      onUnrecorded: (warning) => notes.push(`Warning: ${warning}.`),
-      shared: { pending: await PendingRestores.open(session.api, { registry: defaultNotesDirectory(), command }) },
-      onEvent: (event) => {
-        if (!isSeveral) showEvent(event, job);
-        else if (event.kind === "sending") showStream(job, event.stream, { state: "running", note: "" });
-      },
-      onResult: (result) => void (isSeveral && showResult(result, job)),
+    const onEvent = (event: RestoreEvent): void => {
+      if (event.kind === "unrecorded") notes.push(`Warning: ${event.warning}.`);
+      if (event.kind === "result" && isSeveral) showResult(event.result, job);
+      if (event.kind !== "stream") return;
+      if (!isSeveral) showEvent(event.event, job);
+      else if (event.event.kind === "sending") showStream(job, event.event.stream, { state: "running", note: "" });
+    };
+    const repository = await this.#towards(session, request, { signal });
+    const pending = await PendingRestores.open(session.api, { registry: defaultNotesDirectory(), command });
+    const { results, lossReport: report } = await restoreFromRepository({ signal, onEvent }, session, repository, {
+      backups: chosen,
+      options: { ...this.#optionsOf(request, { safetySnapshot: true }), shared: { pending } },
     });
-    const report = lossReportOf(results);
     if (report)
       showSummary(job, report, this.#servers.repositoryOptions, () => this.#servers.connectionOptions({ account }));
     if (isSeveral) return [severalResult(results), ...notes].join("\n");
@@ -239,18 +229,11 @@ export class RestoreService implements AsyncDisposable {
     return repository;
   }
 
-  async #optionsOf(
-    repository: Repository,
-    request: PlanRequest,
-    chosen: ChosenBackups,
-    choices: Partial<Choices>,
-  ): Promise<RestoreStreamsOptions> {
+  #optionsOf(request: PlanRequest, choices: Partial<Choices>): Omit<SourcesRequest, "sources"> {
     return {
-      ...(await optionsToRestore(repository, chosen)),
       tool: this.#servers.tool,
       logins: this.#servers.logins,
       choices: {
-        ...chosen.choices,
         ...choices,
         ifExists: requestedIfExists(request) ?? "fail",
         as: request.as ?? undefined,
