@@ -104,12 +104,15 @@ function streamRefusals(
     config: edit,
     subjects: "Change the subjects of one of the overlapping streams.",
   });
-  refusals.push(...sourceRefusals(backup, target.version));
+  // Only a restore has the option --config, which the hints of the following refusals suggest.
+  refusals.push(...sourceRefusals(backup, target.version).map((one) => ({ ...one, hint: edit })));
   // Ignore limits that the stream already exceeds: other settings can still change.
   const facts = { decodedBytes: info.state.bytes, consumers: [] };
   const broken = limitRefusals(info.config, facts, target.account, info).map(({ code }) => code);
   const limits = limitRefusals(config, facts, target.account, info).filter(({ code }) => !broken.includes(code));
-  refusals.push(...limits);
+  const isOfConfig = ({ code }: Refusal): boolean =>
+    ["account-reservation", "account-consumers", "account-max-bytes"].includes(code);
+  refusals.push(...limits.map((one) => (isOfConfig(one) ? { ...one, hint: edit } : one)));
   const moves = config.placement != null && differs("placement", info.config, config);
   if (moves && target.clustered && differs("num_replicas", info.config, config)) {
     refusals.push({
@@ -118,8 +121,7 @@ function streamRefusals(
       hint: `Run the command with ${Flag.replicas} ${info.config.num_replicas ?? 1} first. After the stream has moved, rerun without that flag.`,
     });
   }
-  // Only a restore has the option --config.
-  return refusals.map((one) => (one.hint.includes(Flag.streamConfig) ? { ...one, hint: edit } : one));
+  return refusals;
 }
 
 const differs = (field: string, before: StreamConfig, after: StreamConfig): boolean =>

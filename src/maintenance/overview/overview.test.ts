@@ -296,6 +296,12 @@ describe("alarms", () => {
       [[`vanished APP/GONE ${at("10:00")}`, null]],
     );
     const { lasting } = alarmChanges([], raised, at("10:01"));
+    // Actions are derived on each reading, and must not reach the repository or a receiver.
+    assert.deepEqual(
+      raised[0]?.actions?.map(({ role }) => role),
+      ["recover", "accept"],
+    );
+    assert.ok(lasting.every((alarm) => !("actions" in alarm)));
     const newest = { ...known.newest, alarms: { at: at("10:01"), content: { lasting, ended: [] } } };
     assert.equal(alarms(facts([gone, ...others], { newest }), "10:10").length, 1);
     assert.deepEqual(alarms(facts([entry("GONE", "10:09"), ...others], { newest }), "10:10"), []);

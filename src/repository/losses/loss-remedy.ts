@@ -1,7 +1,6 @@
 import { Flag } from "../../hints/flag.ts";
 import { type Action, action } from "../../hints/hint.ts";
 import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
-import { historyCommand } from "../restores/restore-text.ts";
 import type { RestoredTail } from "../restores/restored-tails.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
 import type { UnreleasedLoss } from "./unreleased-losses.ts";
@@ -55,8 +54,10 @@ function recoveryCommands(keys: string[], { account, tail }: LostStream, scope: 
     const patterns = goneAccounts.length > maxUndone ? [] : goneAccounts.map((name) => `${name}/*`);
     return [suggested`relight restore latest ${patterns} --all-accounts --if-exists merge`];
   }
+  // The merge of a tail repeats its chosen point in time, so that later messages stay excluded.
+  const time = tail?.chosenAt ?? "latest";
   if (keys.length > maxNamed && !tail?.chosenAt)
     return [suggested`relight restore latest ${account}/* --lost --if-exists merge`];
-  if (tail || keys.length > maxUndone) return [historyCommand(keys, tail ?? {})];
+  if (tail || keys.length > maxUndone) return [suggested`relight restore ${time} ${keys} --if-exists merge`];
   return keys.map((key) => suggested`relight undo ${key}`);
 }

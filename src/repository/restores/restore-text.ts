@@ -1,4 +1,3 @@
-import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
 import { countText, groupDigits, shortNameList, timeText } from "../../text/text.ts";
 import type { RestoreRecord } from "./restore-records.ts";
 import type { RestoredTail } from "./restored-tails.ts";
@@ -31,9 +30,3 @@ export function tailText({ missing, firstSequence, backups }: RestoredTail): str
   const backup = timeText(backups.at(-1) ?? "");
   return `the stream was restored starting at sequence ${groupDigits(firstSequence)}, so ${amount} only in the backup from ${backup}`;
 }
-
-/** The command that restores the older messages. It repeats a chosen point in time, so that later ones stay excluded. Pure. */
-export const historyCommand = (
-  streams: string | readonly string[],
-  { chosenAt }: Pick<RestoredTail, "chosenAt">,
-): SuggestedCommand => suggested`relight restore ${chosenAt ?? "latest"} ${streams} --if-exists merge`;

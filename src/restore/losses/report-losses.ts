@@ -4,7 +4,6 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { MqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { TailOfBackup } from "../../repository/restores/restore-records.ts";
-import { historyCommand } from "../../repository/restores/restore-text.ts";
 import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import type { EndedStream } from "../job/loss-review.ts";
@@ -157,7 +156,8 @@ function asHistory(facts: StreamFacts, part: Part, tail: TailOfBackup | undefine
   const withoutState = { ...facts, source: { ...source, state: undefined } };
   const time = tail.chosenAt ?? part.backup ?? null;
   const copyCommand = restoreCommand(withoutState, time, "side-by-side");
-  const command = part.isOpen ? historyCommand(typedName, tail) : restoreCommand(withoutState, time, "merge");
+  const merge = suggested`relight restore ${tail.chosenAt ?? "latest"} ${typedName} --if-exists merge`;
+  const command = part.isOpen ? merge : restoreCommand(withoutState, time, "merge");
   return { ...part, reason: "history", command, copyCommand, expiresAt: tail.expiresAt, site: source.sites?.from };
 }
 

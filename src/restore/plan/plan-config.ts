@@ -16,6 +16,8 @@ interface ConfigSource extends Pick<RestoreSource, "config"> {
   readonly facts: Pick<ArchiveFacts, "messages" | "firstSequence" | "streamLastSequence">;
 }
 
+export const renameChange = (from: string, to: string): string => `renamed from ${from} to ${to}`;
+
 /** Returns the configuration to send, and adds its differences from the backup to `changes`. */
 export function planConfig(
   source: ConfigSource,
@@ -86,7 +88,7 @@ function rename(
       `"${name}" is restored as a plain stream. To create the ${kind} "${name}", pass ${shellCommand`--as ${prefix + name}`}`,
     );
   }
-  changes.push(`renamed from ${original} to ${name}`);
+  changes.push(renameChange(original, name));
   const subjects = (config.subjects ?? []) as readonly string[];
   // A blocked stream needs its subjects back.
   const clash = target.streams.find(

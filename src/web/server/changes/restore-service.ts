@@ -290,7 +290,7 @@ function plannedOf(
   return {
     appends: plan.merge?.mayAppend || request.append ? (request.append ?? plan.merge?.way === "append") : undefined,
     refusals: refusalsOf(plan, chosen),
-    warnings: planWarnings(plan),
+    warnings: planWarnings(plan, stream),
     steps: describePlanSteps(plan, account),
     jobSteps: jobSteps(plan, account),
   };

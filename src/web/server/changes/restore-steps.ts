@@ -3,6 +3,7 @@ import { safetyHoldEnd } from "../../../repository/retention/holds.ts";
 import { keysPlanText, keysResultText } from "../../../restore/merge/report/keys-report.ts";
 import { mergePlanText, mergeResultText } from "../../../restore/merge/report/merge-report.ts";
 import { entryWord, type KeysPlan } from "../../../restore/plan/keys-plan.ts";
+import { renameChange } from "../../../restore/plan/plan-config.ts";
 import { tailLines } from "../../../restore/plan/plan-tail.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../../restore/plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../../restore/send/execute-restore.ts";
@@ -72,9 +73,9 @@ export function keptKeys({
   return { text: texts.join(". "), hint };
 }
 
-/** Pure. */
-export function planWarnings({ warnings, changes }: RestorePlan): readonly string[] {
-  const unasked = changes.filter((change) => !change.startsWith("renamed "));
+/** `original`: the name in the backup. Pure. */
+export function planWarnings({ stream, warnings, changes }: RestorePlan, original = stream): readonly string[] {
+  const unasked = changes.filter((change) => change !== renameChange(original, stream));
   return [...warnings, ...unasked.map((text) => `Differs from the backup: ${text}.`)];
 }
 
