@@ -15,7 +15,7 @@ function outcomeOf({ status = "recovered", ...changes }: Run): RecoveryOutcome {
   const run = {
     begun: new Date(0),
     seconds: 1,
-    steps: [{ id: step, state: "done" }],
+    steps: [{ id: step, state: "done", target: { account: "APP", stream: "S", consumer: null } }],
     tally: { deviations: [], failures: [] },
     checks: [],
     leftovers: [],
