@@ -45,6 +45,7 @@ it("a stream is swapped only if something comes back or has to move", () => {
     "one of each": [{ lacking: { messages: 1, consumers: 1 } }, "lost, swap"],
     "the position of a consumer": [{ movesConsumers: true }, "lost, swap"],
     "the sequences of an origin": [{ followsOrigin: true }, "lost, swap"],
+    "the sequences that its mirror follows": [{ leadsMirror: true }, "lost, swap"],
     "blocked by a killed run": [{ holder: heldAs("blocked") }, "lost, open"],
     "blocked, and deaf": [{ holder: heldAs("blocked"), isDeaf: true }, "lost, swap"],
     "an empty stream is gone": [{ isLive: false }, "lost, swap"],

@@ -32,6 +32,8 @@ export interface MergeSituation {
   readonly seemsConsumed: boolean;
   /** Its messages have to follow the new sequences of an origin. */
   readonly followsOrigin: boolean;
+  /** A mirror in the same run follows its new sequences, so it needs them even if all its lost messages have expired. */
+  readonly leadsMirror?: boolean | undefined;
   /** The cluster does not listen on the stream's subjects, so opening the stream would not be enough. */
   readonly isDeaf: boolean;
   /** Consumers have to be put back to positions of their own, and only a swap can do that. */
@@ -70,7 +72,7 @@ export function decideMerge(situation: MergeSituation): MergeDecision {
   const { holder, isLive, lacking, followsOrigin, isDeaf } = situation;
   const outcome = decideOutcome(situation);
   const isLost = outcome !== "complete" && outcome !== "consumed";
-  const restoresData = isLost && lacking.messages + lacking.consumers > 0;
+  const restoresData = isLost && (lacking.messages + lacking.consumers > 0 || situation.leadsMirror);
   const movesConsumers = outcome !== "complete" && situation.movesConsumers === true;
   if (!isLive || restoresData || movesConsumers || followsOrigin || isDeaf) return { outcome, work: "swap" };
   return { outcome, work: holder.stage ? "open" : "none" };

@@ -237,7 +237,7 @@ interface Observations extends Pick<MergeFacts, "difference"> {
 /** Condenses the observations into the input of `decideMerge`. */
 async function readSituation(
   session: Session,
-  { order: { unfinished }, sides, pastRestores, difference, consumerMoves }: Observations,
+  { order: { unfinished, relatives }, sides, pastRestores, difference, consumerMoves }: Observations,
   options: PlanMergeOptions,
 ): Promise<MergeSituation> {
   const { info, holder, live, older, newer, backups, currentConfig, steps, hasSaved } = sides;
@@ -255,6 +255,7 @@ async function readSituation(
     reachesBackups: (live?.lastSequence ?? 0) >= older.lastSequence,
     // Unlike a mirror, a stream with sources keeps its sequences as long as it continues its own backup.
     followsOrigin: newer !== live && (isMirror || difference.alignment.relation !== "continued"),
+    leadsMirror: steps.renumbering !== undefined && relatives.backedUp.some(({ config }) => config.mirror),
     isDeaf: live !== undefined && holder.stage !== undefined && (await isDeaf(session, live.info)),
     isBucket: !isMirror && bucketKind(currentConfig) !== undefined,
   };

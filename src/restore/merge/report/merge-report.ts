@@ -27,7 +27,7 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
   const { messages } = returning;
   const moves = merge.moved?.moves ?? [];
   const isOnlyOpened =
-    found !== "missing" && messages + moves.length === 0 && !merge.consumers.some(({ from }) => from === "backup");
+    found === "continued" && messages + moves.length === 0 && !merge.consumers.some(({ from }) => from === "backup");
   if (isOnlyOpened) return block(`Stream "${stream}" is already restored and will be reopened for publishing.`, []);
   const isAppend = merge.way === "append";
   const which = messages > 0 ? ` (${isAppend ? "original " : ""}${sequencesText(returning)})` : "";
