@@ -6,6 +6,24 @@ import type { HookServer } from "../hook-server.ts";
 import type { Alarm, Notification } from "./oracle/alarms.ts";
 import { type RelightHost, webLogin } from "./relight.ts";
 
+/** The fields that are read of the web UI's plan of an undo. */
+export interface WebPlan {
+  /** Empty if no plan could be made. */
+  readonly plan: string;
+  readonly confirm: string;
+  readonly found?: readonly string[];
+  readonly steps: readonly string[];
+  readonly refusals: readonly object[];
+  /** The same on the command line. */
+  readonly command: string;
+}
+
+interface WebJob {
+  readonly id: string;
+  readonly state: "running" | "done" | "failed";
+  readonly text: string;
+}
+
 /** The agent with its default schedule. Backups are minutes apart, so the history starts them with the web UI's button. */
 export class Agent implements AsyncDisposable {
   readonly #host: RelightHost;
@@ -87,6 +105,22 @@ export class Agent implements AsyncDisposable {
     return !agent.lines.slice(linesBefore).some(({ type }) => type === "backup-failed" || type === "paused");
   }
 
+  /** Undefined if the web UI answers with an error. */
+  async planUndo(loss: object): Promise<WebPlan | undefined> {
+    const response = await this.#send("/api/undo/plan", loss);
+    return response.ok ? ((await response.json()) as WebPlan) : undefined;
+  }
+
+  /** Confirms a plan, and waits for its job. */
+  async carryOut({ plan, confirm }: WebPlan): Promise<WebJob> {
+    const { id } = (await (await this.#post("/api/restore", { plan, confirm })).json()) as WebJob;
+    return await eventually(async () => {
+      const job = await this.#get<WebJob>(`/api/jobs/${id}`);
+      assert.notEqual(job.state, "running");
+      return job;
+    }, 120);
+  }
+
   async #get<Document>(path: string): Promise<Document> {
     return (await (await fetch(this.#url(path), { headers: { cookie: this.#cookie } })).json()) as Document;
   }
@@ -106,13 +140,13 @@ export class Agent implements AsyncDisposable {
     return lines.reduce((sum, line) => sum + (name.test(line) ? Number(line.split(" ").at(-1)) : 0), 0);
   }
 
+  #send(path: string, body: object): Promise<Response> {
+    return fetch(this.#url(path), { method: "POST", body: JSON.stringify(body), headers: { cookie: this.#cookie } });
+  }
+
   async #post(path: string, body: object): Promise<Response> {
-    const response = await fetch(this.#url(path), {
-      method: "POST",
-      body: JSON.stringify(body),
-      headers: { cookie: this.#cookie },
-    });
-    assert.equal(response.status, 200, await response.text());
+    const response = await this.#send(path, body);
+    assert.equal(response.status, 200, await response.clone().text());
     return response;
   }
 

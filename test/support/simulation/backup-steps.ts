@@ -7,6 +7,7 @@ import {
   isCritical,
   judgeAgreement,
   judgeMetrics,
+  judgeRecoveryActions,
   replayNotifications,
 } from "./oracle/alarms.ts";
 import { type Finding, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
@@ -176,6 +177,7 @@ async function compareViews(installation: Installation, first: Status): Promise<
   for (const began = Date.now(); agent; status = await readStatus(installation)) {
     const { web, metrics } = await agent.openAlarms();
     const { open, findings } = replayNotifications(agent.notifications);
+    findings.push(...judgeRecoveryActions(web));
     const differences = judgeAgreement(status.alarms, { "web API": web, webhook: open });
     differences.push(...judgeMetrics(web, metrics));
     if (differences.length === 0 || Date.now() - began > settleMs) return [...findings, ...differences];

@@ -117,7 +117,8 @@ export type OperatorStep =
   /** Starts with the commands of the alarms, or with a command from the guide, and then runs what Relight prints. */
   | {
       readonly do: "recover";
-      readonly via: "alarms" | "undo" | "merge" | "partial-merge" | "cluster-apply";
+      readonly via: "alarms" | "undo" | "merge" | "partial-merge" | "cluster-apply" | "web";
+      /** Each command has a dry run, and the plans of all interfaces are compared first. */
       readonly hasDryRun?: boolean;
       /** Publishers continue while the commands run. */
       readonly hasTraffic?: boolean;

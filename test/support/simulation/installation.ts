@@ -36,6 +36,8 @@ export class Installation {
   readonly retention = new RetentionModel();
   /** The names of the packs that an accident has removed from the repository. */
   readonly lostPacks: string[] = [];
+  /** The `release` commands that recoveries have printed because they needed those packs. */
+  readonly advisedReleases: string[][] = [];
   readonly backups: KnownBackup[] = [];
   readonly violations: Violation[] = [];
   /** Alarms that were already reported as a violation. */

@@ -1,14 +1,16 @@
 import { backUp, readStatus } from "./backup-steps.ts";
+import { comparePlans, contextFlags, listAccidents } from "./compare-interfaces.ts";
 import { playApplicationStep } from "./event-steps.ts";
 import { expiresQuickly, isBucket, type OperatorStep, streamKey } from "./history.ts";
 import type { Installation } from "./installation.ts";
 import { type Alarm, isAboutLateBackups, isCritical } from "./oracle/alarms.ts";
-import { type Announcement, idsOf, listIds } from "./oracle/stream-ledger.ts";
+import { type Announcement, idsOf, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
 import { announcementsOf, printedCommands } from "./read-output.ts";
 import type { Ran } from "./relight.ts";
-import { listBackups } from "./repository-steps.ts";
+import { listBackups, reportsOnlyLostPacks } from "./repository-steps.ts";
 import { whilePublishing } from "./traffic.ts";
 import { checkUnrecoverable } from "./unrecoverable.ts";
+import { undoOnWeb } from "./web-steps.ts";
 
 type Of<Action> = Extract<OperatorStep, { readonly do: Action }>;
 type Command = readonly string[];
@@ -28,6 +30,16 @@ async function openAlarms(installation: Installation): Promise<Alarm[]> {
 }
 
 export async function recover(installation: Installation, { via, ...manner }: Of<"recover">): Promise<void> {
+  const isCompared = manner.hasDryRun && installation.isDisturbed && via !== "partial-merge";
+  let checkOutcome = isCompared ? expectRestored(installation, via, await comparePlans(installation)) : undefined;
+  if (via === "web" && (await undoOnWeb(installation))) {
+    await checkConsumers(installation);
+    checkOutcome?.();
+    checkOutcome = undefined;
+    await installation.startApplication();
+    await backUp(installation);
+    if (installation.isOver) return;
+  }
   let firstCommands = await guideCommands(installation, via);
   const attempts = new Map<string, number>();
   for (let round = 0; round < maxRounds; round++) {
@@ -40,12 +52,15 @@ export async function recover(installation: Installation, { via, ...manner }: Of
     if (commands.length === 0) break;
     firstCommands = [];
     await follow(installation, commands, manner);
+    checkOutcome?.();
+    checkOutcome = undefined;
     await installation.startApplication();
     await backUp(installation);
     // The operator takes a part first, and comes back for the rest in a later step.
     if (via === "partial-merge" || installation.isOver) return;
   }
   if (attempts.size === 0) return;
+  await acceptDestroyedBackups(installation);
   for (const alarm of (await openAlarms(installation)).filter(({ id }) => attempts.has(id))) {
     const key = installation.keyOf(alarm.account, alarm.stream);
     const ledger = installation.ledgers.get(key ?? "");
@@ -56,13 +71,39 @@ export async function recover(installation: Installation, { via, ...manner }: Of
   }
 }
 
+/** No command can restore what only lost packs had. Relight then says how to accept that, which must end the alarms. */
+async function acceptDestroyedBackups(installation: Installation): Promise<void> {
+  const { relight } = installation.parts;
+  const releases = installation.advisedReleases.splice(0).filter(([, address = ""]) => {
+    const [account, stream = ""] = address.split("/");
+    return installation.ledgers.get(installation.keyOf(account, stream) ?? "")?.missing("lost").length === 0;
+  });
+  if (releases.length === 0) return;
+  for (const command of releases) await runRelease(installation, command);
+  // Only the text of `verify` has this command, and not its JSON.
+  await relight.run(["verify", "--accept-damage"]);
+  await backUp(installation);
+}
+
+/** Returns a check that each stream that an interface has restored has as many more messages as all plans said. */
+function expectRestored(installation: Installation, via: string, agreed: ReadonlyMap<string, number>): () => void {
+  const before = installation.world;
+  return () => {
+    for (const [key, expected] of agreed) {
+      const { spec, view } = installation.ledgers.get(key) as StreamLedger;
+      const added = idsOf(view).length - idsOf(before.get(key)).length;
+      if (spec.kind !== "limits" || spec.maxMessages || added === 0 || added === expected) continue;
+      const text = `undo restores ${expected} messages, but the recovery via ${via} restored ${added}`;
+      installation.report([{ invariant: 4, code: "interfaces-differ", text }], key);
+    }
+  };
+}
+
 /** What the guide says to type after an accident, without waiting for an alarm. */
 async function guideCommands(installation: Installation, via: Of<"recover">["via"]): Promise<Command[]> {
   const { relight } = installation.parts;
-  const contexts = relight.places.map((place) =>
-    relight.places.length > 1 ? ["--context", relight.contextOf(place)] : [],
-  );
-  if (via === "alarms" || (!installation.isDisturbed && via !== "undo")) return [];
+  const contexts = contextFlags(installation);
+  if (via === "alarms" || via === "web" || (!installation.isDisturbed && via !== "undo")) return [];
   if (via === "merge") return contexts.map((context) => ["restore", "latest", "--if-exists", "merge", ...context]);
   if (via === "partial-merge") {
     const damaged = [...installation.ledgers.values()].filter(
@@ -82,13 +123,8 @@ async function guideCommands(installation: Installation, via: Of<"recover">["via
   }
   if (via === "cluster-apply")
     return [["cluster", "apply", "--if-exists", "merge", "--system-context", relight.contextOf("system")]];
-  type Listing = { readonly accidents: readonly { readonly account: string; readonly stream: string }[] };
-  const commands: Command[] = [];
-  for (const context of contexts) {
-    const { accidents = [] } = (await relight.run<Listing>(["undo", ...context])).summary;
-    commands.push(...accidents.map(({ account, stream }) => ["undo", `${account}/${stream}`, ...context]));
-  }
-  return commands;
+  const accidents = await listAccidents(installation);
+  return accidents.map(({ account, stream, context }) => ["undo", `${account}/${stream}`, ...context]);
 }
 
 /** Runs the commands, and then those that an unsuccessful one prints. */
@@ -181,6 +217,8 @@ export async function change(
   if (!installation.parts.agent) await installation.registerRuns(buckets);
   if (JSON.stringify(ran.summary).includes('"maxPayload"')) installation.note("too-large-for-link");
   noteRefusedMirrors(installation, ran);
+  if (reportsOnlyLostPacks(installation, ran))
+    installation.advisedReleases.push(...printedCommands(ran.summary).filter(([verb]) => verb === "release"));
   await installation.observeCommand(read(ran));
   checkUnrecoverable(installation, ran, read(ran).keys());
   if (ran.code === 2 || ran.summary.error?.code === "INTERNAL")
@@ -216,6 +254,16 @@ function noteRefusedMirrors(installation: Installation, { summary }: Ran): void 
   }
 }
 
+async function runRelease(installation: Installation, command: Command): Promise<Ran> {
+  // A release writes the last snapshot again, and that one can take its place.
+  installation.retention.restated.add((await installation.snapshotIds()).at(-1) ?? "");
+  const ran = await installation.parts.relight.run(command);
+  installation.note("release");
+  await installation.registerRuns();
+  await installation.observeCommand();
+  return ran;
+}
+
 export async function release(installation: Installation): Promise<void> {
   const alarm = (await openAlarms(installation)).find(({ cure }) =>
     printedCommands(cure).some(([verb]) => verb === "release"),
@@ -223,12 +271,7 @@ export async function release(installation: Installation): Promise<void> {
   if (!alarm) return;
   const command = printedCommands(alarm.cure).find(([verb]) => verb === "release") as Command;
   const before = await openAlarms(installation);
-  // A release writes the last snapshot again, and that one can take its place.
-  installation.retention.restated.add((await installation.snapshotIds()).at(-1) ?? "");
-  const ran = await installation.parts.relight.run(command);
-  installation.note("release");
-  await installation.registerRuns();
-  await installation.observeCommand();
+  const ran = await runRelease(installation, command);
   const after = await openAlarms(installation);
   // The command of an incident releases all of its streams.
   for (const { account, stream } of before.filter(({ cure }) => cure === alarm.cure))

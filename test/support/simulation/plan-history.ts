@@ -65,7 +65,8 @@ function withTraffic(dice: Dice, { streams }: Setup, steps: readonly Step[]): St
   const firstBackup = steps.findIndex((step) => step.do === "backup");
   return steps.map((step, index) => {
     // New messages could change the plan between a dry run and the real run.
-    if (step.do === "recover" && !step.hasDryRun && hasTraffic()) return { ...step, hasTraffic: true };
+    if (step.do === "recover" && !step.hasDryRun && step.via !== "web" && hasTraffic())
+      return { ...step, hasTraffic: true };
     const isCandidate = step.do === "backup" && index > firstBackup;
     return isCandidate && hasPipeline() && dice.chance(40) ? dice.pick(pipelines) : step;
   });
@@ -219,6 +220,7 @@ function planSteps(dice: Dice, setup: Setup, { isRoutine = false }: PlanOptions)
     "merge",
     ...(dice.chance(30) ? (["partial-merge"] as const) : []),
     ...(topology === "cluster" ? (["cluster-apply"] as const) : []),
+    ...(hasAgent ? (["web", "web"] as const) : []),
   ] as const;
   const recover = (): Step => ({ do: "recover", via: dice.pick(ways), ...(dice.chance(30) && { hasDryRun: true }) });
   const audit = (): Step => ({

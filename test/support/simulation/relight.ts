@@ -106,7 +106,7 @@ export class RelightHost {
     const ofAgent = {
       backup: { every: "5m" },
       listen: `127.0.0.1:${this.webPort}`,
-      web: { users_file: "users", allow: ["backup"] },
+      web: { users_file: "users", allow: ["backup", "restore"] },
       alarms: { webhook: this.webhook },
       copies: hasCopy ? { offsite: { repository: this.copy } } : undefined,
     };

@@ -33,7 +33,7 @@ export async function listBackups(
 }
 
 /** A command rightly fails with "incomplete" or "damaged" if each of its errors names a pack that an accident has removed. */
-function reportsOnlyLostPacks({ lostPacks }: Installation, { code, lines }: Ran): boolean {
+export function reportsOnlyLostPacks({ lostPacks }: Installation, { code, lines }: Ran): boolean {
   const errorsIn = (value: unknown): unknown[] => {
     if (typeof value !== "object" || value === null) return [];
     return Object.entries(value).flatMap(([key, field]) => (key === "error" ? [field] : errorsIn(field)));

@@ -10,6 +10,10 @@ export interface Alarm {
   readonly stream: string | null;
   readonly text: string;
   readonly cure: string;
+  /** Shared by the streams that were lost together. */
+  readonly incident?: string;
+  /** Only in the web API: the commands that the page offers by themselves. */
+  readonly actions?: readonly { readonly role: string; readonly words: readonly string[] }[];
 }
 
 export interface Notification {
@@ -64,4 +68,16 @@ export function judgeMetrics(web: readonly Alarm[], count: number): Finding[] {
   if (count === web.length) return [];
   const text = `the metrics count ${count} alarms, but the web API has [${web.map(({ id }) => id).join(", ")}]`;
   return [{ invariant: 7, code: "views-differ", text }];
+}
+
+/** What the web UI offers as the recovery must restore something, and not only accept the loss or the damage. Pure. */
+export function judgeRecoveryActions(web: readonly Alarm[]): Finding[] {
+  return web.flatMap(({ id, actions = [] }) =>
+    actions
+      .filter(({ role, words }) => role === "recover" && (words[1] === "release" || words.includes("--accept-damage")))
+      .map(({ words }): Finding => {
+        const text = `the web UI offers "${words.join(" ")}" as the recovery from "${id}"`;
+        return { invariant: 3, code: "recovery-only-accepts", text };
+      }),
+  );
 }

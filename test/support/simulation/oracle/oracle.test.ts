@@ -3,7 +3,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import type { StreamSpec, StreamView } from "../history.ts";
-import { type Alarm, judgeAgreement, replayNotifications } from "./alarms.ts";
+import { type Alarm, judgeAgreement, judgeRecoveryActions, replayNotifications } from "./alarms.ts";
+import { judgeChoices, judgeLastBackup } from "./choices.ts";
 import { RetentionModel } from "./retention-model.ts";
 import { type Announcement, StreamLedger } from "./stream-ledger.ts";
 
@@ -142,4 +143,33 @@ it("an alarm must begin and end in turn, and be the same in every view", () => {
     [[], ["began-twice"], ["ended-unopened"]],
   );
   assert.equal(judgeAgreement([alarm], { web: [alarm], webhook: [] }).length, 1);
+});
+
+it("the web UI's recovery must not only accept the loss", () => {
+  const codesOf = (role: string, verb: string): string[] => {
+    const alarm = { id: "a" } as Alarm;
+    return judgeRecoveryActions([{ ...alarm, actions: [{ role, words: ["relight", verb] }] }]).map(({ code }) => code);
+  };
+  assert.deepEqual(
+    [codesOf("recover", "undo"), codesOf("accept", "release"), codesOf("recover", "release")],
+    [[], [], ["recovery-only-accepts"]],
+  );
+});
+
+it("every interface must choose the backup and the messages that an undo chooses", () => {
+  const undo = { backup: "2027-01-04T10:00:00.500Z", returning: 3 };
+  const same = { web: { backup: "2027-01-04T10:00:00", returning: 3 }, merge: { returning: 3 }, cluster: undefined };
+  assert.deepEqual(judgeChoices({ undo, ...same }), []);
+  assert.equal(
+    judgeChoices({ undo, cluster: { backup: "2027-01-04T11:00:00.500Z" }, merge: { returning: 0 } }).length,
+    2,
+  );
+});
+
+it("the last backup before a loss is the last run that saw the same stream", () => {
+  const runs = ["1 2", "1 2", "3"].map((content, hour) => ({ id: `${hour}`, finished: `0${hour}:10`, content }));
+  assert.deepEqual(
+    ["00:05", "01:05"].map((time) => judgeLastBackup(time, runs).map(({ code }) => code)),
+    [["not-last-backup"], []],
+  );
 });
