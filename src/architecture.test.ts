@@ -280,7 +280,7 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
       choosers.filter((file) => !file.startsWith("restore/choose/")),
       [],
     );
-    assert.deepEqual(callersOf("restoreSources|restoreStreams|restoreWithoutWaiting"), [
+    assert.deepEqual(callersOf("restoreSources|restoreWithoutWaiting"), [
       // These two restore directories.
       "account/restore-configuration.ts",
       "cluster/apply/recovery-backups.ts",
@@ -290,7 +290,6 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
       // The restore of all accounts, which has its own plan.
       "restore/restore-missing.ts",
       "restore/restore-sources.ts",
-      "restore/restore-streams.ts",
     ]);
   });
 

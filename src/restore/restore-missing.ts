@@ -58,7 +58,7 @@ export interface MissingStreamsRequest<Stream extends WantedStream> extends Cont
  * Restores the streams of one account that have not been restored yet. It is idempotent without a journal, because it
  * compares each live stream with its backup. The names stay locked from the first read to the end.
  *
- * Throws what `restoreStreams` and `observe` throw.
+ * Throws what `restoreWithoutWaiting` and `observe` throw.
  */
 export async function restoreMissing<Stream extends WantedStream>(
   session: Session,

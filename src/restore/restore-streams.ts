@@ -7,7 +7,6 @@ import { withStarts } from "./choose/choose-starts.ts";
 import { findLeftovers } from "./create/find-leftovers.ts";
 import { planRestores } from "./create/plan-restores.ts";
 import { refuseNotLoaded } from "./create/refuse-not-loaded.ts";
-import { awaitWorkers, whenWorkersSeen } from "./job/await-workers.ts";
 import { type PlanInput, RestoreJob, type Work } from "./job/restore-job.ts";
 import type { StreamRestoreResult } from "./job/restore-result.ts";
 import type { RunOptions } from "./job/run-options.ts";
@@ -32,20 +31,10 @@ export interface RestoreStreamsOptions extends RunOptions {
 /**
  * Restores streams into one account. All streams are planned first, from their metadata. Each backup is verified
  * before the server creates its stream, and the stream is usable from then on. A failure affects only its own stream,
- * but a cancellation stops all of them. Returns once the workers (the client applications that consume a replaced or
- * merged stream) have resumed.
+ * but a cancellation stops all of them. It does not wait for the workers (the client applications that consume a
+ * replaced or merged stream): the caller must keep the session open and call `awaitWorkers`.
  *
  * Throws USAGE, ACCOUNT_MISMATCH, LOCKED, CANCELLED and repository errors, before any stream is changed.
- */
-export async function restoreStreams(session: Session, options: RestoreStreamsOptions): Promise<StreamRestoreResult[]> {
-  const onResult = (result: StreamRestoreResult): void =>
-    whenWorkersSeen(result, (completed) => options.onResult?.(completed));
-  return await awaitWorkers(options, await restoreWithoutWaiting(session, { ...options, onResult }));
-}
-
-/**
- * The entry point of every restore. Unlike {@link restoreStreams}, it does not wait for workers: the caller must keep
- * the session open and call `awaitWorkers`, which adds their state to the results.
  */
 export async function restoreWithoutWaiting(
   session: Session,

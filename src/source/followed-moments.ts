@@ -135,14 +135,9 @@ function inChain(at: Date, lastBackup: StreamEntry, chains: readonly Continued[]
     // The last state that may still add a message from before the moment.
     const lastToRead = states.slice(index).findLast(({ seen }) => seen.from - commitMs <= at.getTime());
     // Without a state before the moment, only the base's times can show that it has no later message.
-    if (lastToRead === undefined)
-      return lastBefore ? plainState(entry) : { ...plainState(entry), next: entry, until: at };
-    return {
-      ...plainState(entry),
-      next: followedEntry(base, lastToRead),
-      until: at,
-      warnings: spanWarnings(at, firstAfter),
-    };
+    const state = plainState(entry);
+    if (lastToRead === undefined) return lastBefore ? state : { ...state, next: entry, until: at };
+    return { ...state, next: followedEntry(base, lastToRead), until: at, warnings: spanWarnings(at, firstAfter) };
   }
   return undefined;
 }

@@ -23,7 +23,7 @@ import { consumersOfMoment } from "./consumers-of-moment.ts";
 import { momentWarnings, restoreWarnings } from "./moment-warnings.ts";
 import { consumersWithStartFloors } from "./stored-start-floors.ts";
 import { type LostMessages, StreamReader } from "./stream-reader.ts";
-import { plainState, type StreamState } from "./stream-state.ts";
+import { type LossRelation, plainState, type StreamState } from "./stream-state.ts";
 import { measureTail } from "./tail/measure-tail.ts";
 
 /** If set, damaged messages are left out, and reported here once. */
@@ -48,6 +48,10 @@ export function repositorySources(
 /** The states of the sources that come from a repository. Directories are skipped. */
 export const repositoryStates = (sources: readonly BackupSource[]): StreamState[] =>
   sources.flatMap((source) => (source instanceof RepositorySource ? source.state : []));
+
+/** Nothing relates a directory to a loss. */
+export const relationOf = (source: BackupSource): LossRelation =>
+  repositoryStates([source])[0]?.relation ?? "unrelated";
 
 /**
  * A stream of a repository at some moment. Its description comes from its record. Only a moment between two backups

@@ -10,8 +10,7 @@ import { overviewOf } from "../../src/maintenance/overview/overview.ts";
 import { TailShares } from "../../src/maintenance/overview/tail-shares.ts";
 import { Repository } from "../../src/repository/repository.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
-import { chooseBackups, optionsToRestore } from "../../src/restore/choose/choose-backups.ts";
-import { restoreStreams } from "../../src/restore/restore-streams.ts";
+import { restoreFromRepository } from "../../src/restore/restore-from-repository.ts";
 import type { Summary } from "../../src/results/summary-json.ts";
 import { RawBucket } from "../support/bucket-clients.ts";
 import { eventually } from "../support/eventually.ts";
@@ -262,9 +261,11 @@ describe("a restore with a start", () => {
       });
       const repository = await Repository.open(store, {});
       const purpose = ifExists === "merge" ? "merge" : "restore";
-      const chosen = await chooseBackups(repository, session, { purpose, snapshot: "latest", streams: ["S"] });
-      const options = { ...(await optionsToRestore(repository, chosen)), tool: "test" };
-      const [result] = await restoreStreams(session, { ...options, choices: { ifExists, start: { tail: true } } });
+      const { results } = await restoreFromRepository({}, session, repository, {
+        backups: { purpose, snapshot: "latest", streams: ["S"] },
+        options: { choices: { ifExists, start: { tail: true } }, tool: "test" },
+      });
+      const [result] = results;
       assert.deepEqual([result?.status, (await stage.info("S")).state.first_seq], ["restored", 991]);
       assert.ok(bytes < 20e6, `${bytes} bytes of 60 MB were read with --if-exists ${ifExists}`);
     }

@@ -1,6 +1,6 @@
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { restoreStreams } from "../../restore/restore-streams.ts";
+import { restoreWithoutWaiting } from "../../restore/restore-streams.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { type Context, throwIfCancelled } from "../../system/context.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
@@ -46,7 +46,7 @@ export async function restoreBatch(
   const isPartial = firstBackup !== undefined && firstSequence !== undefined;
   if (isPartial) {
     // Check what the cut skips: a full restore must be plannable, and the skipped messages must be readable.
-    const [fullDryRun] = await restoreStreams(session, { ...request, choices: { ...choices, dryRun: true } });
+    const [fullDryRun] = await restoreWithoutWaiting(session, { ...request, choices: { ...choices, dryRun: true } });
     if (fullDryRun) firstBackup.plannedWhole(fullDryRun);
     const skippedPart = await firstBackup.readRest(context, repository);
     if (skippedPart) onRead(firstBackup.planned.record.stream, skippedPart);
@@ -54,7 +54,7 @@ export async function restoreBatch(
 
   const cut = isPartial ? { select: { firstSequence } } : undefined;
   let elapsedSeconds = stopwatch(context);
-  await restoreStreams(session, {
+  await restoreWithoutWaiting(session, {
     ...request,
     shared: { restored },
     choices: { ...choices, cut },

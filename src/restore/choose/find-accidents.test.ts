@@ -5,8 +5,7 @@ import { stateOf } from "../../../test/support/following.ts";
 import { fetchMessages } from "../../../test/support/pull.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, createStream, purgeStream } from "../../../test/support/stream-setup.ts";
-import { restoreStreams } from "../restore-streams.ts";
-import { chooseBackups, optionsToRestore } from "./choose-backups.ts";
+import { restoreFromRepository } from "../restore-from-repository.ts";
 import { Accidents } from "./find-accidents.ts";
 
 describe("a queue that empties after a backup has read its consumers", { concurrency: true }, () => {
@@ -69,11 +68,9 @@ it("takes messages that an undo has renumbered for present, until they are purge
   await createStream(nc, { name: "S", subjects: ["S.>"] });
   await publishAndBackUp(14);
 
-  const chosen = await chooseBackups(repository, session, { purpose: "undo", snapshot: "latest", streams: ["S"] });
-  await restoreStreams(session, {
-    ...(await optionsToRestore(repository, chosen)),
-    choices: { ...chosen.choices, ifExists: "merge" },
-    tool: "test",
+  await restoreFromRepository({}, session, repository, {
+    backups: { purpose: "undo", snapshot: "latest", streams: ["S"] },
+    options: { choices: { ifExists: "merge" }, tool: "test" },
   });
   const { state } = await session.api.streamInfo("S");
   assert.deepEqual([state.first_seq, state.last_seq], [25, 88]);

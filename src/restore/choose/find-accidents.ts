@@ -227,16 +227,11 @@ export class Accidents {
     const lastBackup = state.entry;
     const keyLoss = inspectsBuckets ? await this.#keyLossSinceBackup(lastBackup) : undefined;
     const losses = withLatest(keyLoss, await this.stillOpen(lastBackup));
-    if (options.skipsQueuePurges)
-      return await this.#withLastBackup(
-        losses.toReversed().flatMap(({ states }) => states),
-        state,
-      );
     const { config } = await this.#search.repository.readRecord(lastBackup.record);
     const needsLiveState = removesAcknowledged(config) && !isOffline;
     const info = needsLiveState ? await fetchLeaderInfo(this.#search.session, lastBackup.stream) : undefined;
-    const { purges, unproven } = await this.#checkQueue(lastBackup, info, shallowSearch);
-    const [newestPurge, earlierPurge] = withoutReported(purges, losses);
+    const queue = options.skipsQueuePurges ? undefined : await this.#checkQueue(lastBackup, info, shallowSearch);
+    const [newestPurge, earlierPurge] = withoutReported(queue?.purges ?? [], losses);
     const toUndo = newestPurge ? [...losses.toReversed(), newestPurge] : losses.toReversed();
     // As in an undo, alarming losses come first.
     const restart = isNamed && toUndo.length === 0 ? await restartAccident(this.#search, lastBackup) : undefined;
@@ -245,7 +240,7 @@ export class Accidents {
     const states = await this.#withLastBackup(statesBeforeLosses, state);
 
     // The report must mention a purge that this merge does not undo.
-    const possiblePurge = statesBeforeLosses.length === 0 ? unproven : undefined;
+    const possiblePurge = statesBeforeLosses.length === 0 ? queue?.unproven : undefined;
     const remainingPurge = earlierPurge ?? possiblePurge;
     if (!remainingPurge?.backup) return states;
     return states.map((toMerge) => ({ ...toMerge, unclear: { backup: remainingPurge.backup } }));

@@ -4,8 +4,7 @@ import { Following } from "../../../test/support/following.ts";
 import { readStream } from "../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
-import { restoreStreams } from "../restore-streams.ts";
-import { chooseBackups, optionsToRestore } from "./choose-backups.ts";
+import { restoreFromRepository } from "../restore-from-repository.ts";
 
 it("RP-87: the undo of a lowered limit brings back what only a follower has seen, also across snapshots", async () => {
   await using story = await RepositoryStory.start("2.14", { encrypted: false });
@@ -26,16 +25,10 @@ it("RP-87: the undo of a lowered limit brings back what only a follower has seen
       if (round === 3) await following.snapshot();
     }
   }
-  const chosen = await chooseBackups(repository, server.session, {
-    purpose: "undo",
-    snapshot: "latest",
-    streams: ["S"],
-  });
-  const [result] = await restoreStreams(server.session, {
-    ...(await optionsToRestore(repository, chosen)),
-    choices: { ...chosen.choices, ifExists: "merge" },
-    tool: "test",
+  const { lossReport } = await restoreFromRepository({}, server.session, repository, {
+    backups: { purpose: "undo", snapshot: "latest", streams: ["S"] },
+    options: { choices: { ifExists: "merge" }, tool: "test" },
   });
   assert.equal((await readStream(server.nc, "S")).messages.length, 190);
-  assert.deepEqual([result?.lossReport?.onlyInBackup, result?.lossReport?.inNoBackup], [[], []]);
+  assert.deepEqual([lossReport?.onlyInBackup, lossReport?.inNoBackup], [[], []]);
 });

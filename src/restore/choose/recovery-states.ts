@@ -48,7 +48,7 @@ async function statesOfMerge(latest: StreamState, loss: RecoveredLoss): Promise<
   const unrequested = (await accidents.stillOpen(latest.entry))
     .filter(({ kind, backup }) => kind === "purged" || backup < planned.takenAt)
     .flatMap(({ states }) => states);
-  const states = await accidents.latestStates(latest, { skipsQueuePurges: true });
+  const states = await accidents.latestStates(latest, { isOffline: true, skipsQueuePurges: true });
   return states.filter(
     ({ entry }) => isSameBackup(entry, latest.entry) || !unrequested.some((other) => isSameBackup(entry, other.entry)),
   );

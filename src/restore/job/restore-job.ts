@@ -52,7 +52,7 @@ export interface Work {
 }
 
 /**
- * One call of `restoreStreams`. It owns the resources that its streams share (lock, connections and log), runs the
+ * One call of `restoreWithoutWaiting`. It owns the resources that its streams share (lock, connections and log), runs the
  * planned {@link Work}, checks the dependents of each changed stream, and collects the results.
  */
 export class RestoreJob implements AsyncDisposable {

@@ -12,7 +12,7 @@ import { mayHaveLoss, type StreamEntry } from "../../repository/snapshots/snapsh
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
-import { plainState, type StreamState } from "../../source/stream-state.ts";
+import type { StreamState } from "../../source/stream-state.ts";
 import { currentDate } from "../../system/context.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { Accidents } from "../choose/find-accidents.ts";
@@ -121,7 +121,13 @@ export async function findLosses(backups: KnownBackups, search: LossSearch): Pro
   const isLost = !before || (!isExplained && showsLoss(await repository.readRecord(last.record), before));
   return isLost
     ? [
-        { repository, backup: last.takenAt, states: [plainState(last)], notBefore: last.takenAt, seenAt: undefined },
+        {
+          repository,
+          backup: last.takenAt,
+          states: [{ entry: last, relation: "before" }],
+          notBefore: last.takenAt,
+          seenAt: undefined,
+        },
         ...losses,
       ]
     : losses;

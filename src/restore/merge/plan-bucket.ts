@@ -46,9 +46,7 @@ export async function planBucket(
   const { streams } = bucket;
   const live = streams.find(({ config }) => config.name === stream);
   const candidates = (
-    await Array.fromAsync(sources, (source) =>
-      to ? aroundMoment(source, to) : [{ source, isAfterLoss: isAfterLoss(source) }],
-    )
+    await Array.fromAsync(sources, (source) => (to ? aroundMoment(source, to) : [{ source }]))
   ).flat();
   const described = await Array.fromAsync(candidates, ({ source }) => source.describe(signal));
   // A directory names no site, so only its time of creation shows that it is of this very bucket.
@@ -127,9 +125,6 @@ function chooseAction({ refusals, writes }: PreparedKeys): RestorePlan["action"]
 /** The mass deletions that have followed these backups. Pure. */
 export const deletionsIn = (states: readonly StreamState[]): NonNullable<KeysOptions["deletions"]> =>
   states.flatMap(({ entry, deletedUpTo }) => (deletedUpTo ? { after: entry.lastSequence, upTo: deletedUpTo } : []));
-
-const isAfterLoss = (source: BackupSource): boolean =>
-  source instanceof RepositorySource && source.state.relation === "after";
 
 /** "replaced": the bucket began afresh between the backup and the moment. "unclear": it may have. */
 type Age = "current" | "replaced" | "unclear";

@@ -114,7 +114,7 @@ describe("the plan for a KV bucket", () => {
   it("leaves bulk deletions after a rollback to the operator, although they reuse sequences", async () => {
     const scene = await rolledBackBucket();
     scene.delete(...manyKeys);
-    const backups = [{ source: scene.source(await scene.lastBackup(), { relation: "before" }), isAfterLoss: false }];
+    const backups = [{ source: scene.source(await scene.lastBackup(), { relation: "before" }) }];
     assert.deepEqual(new Set(await scene.actions({ backups })), new Set(manyKeys.map((key) => `impossible ${key}`)));
     assert.deepEqual(await scene.execute(await scene.prepare({ backups, keys: [">"] })), []);
     assert.deepEqual(new Set(Object.values(scene.values)), new Set(["third"]));

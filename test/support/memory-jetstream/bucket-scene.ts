@@ -12,7 +12,7 @@ export class BucketScene extends MergeScene {
   async checkpoint(): Promise<Date> {
     const source = this.source(await this.backUp());
     const time = await this.now();
-    this.backups.push({ source, takenAt: new Date(+time - 1).toISOString(), isAfterLoss: false });
+    this.backups.push({ source, takenAt: new Date(+time - 1).toISOString() });
     return time;
   }
 

@@ -10,10 +10,11 @@ import { type RestoreRecord, readRestores } from "../../../src/repository/restor
 import type { StreamEntry } from "../../../src/repository/snapshots/snapshot.ts";
 import { changedStore } from "../../../src/repository/store/guarded-store.ts";
 import { type BackupRequest, chooseBackups } from "../../../src/restore/choose/choose-backups.ts";
+import { awaitWorkers } from "../../../src/restore/job/await-workers.ts";
 import type { Choices } from "../../../src/restore/plan/choices.ts";
 import {
   type RestoreStreamsOptions,
-  restoreStreams,
+  restoreWithoutWaiting,
   type StreamRestoreResult,
 } from "../../../src/restore/restore-streams.ts";
 import { RepositorySource, repositorySources } from "../../../src/source/repository-source.ts";
@@ -107,7 +108,7 @@ export class MergeScene {
     clock.time = Date.now();
     // Periodic renewals would spin on a clock whose sleeps take no time.
     clock.every = () => () => {};
-    const results = await restoreStreams(server.session, {
+    const opened = await restoreWithoutWaiting(server.session, {
       sources: repositorySources(repository, chosen?.states ?? []),
       repository,
       clock,
@@ -119,6 +120,7 @@ export class MergeScene {
       },
       ...overrides,
     });
+    const results = await awaitWorkers(overrides, opened);
     return results.find(({ stream }) => stream === name) ?? assert.fail("no result");
   }
 

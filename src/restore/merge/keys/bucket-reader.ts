@@ -6,6 +6,7 @@ import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Limits } from "../../../jetstream/limit-of.ts";
 import { unlessUnreadable } from "../../../repository/snapshots/latest-entries.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
+import { relationOf } from "../../../source/repository-source.ts";
 import type { BucketContents, KeptKeys } from "./bucket-contents.ts";
 import type { ComparedKeys, KeyComparison } from "./key-comparison.ts";
 import { KeySelection } from "./key-selection.ts";
@@ -106,8 +107,8 @@ export class BucketReader {
   }
 
   async #readFirstPass(comparison: KeyComparison | undefined): Promise<Pass & { readonly mirrorChoice: MirrorChoice }> {
-    const backups = await this.#readBackups(({ isAfterLoss }) =>
-      comparison?.comparing(isAfterLoss ? "later backup" : "backup"),
+    const backups = await this.#readBackups(({ source }) =>
+      comparison?.comparing(relationOf(source) === "after" ? "later backup" : "backup"),
     );
     const evidence = await this.#readEvidence(() => comparison?.comparing("evidence"));
     const mirrorChoice = this.#chooseMirrors([...backups.keys()]);

@@ -6,7 +6,7 @@ import { snapshotsWithStream } from "../../../repository/snapshots/kept-backups.
 import { keyOf, readUndamaged, unlessUnreadable } from "../../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../../repository/snapshots/stream-record.ts";
-import { RepositorySource } from "../../../source/repository-source.ts";
+import { RepositorySource, relationOf } from "../../../source/repository-source.ts";
 import { plainState } from "../../../source/stream-state.ts";
 import { hourMs } from "../../../time/duration.ts";
 import type { DetectedDeletion } from "./deletion-extent.ts";
@@ -59,20 +59,11 @@ export async function findDeletionEvidence(
  * of the last backup before the loss, so that the markers after it are examined. Throws the store's errors.
  */
 export async function deletionAfterLoss(backups: readonly BucketBackup[]): Promise<readonly DetectedDeletion[]> {
-  const source = backups.flatMap(sourceIfBeforeLoss).at(-1);
-  if (!source) return [];
+  const { source } = backups.findLast((backup) => relationOf(backup.source) === "before") ?? {};
+  if (!(source instanceof RepositorySource)) return [];
   const after = source.state.entry.lastSequence;
   const { lastTime } = (await source.describe()).facts;
   return [{ after, upTo: after, lastWriteMs: lastTime ? Date.parse(lastTime) : undefined }];
-}
-
-function sourceIfBeforeLoss({ source, isAfterLoss }: BucketBackup): readonly RepositorySource[] {
-  if (!(source instanceof RepositorySource)) return [];
-  // The check after an undo does not classify its backups, because all of them predate the loss.
-  const isClassified = isAfterLoss !== undefined;
-  if (!isClassified) return [source];
-  // `isAfterLoss` cannot decide this: it is also false if there was no loss at all.
-  return source.state.relation === "before" ? [source] : [];
 }
 
 async function* entriesIn(repository: Repository, snapshots: readonly SnapshotName[], bucket: StreamEntry) {

@@ -19,6 +19,7 @@ import { getMessage, take as takeStored } from "../../../jetstream/capture/read-
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import { borrowKernels, drain } from "../../../source/read-edited.ts";
+import { relationOf } from "../../../source/repository-source.ts";
 import { GarbageNudge } from "../../../system/files/garbage-nudge.ts";
 import { readAhead } from "../../../system/in-parallel.ts";
 import { BucketContents, type BucketOrigin, type KeptKeys } from "./bucket-contents.ts";
@@ -185,7 +186,6 @@ export interface BucketBackup {
   readonly subjects?: BucketOrigin["subjects"];
   readonly restoredThrough?: BucketOrigin["restoredThrough"];
   readonly isAfterMoment?: BucketOrigin["isAfterMoment"];
-  readonly isAfterLoss?: BucketOrigin["isAfterLoss"];
   /** It is the bucket exactly as it was at the wanted moment. */
   readonly isOfMoment?: true | undefined;
 }
@@ -198,7 +198,13 @@ export async function readBackupContents(
   const { signal } = reading;
   const described = await source.describe(signal);
   const { facts } = (await described.archive?.verify({ signal })) ?? described;
-  const origin = { config: described.config, created: described.created, lastSequence: facts.streamLastSequence };
+  const { config, created } = described;
+  const origin = {
+    config,
+    created,
+    lastSequence: facts.streamLastSequence,
+    isAfterLoss: relationOf(source) === "after",
+  };
   // A point in time that names this backup includes all of it, even if the server's clock is ahead of the store's.
   const cutoffNs =
     backupFacts.takenAt !== undefined && parseRfc3339(backupFacts.takenAt) === moment ? undefined : moment;
