@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { archiveV2 } from "../../test/support/natsarc-writer.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { metaEntries, packS2, tarOf } from "../../test/support/test-archive.ts";
 import { blk, range } from "../../test/support/v1-entries.ts";
@@ -39,6 +40,21 @@ describe("the verification of backup directories", () => {
       const path = join(directory, "stream_S.tgz");
       await writeFile(path, Buffer.from([0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3, 0xff, 0xff]));
       assert.deepEqual(await soundnessIn(path), [false]);
+    }));
+
+  it("fails an object store with an object that lacks a chunk", () =>
+    inTemporaryDirectory(async (directory) => {
+      const config = { name: "OBJ_files", subjects: ["$O.files.C.>", "$O.files.M.>"] };
+      for (const chunks of [1, 2]) {
+        const meta = JSON.stringify({ name: "a", nuid: "id", size: chunks, chunks });
+        const messages = [
+          { sequence: 1, name: "$O.files.C.id", time: 1n, payload: "x" },
+          { sequence: 2, name: "$O.files.M.YQ==", time: 2n, payload: meta },
+        ];
+        const bytes = packS2(archiveV2({ state: { messages: 2, first_seq: 1, last_seq: 2 }, messages }));
+        const path = writeBackup(join(directory, `${chunks}`), bytes, { format: "v2", config });
+        assert.deepEqual(await soundnessIn(path), [chunks === 1]);
+      }
     }));
 
   it("fails an intact archive whose checksum or message count is not that of its manifest", () =>

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { streamStep } from "../../../test/support/scripted-steps.ts";
+import { sketchPeer } from "../../../test/support/sketch-cluster.ts";
 import { consumer } from "../../../test/support/sketch-health.ts";
 import {
   backup,
@@ -14,6 +15,7 @@ import type { PlanStep } from "../plan/cluster-plan.ts";
 import { verifications } from "../plan/make-step.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { type View, viewOf } from "../plan/view.ts";
+import type { ObservedStream } from "../state/cluster-state.ts";
 import { evaluateStep } from "./evaluate-step.ts";
 
 const viewIn = (situation: Situation): View => viewOf(sketchRequest(situation));
@@ -84,6 +86,29 @@ describe("the effect of a removal", () => {
   it("CA-02: is incomplete if a stream holds less than before, because an empty replica may have won", () => {
     const now = { ...healed, streams: [replicated("ORDERS", ["+n1", "+n2", "+n4"], "n4", { lastSeq: 0 })] };
     assert.deepEqual(lacks(removal, dead, now), ["the last sequence of APP/ORDERS dropped from 500 to 0"]);
+  });
+
+  it("is incomplete while a consumer has the server as a peer, or a durable one has no leader", () => {
+    const withConsumer = (changes: Partial<typeof consumer>): readonly string[] => {
+      const consumers = [{ ...consumer, ...changes }];
+      return lacks(removal, dead, {
+        ...healed,
+        streams: [replicated("ORDERS", ["+n1", "+n2", "+n4"], "n1", { consumers })],
+      });
+    };
+    const peers = [sketchPeer("+n1"), sketchPeer("-n3")];
+    assert.deepEqual(withConsumer({ peers }), ["n3 is still a peer of consumer APP/ORDERS > billing"]);
+    assert.deepEqual(withConsumer({ leader: null }), ["consumer APP/ORDERS > billing has no leader"]);
+    assert.deepEqual(withConsumer({ peers: peers.slice(0, 1) }), []);
+    assert.deepEqual(withConsumer({ leader: null, durable: false }), []);
+  });
+
+  it("is incomplete while a stream is being reconfigured, or has the server under only its name or its id", () => {
+    const orders = (changes: Parameters<typeof replicated>[3]): string =>
+      lacks(removal, dead, { ...healed, streams: [replicated("ORDERS", ["+n1", "+n2", "+n4"], "n1", changes)] }).join();
+    assert.match(orders({ desired: { description: "moving" } as ObservedStream["desired"] }), /being reconfigured/);
+    for (const unknown of [{ name: null }, { peer: "other" }])
+      assert.match(orders({ peers: [sketchPeer("+n1"), { ...sketchPeer("-n3"), ...unknown }] }), /n3 is still a peer/);
   });
 
   it("is incomplete without a single meta leader", () => {

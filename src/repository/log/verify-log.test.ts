@@ -49,6 +49,12 @@ describe("the verification of the log", () => {
     assert.deepEqual(await verify(await logOf(context, [9, 1], [2, 3], [1, 4])), [3, second]);
   });
 
+  it("does not fill the gap of one writer with the objects of another", async (context) => {
+    const scene = await logOf(context, [3, 1], [1, 3]);
+    await scene.log(smallLogName(2, 2, "0000000b"), []);
+    assert.deepEqual(await verify(scene), [2, second]);
+  });
+
   it("accepts a long gap in a copy, but not a short one", async (context) => {
     assert.deepEqual(await verify(await logOf(context, [9, 1], [2, 3, 1])), [2]);
     assert.deepEqual(await verify(await logOf(context, [2.5, 1], [2, 3, 1])), [2, second]);
