@@ -79,8 +79,7 @@ export async function verifyStream(options: VerifyStreamOptions): Promise<Verifi
   if (suspects.size > 0 && !isAtRest(before, after)) {
     for (let round = 0; round < confirmations && suspects.size > 0; round++) {
       behind = behindIn(await settle(options, counted.stream));
-      const parts = partsOf(suspects);
-      const again = suspectsOf(await readRanges({ ...reading, ranges: parts, onBytes: undefined }));
+      const again = suspectsOf(await readRanges({ ...reading, ranges: partsOf(suspects), onBytes: undefined }));
       // Only differences that every reading shows count.
       suspects = intersect(suspects, again);
       after = await api.streamInfo(counted.stream);
@@ -100,10 +99,7 @@ export async function verifyStream(options: VerifyStreamOptions): Promise<Verifi
     sampled,
     tookMs: Math.round(seconds() * 1_000),
   };
-  const verdict = worstOf([
-    ...replicas.map((replica) => replica.verdict),
-    ...(replicas.length === 0 ? ["unproven" as const] : []),
-  ]);
+  const verdict = replicas.length === 0 ? "unproven" : worstOf(replicas.map((replica) => replica.verdict));
   const judged = { ...counted, verdict, content, replicas };
   return { ...judged, reason: describeVerified(judged) };
 }

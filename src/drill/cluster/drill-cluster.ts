@@ -7,7 +7,7 @@ import { noWords } from "../../cluster/plan/plan-request.ts";
 import type { Probe } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
-import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
+import { hasPassed, type StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
 import { type Context, clockOf, type EventContext, throwIfCancelled } from "../../system/context.ts";
 import { scratchDirectory } from "../../system/files/scratch-directory.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
@@ -144,7 +144,6 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
     comparisons.push(comparison);
     onEvent?.({ kind: "compared", comparison });
   }
-  const passed = whole && comparisons.every(({ differences }) => differences.length === 0);
   return {
     version: cluster.version,
     servers: cluster.servers.map(({ name }) => name),
@@ -155,7 +154,7 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
     whole,
     left,
     streams: comparisons,
-    passed,
+    passed: whole && hasPassed(comparisons),
     seconds: {
       start: started,
       ...prepared.seconds,

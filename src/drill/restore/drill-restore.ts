@@ -6,6 +6,7 @@ import { parseServerVersion, type ServerVersion } from "../../jetstream/server-v
 import type { Session } from "../../jetstream/session.ts";
 import {
   type DrilledStream,
+  hasPassed,
   type RestoreDrillEvent,
   type RestoreDrillReport,
   restoreDrill,
@@ -150,7 +151,7 @@ export async function runDrill(repository: Repository, options: RestoreDrillOpti
   const sum = (phase: keyof RoundResult["seconds"]): number =>
     results.reduce((all, { seconds }) => all + seconds[phase], 0);
   return {
-    passed: streams.every(({ differences }) => differences.length === 0),
+    passed: hasPassed(streams),
     snapshot: options.snapshot,
     serverVersion: found.version,
     streams,

@@ -3,7 +3,7 @@ import { Flag } from "../../hints/flag.ts";
 import { SiteAccess, type SiteAccessOptions } from "../../jetstream/accounts/site-access.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import { reportOf } from "../../maintenance/overview/facts.ts";
-import type { RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
+import { hasPassed, type RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readSiteRecord, type SiteRecord } from "../../repository/sites/site-records.ts";
@@ -70,7 +70,7 @@ async function withoutOperator(
   const unproven = [
     "whether users, limits and imports can be restored (they are defined in the server configuration files)",
   ];
-  return { ...report, passed: report.passed && differences.length === 0, site: { accounts: 0, differences, unproven } };
+  return { ...report, passed: hasPassed(report.streams, differences), site: { accounts: 0, differences, unproven } };
 }
 
 interface StoredSite {
@@ -149,7 +149,7 @@ async function runSiteDrill(
   for (const one of streams) onEvent?.({ kind: "compared", comparison: { ...one, stream: keyOf(one) } });
   const differences = siteDifferences(backup, result, shard);
   return {
-    passed: differences.length === 0 && streams.every((one) => one.differences.length === 0),
+    passed: hasPassed(streams, differences),
     snapshot: options.snapshot,
     serverVersion: found.version,
     streams,

@@ -98,3 +98,7 @@ export interface StreamComparison {
   /** Expected effects that a person should know. */
   readonly notes: readonly string[];
 }
+
+/** The verdict of every kind of drill. `ofSite`: the differences that are not about one stream. Pure. */
+export const hasPassed = (streams: readonly StreamComparison[], ofSite: readonly string[] = []): boolean =>
+  ofSite.length === 0 && streams.every(({ differences }) => differences.length === 0);
