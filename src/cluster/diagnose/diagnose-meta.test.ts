@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { sketchClusterState, sketchProbe } from "../../../test/support/sketch-cluster.ts";
+import { withMeta } from "../../../test/support/sketch-health.ts";
 import { type Situation, sketchRequest, three, whole } from "../../../test/support/sketch-situation.ts";
 import { examine } from "../doctor/examine.ts";
 import { describeMeta } from "../observe/describe-meta.ts";
@@ -59,5 +61,28 @@ describe("the health of the meta group", () => {
       return meta.leader;
     };
     assert.deepEqual([3, 5, 6].map(leaderWith), ["n1", "n1", null]);
+  });
+});
+
+describe("the light of the meta group", () => {
+  const lightOf = (probe: Probe): string => {
+    const { light, state } = clusterStatus(sketchClusterState(probe)).meta;
+    return `${light} ${state}`;
+  };
+
+  it("is red without a leader, whatever else fails", () => {
+    assert.equal(lightOf(withMeta({ leader: null })), "red no-leader");
+    assert.equal(lightOf(unavailable(withMeta({ leader: null }))), "red no-leader");
+  });
+
+  it("is yellow if a second server claims to lead", () => {
+    const claims = three.map((server) => ({ server, leader: server === "n3" ? "n3" : "n1", size: 3 }));
+    assert.equal(lightOf(withMeta({ claims })), "yellow short");
+  });
+
+  it("is unknown if nobody reports it, unless the server is standalone", () => {
+    const meta = { unseen: "not-told" } as const;
+    assert.equal(lightOf(sketchProbe(three, [], { meta })), "unknown unknown");
+    assert.equal(lightOf(sketchProbe(["n1"], [], { meta })), "green healthy");
   });
 });

@@ -223,3 +223,10 @@ describe("diagnoseStreams", () => {
     assert.deepEqual([state, reason], ["unknown", "no response from the stream, and no stream list from n1"]);
   });
 });
+
+it("a stream with a leader is not healthy while its configuration or its replicas are unknown", () => {
+  for (const hidden of [{ config: unseen }, { peers: unseen }]) {
+    const probe = sketchProbe(three, [sketchStream("S", whole, hidden)]);
+    assert.equal(diagnoseStreams(sketchClusterState(probe))[0]?.state, "unknown");
+  }
+});
