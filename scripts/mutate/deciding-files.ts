@@ -5,6 +5,7 @@ import { recoveryFiles } from "./files/recovery.ts";
 import { repositoryFiles } from "./files/repository.ts";
 import { swapFiles } from "./files/swap.ts";
 import { targetFiles } from "./files/target.ts";
+import { verdictFiles, verdictFloors } from "./files/verdicts.ts";
 
 /** The files in which a bug loses data, or hides a loss. `npm run mutate` measures their tests. */
 export const decidingFiles: Readonly<Record<string, readonly string[]>> = {
@@ -15,4 +16,5 @@ export const decidingFiles: Readonly<Record<string, readonly string[]>> = {
   planning: planningFiles,
   repository: repositoryFiles,
   backup: backupFiles,
+  verdicts: [...verdictFiles, ...Object.keys(verdictFloors)],
 };

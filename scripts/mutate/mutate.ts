@@ -6,13 +6,15 @@ import type { MutantResult, StrykerOptions } from "@stryker-mutator/api/core";
 import { Stryker } from "@stryker-mutator/core";
 import { root } from "../project-root.ts";
 import { decidingFiles } from "./deciding-files.ts";
+import { verdictFloors } from "./files/verdicts.ts";
 import { nearbyTests } from "./nearby-tests.ts";
 
 const leastPercent = 90;
 const usage = `Usage: npm run mutate -- [--at-once PROCESSES] [--part 2/8] [FILE[:FROM-TO]...]
 
 Plants small bugs, one at a time, and prints those that the tests without a
-server miss. Fails if they catch less than ${leastPercent} % in a file.
+server miss. Fails if they catch less than ${leastPercent} % in a file, or less than
+its floor in scripts/mutate/files/verdicts.ts.
 
 FILE is a part of a path in scripts/mutate/files/, or the path of
 any other source file. FROM and TO are lines. Default: all listed files.`;
@@ -127,5 +129,5 @@ console.log("\nkilled  mutants  file");
 for (const { file, mutants } of byFile) {
   const percent = Math.floor((100 * mutants.filter((one) => !isAlive(one)).length) / Math.max(1, mutants.length));
   console.log(`${String(percent).padStart(4)} %  ${String(mutants.length).padStart(7)}  ${file}`);
-  if (percent < leastPercent) process.exitCode = 1;
+  if (percent < (verdictFloors[file] ?? leastPercent)) process.exitCode = 1;
 }

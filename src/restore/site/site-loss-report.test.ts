@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { commandText } from "../../hints/shell-command.ts";
-import { emptyReport, failedReport } from "../plan/loss-report.ts";
+import { emptyReport, failedReport, type LossReport } from "../plan/loss-report.ts";
 import { siteLossReport } from "./site-loss-report.ts";
 
 const asOf = "2026-12-18T03:05:00.000Z";
@@ -38,4 +38,22 @@ it("the report of a site has every stream, also those whose backups were not sen
     inNoBackup.map(({ stream, from, hasNoBackup }) => `${stream} ${hasNoBackup ? "all" : from}`),
     [`BACK ${asOf}`, `PURGED ${asOf}`, `OTHER ${asOf}`, "NEW all"],
   );
+});
+
+it("a stream is not reported as restored if it has no result, or lacked messages in the last comparison", () => {
+  const reasonsOf = (sent: LossReport | undefined): unknown => {
+    const { back, onlyInBackup } = siteLossReport({
+      planned: [{ key: "A/S", account: "A", stream: "S", messages: 7, asOf }],
+      results: new Map(),
+      reports: new Map(sent && [["A/S", sent]]),
+      incomplete: new Set(sent && ["A/S"]),
+      open: new Map(),
+      neverBackedUp: [],
+      begun,
+    });
+    return [...back, ...onlyInBackup.map(({ reason }) => reason)];
+  };
+  assert.deepEqual(reasonsOf(undefined), ["failed"]);
+  assert.deepEqual(reasonsOf({ ...emptyReport, back: [{ stream: "S", count: 7, unit: "message" }] }), ["missing"]);
+  assert.deepEqual(reasonsOf(failedReport("S")), ["failed"]);
 });
