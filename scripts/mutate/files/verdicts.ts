@@ -1,6 +1,12 @@
 /**
  * Deciding "verified", "restored" or "healthy". More such files are in the other lists, such as `compare-stream.ts`,
  * `verify-repository.ts` and `overview.ts`.
+ *
+ * These verdicts are in no list:
+ * - Not measured yet: `judge-v1.ts`, `prove-archive.ts`, `loss-check.ts`, `meta-health.ts`, `verify-part.ts`, and
+ *   `judge` in `site-run.ts`.
+ * - A few lines in a file with another job: the exit codes in `site-restore-json.ts`, `drill-json.ts` and `src/cli/`,
+ *   and the late shards in `drill-restore.ts`.
  */
 export const verdictFiles: readonly string[] = [
   "src/cluster/diagnose/replica-differences.ts",
