@@ -243,8 +243,6 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
     const isAboutEntries = (file: string): boolean => /^(?:repository|backup|source)\//.test(file);
     const interpreting = filesWith(/\.beforeLosses\b|\blosses(?:ToCarry|IgnoringRestores)\(/);
     assert.deepEqual(interpreting.filter((file) => !isAboutEntries(file)).sort(), [
-      "cluster/apply/find-in-repository.ts",
-      "cluster/apply/replaced-backups.ts",
       // A release rewrites the entry, and a fallback replaces what the entry names.
       "maintenance/release/release-stream.ts",
       "maintenance/verify/plan-fallback.ts",

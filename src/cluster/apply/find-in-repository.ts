@@ -9,7 +9,7 @@
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import { followedBeforeLosses, latestStates } from "../../repository/log/latest-followed.ts";
-import { lossesToCarry } from "../../repository/losses/loss-status.ts";
+import { isAlarming, type LossStatus, lossStatusFinder } from "../../repository/losses/loss-status.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RestoreRecord, readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import { type LastBackups, readLastBackups } from "../../repository/snapshots/last-backups.ts";
@@ -68,15 +68,17 @@ async function collectRegularBackups(
   const states = await latestStates(repository, snapshotEntries, { areLast: areFromNewestSnapshots });
   const extendedEntries = [...states.values()].map(({ entry }) => entry);
   const extendedPredecessors = await followedBeforeLosses(repository, extendedEntries);
-  const restoresAfter = restoresSince(await readRestores(repository, { after: extendedEntries }));
+  const restores = await readRestores(repository, { after: extendedEntries });
+  const restoresByStream = Map.groupBy(restores, keyOf);
+  const statusOf = lossStatusFinder(restores);
   await collector.readEach(extendedEntries, async (entry, record) => {
     await collector.addLastBackup(entry, record);
-    await collector.addPredecessors(entry, record, restoresAfter(entry), extendedPredecessors.get(keyOf(entry)));
+    await collector.addPredecessors(entry, record, statusOf(entry), extendedPredecessors.get(keyOf(entry)));
   });
 
   const replacements = extendedEntries.map((entry) => {
     const key = keyOf(entry);
-    return [key, replacementSinceBackup(entry, safetyEntries.get(key), restoresAfter)] as const;
+    return [key, replacementSinceBackup(entry, safetyEntries.get(key), restoresByStream.get(key) ?? [])] as const;
   });
   collector.markReplaced(new Map(replacements));
 }
@@ -143,10 +145,11 @@ class BackupCollector {
   async addPredecessors(
     entry: StreamEntry,
     lastRecord: StreamRecord,
-    laterRestores: readonly RestoreRecord[],
+    { losses }: LossStatus,
     extended: StreamEntry | undefined,
   ): Promise<void> {
-    const beforeOpenLosses = backupsBeforeLosses({ beforeLosses: lossesToCarry(entry, laterRestores) }, lastRecord);
+    const beforeLosses = losses.filter(isAlarming).map(({ backupAt }) => backupAt);
+    const beforeOpenLosses = backupsBeforeLosses({ beforeLosses }, lastRecord);
     const replacedAt = await this.#findBackedUpReplace(entry, lastRecord);
     for (const predecessor of lostPredecessors(lastRecord)) {
       const { record: location, packs, takenAt } = predecessor;

@@ -1,8 +1,8 @@
 // A replace, such as a point-in-time restore, discards messages on purpose, but earlier backups still contain them.
 // A plan must not mistake that for data loss. Only a restore record counts as evidence, and never against an open loss.
 
-import { lossesToCarry } from "../../repository/losses/loss-status.ts";
-import { inEffect, type RestoreRecord } from "../../repository/restores/restore-records.ts";
+import { unreleasedLosses } from "../../repository/losses/unreleased-losses.ts";
+import { inEffect, type RestoreRecord, restoresSince } from "../../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
 import type { UsableBackup } from "../plan/plan-request.ts";
@@ -26,16 +26,15 @@ export function lastBackedUpReplace(
 export function replacementSinceBackup(
   lastBackup: StreamEntry,
   safetyBackup: StreamEntry | undefined,
-  restoresAfter: (entry: StreamEntry) => readonly RestoreRecord[],
+  restores: readonly RestoreRecord[],
 ): UsableBackup["replacedWith"] {
-  const [restore, ...laterRestores] = inEffect(restoresAfter(lastBackup).filter(({ isElsewhere }) => !isElsewhere));
+  const [restore, ...laterRestores] = inEffect(
+    restoresSince(restores)(lastBackup).filter(({ isElsewhere }) => !isElsewhere),
+  );
   if (restore?.action !== "replace" || restore.at <= lastBackup.takenAt) return undefined;
   // The operator asked for the latest backup, or has merged messages back in, so nothing should be missing.
   if (restore.isOfLatest || laterRestores.some(({ action }) => action === "merge")) return undefined;
-  const hasOpenLoss = [lastBackup, safetyBackup].some(
-    (entry) => entry && lossesToCarry(entry, restoresAfter(entry)).length > 0,
-  );
-  if (hasOpenLoss) return undefined;
+  if (unreleasedLosses([lastBackup, safetyBackup ?? lastBackup], restores).length > 0) return undefined;
   const { messages, firstSequence = 0, lastSequence, firstTime = null, lastTime } = restore.after;
   return { messages, firstSeq: firstSequence, lastSeq: lastSequence, firstTime, lastTime };
 }

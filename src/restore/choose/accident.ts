@@ -109,10 +109,6 @@ export function markAfterLoss(states: readonly StreamState[]): StreamState[] {
   );
 }
 
-/** Whether two backups show the loss. What consumers have got since then cannot explain it. */
-export const isBetweenBackups = (found: Accident | undefined, last: StreamEntry): boolean =>
-  found?.kind === "purged" && found.backup < last.takenAt;
-
 export function accident(
   kind: LossKind | "unfinished",
   entry: StreamEntry,

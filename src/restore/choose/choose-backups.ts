@@ -129,10 +129,10 @@ export const statesToMerge = (
   repository: Repository,
   session: Pick<Session, "api">,
   states: readonly StreamState[],
-  isLatest: boolean,
+  { isLatest, isNamed = false }: { readonly isLatest: boolean; readonly isNamed?: boolean },
 ): Promise<readonly StreamState[]> =>
   isLatest
-    ? withLosses(repository, session, states, { isOffline: true })
+    ? withLosses(repository, session, states, { isOffline: true, isNamed })
     : withInterruptedMerge(repository, session as Session, states);
 
 /**
