@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { followedBeforeLosses } from "../../repository/log/latest-followed.ts";
 import { isAlarming, type OpenLoss } from "../../repository/losses/loss-status.ts";
 import { readRestartPin } from "../../repository/losses/read-loss-status.ts";
-import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import type { LossKind } from "../../repository/snapshots/loss-record.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import {
@@ -33,7 +33,12 @@ export async function restartAccident(search: Search, last: StreamEntry): Promis
   const restartPin = await readRestartPin(search.repository, last);
   const { losses } = search.statusOf(last, { restartPin });
   const restarts = losses.filter((loss) => !isAlarming(loss) && loss.backupAt === restartPin?.takenAt);
-  return (await pinnedAccidents(search, last, restarts))[0];
+  const [restart] = await pinnedAccidents(search, last, restarts);
+  if (!restart || !restartPin?.pinnedAt) return restart;
+  // Only the snapshots say which run last found the pinned record unchanged.
+  const lastRun = (await latestEntries(search.repository, new Date(restartPin.pinnedAt))).get(keyOf(last));
+  const isPinned = lastRun && isDeepStrictEqual(lastRun.record, restart.states[0]?.entry.record);
+  return isPinned ? { ...restart, backup: newestTime([restart.backup, lastRun.takenAt]) } : restart;
 }
 
 /** Finds the states to merge for losses whose backups the last record pins. */

@@ -65,8 +65,8 @@ async function findSoleAccidents(installation: Installation): Promise<Map<string
   for (const [key, { spec }] of installation.ledgers) {
     const [accident, ...others] = listed.filter(({ account, stream }) => installation.keyOf(account, stream) === key);
     if (!accident || others.length > 0 || accident.lowered || isCopy(spec) || expiresQuickly(spec)) continue;
-    // The purge of a queue is listed only once its later loss has been undone.
-    const hidesPurge = isQueue(spec) && installation.has("purge", key) && accident.kind !== "purged";
+    // Beside another loss, the purge of a queue may be missing from the list.
+    const hidesPurge = isQueue(spec) && installation.has(accident.kind === "purged" ? "second-purge" : "purge", key);
     if (!hidesPurge) sole.set(key, accident);
   }
   return sole;

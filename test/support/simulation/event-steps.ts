@@ -182,6 +182,7 @@ export async function playAccident(installation: Installation, step: Accident): 
   const { servers, setup } = installation.parts;
   if ("stream" in step && !liveLedger(installation, step.stream)) return;
   installation.note("accident");
+  if (step.do === "purge" && installation.has("purge", step.stream)) installation.note("second-purge", step.stream);
   installation.note(step.do, "stream" in step ? step.stream : "");
   // These three look like the application's own doing, and must page nobody.
   installation.isDisturbed ||= !["flood", "overwrite-keys", "lower-limit"].includes(step.do);
