@@ -5,10 +5,13 @@ import { decisionTable } from "../../../test/support/decision-table.ts";
 import { sketchClusterState, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
 import { replica } from "../../../test/support/sketch-health.ts";
 import { SleeplessClock } from "../../../test/support/test-clock.ts";
+import { RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { ObservedStream, Probe } from "../state/cluster-state.ts";
+import { Pace } from "./read-ranges.ts";
 import { type VerifiedCluster, type VerifyClusterOptions, type VerifyEvent, verifyCluster } from "./verify-cluster.ts";
+import { type VerifiedPart, type VerifyPartOptions, verifyPart } from "./verify-part.ts";
 
 /**
  * A replica's payloads from sequence 1 on, one letter each. It lacks the message at a "-", and stops delivering at a
@@ -28,8 +31,8 @@ interface Scenario {
   readonly options?: Partial<VerifyClusterOptions>;
 }
 
-/** Verifies a work queue, whose replicas take turns in answering direct gets. */
-function verify({ replicas, later = replicas, info, observed, probe, options }: Scenario): Promise<VerifiedCluster> {
+/** A work queue, whose replicas take turns in answering direct gets. */
+function fakeQueue({ replicas, later = replicas, info }: Scenario) {
   const servers = replicas.map((_, index) => `n${index + 1}`);
   const clock = new SleeplessClock();
   let responses = 0;
@@ -72,11 +75,17 @@ function verify({ replicas, later = replicas, info, observed, probe, options }: 
     },
     publish: (_: string, body: string, { reply }: { readonly reply: string }) => answerDirectGet(body, reply),
   };
+  return { servers, clock, api: new JetStreamApi(connection as unknown as NatsConnection) };
+}
+
+function verify(scenario: Scenario): Promise<VerifiedCluster> {
+  const { observed, probe, options } = scenario;
+  const { servers, clock, api } = fakeQueue(scenario);
   const group = { peers: servers.map((name) => `+${name}` as const), leader: "n1" };
   const stream = sketchStream("S", group, { replicas: servers.map((name) => replica(name, 5)), ...observed });
   return verifyCluster({
     clusterState: sketchClusterState(sketchProbe(servers, [stream], probe)),
-    account: new JetStreamApi(connection as unknown as NatsConnection),
+    account: api,
     streams: [],
     deep: true,
     clock,
@@ -303,4 +312,50 @@ describe("a verification of a cluster", () => {
       assert.equal(stream?.replicas[0]?.read, messages);
     }
   });
+});
+
+type PartScenario = Scenario & { readonly part?: Partial<VerifyPartOptions> };
+
+function verifyPartOf({ info, part, ...scenario }: PartScenario): Promise<VerifiedPart> {
+  const cluster = { replicas: ["n2", "n3"].map((name) => ({ name, current: true, active: 1 })) };
+  const { api, clock } = fakeQueue({ ...scenario, info: (response) => ({ cluster, ...info?.(response) }) });
+  const reading = { range: undefined, maxBytes: 1e6, pace: new Pace(0), onBytes: () => {} };
+  return verifyPart({ api, clock, account: "APP", stream: "S", ...reading, ...part });
+}
+
+const intactPart = { kind: "whole", left: undefined };
+const failingWith = (error: Error): Partial<VerifyPartOptions> => ({
+  api: { streamInfo: () => Promise.reject(error) } as unknown as JetStreamApi,
+});
+
+decisionTable("a part of a stream", verifyPartOf, {
+  "is intact if all replicas are equal": [{ replicas: intact }, intactPart],
+  "is damaged from the first to the last difference": [
+    { replicas: [whole, "abcdX", "aXcde"] },
+    { kind: "damaged", left: undefined, servers: ["n2", "n3"], range: [2, 5] },
+  ],
+  "is damaged if its only message differs": [
+    { replicas: withThird("abXde"), part: { range: [3, 3] } },
+    { kind: "damaged", left: undefined, servers: ["n3"], range: [3, 3] },
+  ],
+  "is intact if the differences are outside of it": [
+    { replicas: withThird("XbcdX"), part: { range: [2, 4] } },
+    intactPart,
+  ],
+  "is intact if it ends beyond the stream": [{ replicas: intact, part: { range: [2, 9] } }, intactPart],
+  "is intact if it has no messages": [{ replicas: withThird(null), part: { range: [6, 9] } }, intactPart],
+  "is not read while the stream has no leader": [
+    { replicas: intact, info: () => ({ cluster: { leader: "" } }) },
+    { kind: "unread", reason: "no leader" },
+  ],
+  "is not read if the stream does not respond": [
+    { replicas: intact, part: failingWith(new RelightError("TIMEOUT", "no response")) },
+    { kind: "unread", reason: "no response" },
+  ],
+});
+
+it("a part has no verdict after a cancellation, a lost connection or a bug", async () => {
+  const codes = ["CANCELLED", "CONNECTION_LOST", "INTERNAL"] as const;
+  for (const error of [...codes.map((code) => new RelightError(code, code)), new TypeError("bug")])
+    await assert.rejects(verifyPartOf({ replicas: intact, part: failingWith(error) }), error);
 });

@@ -2,11 +2,16 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { answerMs } from "../../../test/support/js-request.ts";
 import { startLeafPair } from "../../../test/support/leaf-pair.ts";
+import { publishAll } from "../../../test/support/publish.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
 import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
+import { restoreWithoutWaiting } from "../../restore/restore-streams.ts";
+import { repositorySources } from "../../source/repository-source.ts";
+import { plainState } from "../../source/stream-state.ts";
 import { compareLive } from "./compare-live.ts";
 
 describe("a work queue with a message that is too large for the leaf connection", () => {
@@ -41,4 +46,24 @@ describe("a work queue with a message that is too large for the leaf connection"
       assert.equal(await pair.cuts(), 0);
     });
   }
+
+  it("is damaged if its snapshot has a changed message, though the last ones are the same", async () => {
+    await using pair = await startLeafPair("2.15", 64 * 1024);
+    const { atHub, atLeaf } = pair;
+    const { api } = atHub;
+    const tool = "relight test";
+    const repository = await Repository.init(new DiskStore(join(pair.hub.directory, "repository")), undefined);
+    await api.createStream({ name: "JOBS", subjects: ["JOBS.*"], retention: "workqueue" });
+    await api.connection.request("JOBS.large", randomBytes(100_000), { timeout: answerMs });
+    await publishAll(api.connection, [{ subject: "JOBS.old" }, ...Array(20).fill({ subject: "JOBS.last" })]);
+    const { snapshot } = await backupToRepository(repository, atHub, { tool });
+    await api.deleteStream("JOBS");
+    await restoreWithoutWaiting(atHub, {
+      sources: repositorySources(repository, snapshot.streams.map(plainState)),
+      choices: { ifExists: "fail", cut: { subjectRules: [{ from: "JOBS.old", to: "JOBS.new" }] } },
+      tool,
+    });
+    const [{ verdict, problems } = assert.fail()] = await compareLive(repository, [atLeaf], { share: 1 });
+    assert.deepEqual([verdict, problems], ["damaged", ["changed: 1 message (sequence 2)"]]);
+  });
 });

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { hoursAgo } from "../../../test/support/plain-catalogue.ts";
-import { changeOf, RepositoryScene, smallLogName } from "../../../test/support/repository-scene.ts";
+import { changeOf, RepositoryScene, seenState, smallLogName } from "../../../test/support/repository-scene.ts";
 import { asRelightError } from "../../errors.ts";
+import type { SeenState } from "./change.ts";
 import { ConfirmationWriter } from "./confirmations.ts";
 import { logChecks } from "./verify-log.ts";
 
@@ -68,6 +69,24 @@ describe("the verification of the log", () => {
     };
     assert.deepEqual(await verify(scene), [2]);
   });
+
+  for (const [title, numbers, expected] of [
+    ["accepts a chain that continues the last backup", [0, 1], [0]],
+    ["finds that the first object of a chain is missing, which the numbers do not show", [1], [0, "logs/"]],
+  ] as const) {
+    it(title, async (context) => {
+      const scene = await RepositoryScene.start(context);
+      const state = { messages: 1, last_ts: hoursAgo(4) };
+      await scene.snapshot(3, [await scene.backup("ORDERS", 3, { created: hoursAgo(999), through: 1, state })]);
+      for (const number of numbers) {
+        const age = 2 - number;
+        const seen = { ...seenState(age, 1), state } as SeenState;
+        const change = changeOf("ORDERS", age + 1, { number, after: 1, seen });
+        await scene.at(age, () => scene.log(smallLogName(age, number + 1), [change]));
+      }
+      assert.deepEqual(await verify(scene), expected);
+    });
+  }
 
   for (const [title, age, beyond, expected] of [
     ["finds that the last objects are missing, by what the follower has confirmed", 0.1, 1, [0, "logs/"]],

@@ -249,6 +249,36 @@ describe("a loss", () => {
     assert.deepEqual([reasons, compared], [["unchecked"], []]);
   });
 
+  it("is reported as unchecked if the repository becomes unreadable during the restore", async () => {
+    const { scene, early } = await afterPurge();
+    const repository = scene.repository.through(scene.repository.store);
+    const restore = (): void => {
+      scene.deniedReads = /./;
+    };
+    const { reasons, compared } = await review(Object.assign(scene, { repository }), scene.source(early), { restore });
+    assert.deepEqual([reasons, compared], [["unchecked"], []]);
+  });
+
+  it("does not count damaged messages as restored, and counts them once if backups overlap", async () => {
+    const { scene, early, last } = await afterPurge();
+    const damaged = (source: BackupSource, count: number) =>
+      Object.assign(source, { countLostMessages: async () => count });
+    const sources = [damaged(scene.source(early), 2), damaged(scene.source(last), 3)];
+    const { report } = await review(scene, scene.source(last), { sources, returned: 25 });
+    assert.equal(report?.back[0]?.count, 22);
+  });
+
+  it("is reported by the undo of a consumer only if there is one", async () => {
+    const intact = new MergeScene();
+    intact.publish(5);
+    const scenes = [{ scene: intact, last: await intact.backUp() }, await afterPurge()];
+    const isReported = await Array.fromAsync(scenes, async ({ scene, last }) => {
+      const plan = planOf(scene, { merge: { moved: { isAlone: true } } });
+      return (await review(scene, scene.source(last), { plan })).report !== undefined;
+    });
+    assert.deepEqual(isReported, [false, true]);
+  });
+
   it("stays open for the history that a tail leaves out", async () => {
     const { scene, early, last } = await afterPurge();
     const source = scene.source(last, { start: { firstSequence: 21 } as never });
