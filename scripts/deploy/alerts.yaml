@@ -154,3 +154,46 @@ tests:
               description: The agent is still using the previous configuration. Run `relight agent --check` to list the errors.
               runbook: docs/agent.md
       - { alertname: RelightConfigReloadFailed, eval_time: 11m }
+
+  - name: a staging agent does not hide a dead production agent of the same job, and neither does a standby
+    interval: 1m
+    input_series:
+      - { series: 'relight_agent_working{namespace="prod", job="nats", instance="a"}', values: 1x5 stale }
+      - { series: 'relight_agent_working{namespace="prod", job="nats", instance="b"}', values: 0x20 }
+      - { series: 'relight_agent_working{namespace="staging", job="nats", instance="c"}', values: 1x20 }
+      - { series: 'relight_agent_working{namespace="staging", job="nats", instance="d"}', values: 0x20 }
+      - { series: 'relight_agent_working{job="nats", instance="e"}', values: 1x20 }
+    alert_rule_test:
+      - { alertname: RelightNoAgent, eval_time: 5m }
+      - eval_time: 10m
+        alertname: RelightNoAgent
+        exp_alerts: [{ exp_labels: { namespace: prod, job: nats, severity: critical }, exp_annotations: *nobody }]
+
+  - name: a running shard in staging does not hide the same shard in production
+    interval: 1m
+    input_series:
+      - { series: 'relight_shard_running{namespace="prod", job="nats", instance="a", shard="0/2"}', values: 1x10 }
+      - { series: 'relight_shard_running{namespace="prod", job="nats", instance="a", shard="1/2"}', values: 0x10 }
+      - { series: 'relight_shard_running{namespace="staging", job="nats", instance="b", shard="1/2"}', values: 1x10 }
+    promql_expr_test:
+      - expr: count by (namespace, shard) (ALERTS{alertname="RelightShardDown", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{ labels: '{namespace="prod", shard="1/2"}', value: 1 }]
+
+  - name: an alert in one namespace neither merges with nor suppresses that of another
+    interval: 1m
+    input_series:
+      - { series: 'relight_alarms{namespace="prod", job="nats", kind="history"}', values: 1x5 }
+      - { series: 'relight_alarms{namespace="staging", job="nats", kind="history"}', values: 1x5 }
+      - { series: 'relight_alarm_info{namespace="staging", job="nats", kind="history", code="tail"}', values: 1x5 }
+      - { series: 'relight_alarm_info{namespace="prod", job="nats", instance="a", kind="damaged"}', values: 1x5 }
+      - { series: 'relight_alarm_info{namespace="prod", job="nats", instance="b", kind="damaged"}', values: 1x5 }
+      - { series: 'relight_alarm_info{namespace="staging", job="nats", kind="damaged"}', values: 1x5 }
+    promql_expr_test:
+      - expr: count by (alertname, namespace, severity) (ALERTS{alertstate="firing", kind!=""})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="RelightAlarm", namespace="prod", severity="critical"}', value: 1 }
+          - { labels: '{alertname="RelightHistoryNotRestored", namespace="staging", severity="warning"}', value: 1 }
+          - { labels: '{alertname="RelightBackupDamaged", namespace="prod", severity="critical"}', value: 1 }
+          - { labels: '{alertname="RelightBackupDamaged", namespace="staging", severity="critical"}', value: 1 }

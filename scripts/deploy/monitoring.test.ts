@@ -10,11 +10,12 @@ import { RepositoryView } from "../../src/agent/repository-view.ts";
 import { warningKinds } from "../../src/agent/severity.ts";
 import { Repository } from "../../src/repository/repository.ts";
 import { MemoryStore } from "../../test/support/memory-store.ts";
+import { skipWithout } from "../../test/support/prometheus.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { root } from "../project-root.ts";
 
-/** Labels that Prometheus gives to everything. It renames those of the agent that have the same name. */
-const ownLabels: readonly string[] = ["job", "instance"];
+/** Labels that Prometheus gives to a target. It renames those of the agent that have the same name. */
+const ownLabels: readonly string[] = ["namespace", "job", "instance"];
 const operators: readonly string[] = ["and", "or", "unless"];
 
 interface Named {
@@ -31,10 +32,10 @@ function namedIn(expression: string): Named {
       return "";
     })
     .replace(/\b(?:by|on)\s*\(([^)]*)\)/g, (_, list: string) => {
-      labels.push(...list.split(/\s*,\s*/));
+      labels.push(...(list.match(/\w+/g) ?? []));
       return "";
     })
-    .replace(/\[\$?\w+\]|offset \w+/g, "");
+    .replace(/\[\$?\w+\]|offset \w+|"[^"]*"/g, "");
   const words = [...rest.matchAll(/[a-z_]\w*\b(?!\s*\()/gi)].map(([word]) => word);
   return { metrics: words.filter((word) => !operators.includes(word)), labels };
 }
@@ -45,8 +46,7 @@ function expressionsIn(value: unknown): readonly string[] {
   return Object.entries(value).flatMap(([key, below]) => (key === "expr" ? [String(below)] : expressionsIn(below)));
 }
 
-const noPromtool =
-  spawnSync("promtool", ["--version"]).status !== 0 && "promtool is not installed: apt install prometheus";
+const noPromtool = skipWithout("promtool");
 
 describe("what is shipped for Prometheus and Grafana", () => {
   let registry: Metrics["registry"];
@@ -71,6 +71,7 @@ describe("what is shipped for Prometheus and Grafana", () => {
         for (const metric of metrics) assert.ok(known.has(metric), `there is no ${metric}: ${expression}`);
         const usable = [...ownLabels, ...metrics.flatMap((metric) => known.get(metric) ?? [])];
         for (const label of labels) assert.ok(usable.includes(label), `there is no label ${label}: ${expression}`);
+        assert.doesNotMatch(expression, /\b(?:by|on) \((?!namespace, job\b|\))/, "installations must stay apart");
       }
     });
   }

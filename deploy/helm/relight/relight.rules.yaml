@@ -1,11 +1,13 @@
 # Alert rules for `relight agent`. Each `runbook` annotation is a path in Relight's manual.
+# An installation is a `job` in a `namespace`. The rules also work for targets that have no `namespace` label.
 groups:
   - name: relight
     rules:
       - alert: RelightNoAgent
-        # Fires for jobs that had an agent in the last 7 days and have no active agent now. An unreachable target counts as down.
+        # Fires for installations that had an agent in the last 7 days and have no active agent now. An unreachable target counts as down.
         expr: |
-          group by (job) (last_over_time(relight_agent_working[7d])) unless on (job) relight_agent_working == 1
+          group by (namespace, job) (last_over_time(relight_agent_working[7d]))
+            unless on (namespace, job) relight_agent_working == 1
             or absent_over_time(relight_agent_working[7d])
         for: 2m
         labels: { severity: critical }
@@ -16,7 +18,7 @@ groups:
 
       - alert: RelightShardDown
         # Every agent reports the state of all shards, so this works when the failed shard exports no metrics.
-        expr: max by (job, shard) (relight_shard_running) == 0
+        expr: max by (namespace, job, shard) (relight_shard_running) == 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -38,7 +40,7 @@ groups:
   - name: relight-named-alarms
     rules:
       - alert: RelightDataLoss
-        expr: max by (job, kind, code, account, account_name, stream) (relight_alarm_info{kind="history", code!~"tail|unfinished|blocked"})
+        expr: max by (namespace, job, kind, code, account, account_name, stream) (relight_alarm_info{kind="history", code!~"tail|unfinished|blocked"})
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -47,7 +49,7 @@ groups:
           runbook: docs/guide/purge.md
 
       - alert: RelightRestoreInterrupted
-        expr: max by (job, kind, code, account, account_name, stream) (relight_alarm_info{kind="history", code=~"unfinished|blocked"})
+        expr: max by (namespace, job, kind, code, account, account_name, stream) (relight_alarm_info{kind="history", code=~"unfinished|blocked"})
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -56,7 +58,7 @@ groups:
           runbook: docs/undo.md
 
       - alert: RelightHistoryNotRestored
-        expr: max by (job, kind, code, account, account_name, stream) (relight_alarm_info{kind="history", code="tail"})
+        expr: max by (namespace, job, kind, code, account, account_name, stream) (relight_alarm_info{kind="history", code="tail"})
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -65,7 +67,7 @@ groups:
           runbook: docs/restores.md
 
       - alert: RelightBackupFailing
-        expr: max by (job, kind, code, account, account_name, stream) (relight_alarm_info{kind=~"no-backup|stream-not-backed-up"})
+        expr: max by (namespace, job, kind, code, account, account_name, stream) (relight_alarm_info{kind=~"no-backup|stream-not-backed-up"})
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -74,7 +76,7 @@ groups:
           runbook: docs/troubleshooting.md
 
       - alert: RelightBackupDamaged
-        expr: max by (job, kind, code, account, account_name, stream) (relight_alarm_info{kind="damaged"})
+        expr: max by (namespace, job, kind, code, account, account_name, stream) (relight_alarm_info{kind="damaged"})
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -83,7 +85,7 @@ groups:
           runbook: docs/guide/damaged-backup.md
 
       - alert: RelightDrillFailed
-        expr: max by (job, kind, code, account, account_name, stream) (relight_alarm_info{kind="failed-drill"})
+        expr: max by (namespace, job, kind, code, account, account_name, stream) (relight_alarm_info{kind="failed-drill"})
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -92,7 +94,7 @@ groups:
           runbook: docs/drills.md
 
       - alert: RelightClusterUnhealthy
-        expr: max by (job, kind, code, account, account_name, stream) (relight_alarm_info{kind="cluster"})
+        expr: max by (namespace, job, kind, code, account, account_name, stream) (relight_alarm_info{kind="cluster"})
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -101,7 +103,7 @@ groups:
           runbook: docs/guide/lost-server.md
 
       - alert: RelightRTOAtRisk
-        expr: max by (job, kind, code, account, account_name, stream) (relight_alarm_info{kind="slow-restore"})
+        expr: max by (namespace, job, kind, code, account, account_name, stream) (relight_alarm_info{kind="slow-restore"})
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -110,7 +112,7 @@ groups:
           runbook: docs/restores.md
 
       - alert: RelightCopyFailing
-        expr: max by (job, kind, code, account, account_name, stream) (relight_alarm_info{kind="no-copy"})
+        expr: max by (namespace, job, kind, code, account, account_name, stream) (relight_alarm_info{kind="no-copy"})
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -124,9 +126,9 @@ groups:
     rules:
       - alert: RelightAlarm
         expr: |
-          max by (job, kind) (relight_alarms{kind!~"not-covered|slow-restore|no-drill|no-verification|no-copy|no-retention"})
-            unless on (job, kind) (relight_alarm_info{code="tail"} unless on (job, kind) relight_alarm_info{code!="tail"})
-            unless on (job, kind) ALERTS{alertname=~"Relight[A-Z].*", alertname!="RelightAlarm"}
+          max by (namespace, job, kind) (relight_alarms{kind!~"not-covered|slow-restore|no-drill|no-verification|no-copy|no-retention"})
+            unless on (namespace, job, kind) (relight_alarm_info{code="tail"} unless on (namespace, job, kind) relight_alarm_info{code!="tail"})
+            unless on (namespace, job, kind) ALERTS{alertname=~"Relight[A-Z].*", alertname!="RelightAlarm"}
         for: 2m
         labels: { severity: critical }
         annotations: &generic
@@ -135,11 +137,11 @@ groups:
           runbook: docs/alarms.md
       - alert: RelightAlarm
         expr: |
-          max by (job, kind) (
+          max by (namespace, job, kind) (
             relight_alarms{kind=~"not-covered|slow-restore|no-drill|no-verification|no-copy|no-retention"}
-              or (relight_alarm_info{code="tail"} unless on (job, kind) relight_alarm_info{code!="tail"})
+              or (relight_alarm_info{code="tail"} unless on (namespace, job, kind) relight_alarm_info{code!="tail"})
           )
-            unless on (job, kind) ALERTS{alertname=~"Relight[A-Z].*", alertname!="RelightAlarm"}
+            unless on (namespace, job, kind) ALERTS{alertname=~"Relight[A-Z].*", alertname!="RelightAlarm"}
         for: 2m
         labels: { severity: warning }
         annotations: *generic
