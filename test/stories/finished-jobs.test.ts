@@ -4,7 +4,7 @@ import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import { RepositoryJournal } from "../../src/restore/journal/repository-journal.ts";
 import { mergePlanText, mergeResultText } from "../../src/restore/merge/report/merge-report.ts";
 import { blockPublishers } from "../../src/restore/swap/block-publishers.ts";
-import { describePlanSteps } from "../../src/web/server/changes/restore-steps.ts";
+import { describePlan } from "../../src/web/server/changes/restore-steps.ts";
 import { fetchMessages } from "../support/pull.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { createConsumer, purgeStream } from "../support/stream-setup.ts";
@@ -55,7 +55,7 @@ describe("an undo and the jobs that were finished since the accident", () => {
     const planned = mergePlanText(plan ?? assert.fail(), plan?.merge ?? assert.fail());
     assert.match(planned, /Restored messages will arrive after newer messages.*--keep-order/s);
     assert.match(
-      describePlanSteps(plan ?? assert.fail(), "").join("\n"),
+      describePlan(plan ?? assert.fail(), "").warnings.join("\n"),
       /"busy".* Restored messages will arrive after newer messages\./,
     );
     assert.doesNotMatch(planned, /will be redelivered/);

@@ -5,6 +5,7 @@ import { safetyHoldDays } from "../../repository/retention/holds.ts";
 import type { StreamRestoreResult } from "../../restore/job/restore-result.ts";
 import { orderResultLines } from "../../restore/merge/report/consumer-lines.ts";
 import { foldedRemarks, manyMergesLines, manyMergesWarnings } from "../../restore/merge/report/many-merges.ts";
+import { block, warning } from "../../restore/merge/report/plan-lines.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import { countText, groupDigits } from "../../text/text.ts";
@@ -18,8 +19,8 @@ const restoredText = ({ merge }: RestorePlan): string =>
 
 /** One plan for the merges of many streams. */
 export function printManyPlans(plans: readonly RestorePlan[]): void {
-  const lines = [...manyMergesLines(plans), ...manyMergesWarnings(plans).map((text) => `warning: ${text}`)];
-  printText(`Plan for ${countText(plans.length, "stream")}:\n${lines.map((line) => `  ${line}\n`).join("")}`);
+  const heading = `Plan for ${countText(plans.length, "stream")}:`;
+  printText(block([heading, ...manyMergesLines(plans), ...manyMergesWarnings(plans).map(warning)]));
 }
 
 /** The end of such a merge. Its failures were printed as they came. */
@@ -45,7 +46,7 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
     }),
   );
   // The plan shows only the streams that change, so the warnings about the others appear here.
-  for (const warning of manyMergesWarnings(skipped)) printText(`  warning: ${warning}\n`);
+  for (const text of manyMergesWarnings(skipped)) printText(`  warning: ${text}\n`);
   for (const note of notes) printText(`  note: ${suggest(note)}\n`);
   for (const { plan, outcome } of done)
     printText(

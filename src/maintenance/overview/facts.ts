@@ -1,4 +1,5 @@
 import { LossReader } from "../../repository/losses/read-losses.ts";
+import { readDamageLog } from "../../repository/reports/damage-log.ts";
 import {
   listReports,
   type ReportName,
@@ -186,6 +187,8 @@ export interface RepositoryFacts extends FollowedFacts {
     | undefined;
   /** By "ACCOUNT/STREAM". */
   readonly drills: ReadonlyMap<string, StreamDrills>;
+  /** The packs that a command has failed to read. */
+  readonly failedPacks?: readonly string[] | undefined;
   /** Of the streams that would miss their `back within` and have a tail: its share of their bytes. */
   readonly tailShares?: ReadonlyMap<string, number> | undefined;
   /** Undefined if no backup and no agent has asked the system account. */
@@ -315,8 +318,12 @@ export class FactReader {
       id === undefined
         ? undefined
         : await once<SiteFacts | undefined>(`${id} ${backedUp}`, () => readSiteFacts(repository, id, backedUp));
+    const failedPacks = await once<string[]>(`damage ${reports.at(-1)?.name}`, () =>
+      readDamageLog(repository, reports),
+    );
     this.#known = needed;
     return {
+      failedPacks,
       streams,
       drills,
       newest,

@@ -68,6 +68,8 @@ export interface OverviewDocument extends SessionDocument {
   readonly notices: readonly Notice[];
   /** The number of streams that have no backup, and so are missing from `streams`. */
   readonly streamsWithoutBackup: number;
+  /** How many streams have lost data and have a backup with no known fault. */
+  readonly restorableStreams?: number;
   /** Why `total` may understate the RPO and the RTO. */
   readonly totalCaveat?: string | undefined;
   readonly lastDrillAt: string | null;

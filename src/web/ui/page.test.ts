@@ -7,7 +7,7 @@ import { gzipSync } from "node:zlib";
 import type { Browser, Locator, Page } from "playwright-core";
 import { eventually } from "../../../test/support/eventually.ts";
 import { openBrowser } from "../../../test/support/page/open-browser.ts";
-import { overviewDocument, streamRow } from "../../../test/support/page/page-documents.ts";
+import { overviewDocument, streamRow, undoPlan } from "../../../test/support/page/page-documents.ts";
 import { empty, locked, many, shop, unreadable } from "../../../test/support/page/scenes.ts";
 import { type Answers, StandInServer } from "../../../test/support/page/stand-in-server.ts";
 import { openModeStep } from "../../../test/support/page/views.ts";
@@ -17,6 +17,8 @@ import { startRelight } from "../../../test/support/relight-process.ts";
 import { openShop, orders, user } from "../../../test/support/shop.ts";
 import { ago, backedUp, now, sketchFacts } from "../../../test/support/sketch-overview.ts";
 import { widens } from "../../../test/support/tested-versions.ts";
+import { FactReader } from "../../maintenance/overview/facts.ts";
+import { writeReport } from "../../repository/reports/reports.ts";
 import type { StreamDocument } from "../server/api.ts";
 import { overviewDocument as describeRepository } from "../server/documents/overview-document.ts";
 
@@ -217,6 +219,45 @@ describe("the page in a browser", () => {
       { to: "POST restore", body: { plan: "77aa", confirm: "ORDERS" } },
       { to: "POST restore/plan", body: { ...stream, at: null, as: null, replace: false, merge: true } },
     ]);
+  });
+
+  it("sets a plan's warnings apart, and keeps its button on a laptop's screen however long the plan is", async (t) => {
+    await page.setViewportSize({ width: 1366, height: 768 });
+    t.after(() => page.setViewportSize({ width: 1400, height: 900 }));
+    const manySteps = Array.from({ length: 60 }, (_, index) => `Consumer "c${index}" will receive 5 messages.`);
+    for (const hash of ["#/streams/APP/ORDERS?undo=last", "#/incident?id=1"]) {
+      for (const steps of [undoPlan.steps, manySteps]) {
+        await page.goto("about:blank");
+        await open(hash, { ...shop, "POST undo/plan": { ...undoPlan, steps } });
+        const warnings = role("region", "Warnings").getByRole("listitem");
+        await page.locator(".plan h3:focus").waitFor();
+        assert.deepEqual(await warnings.allInnerTexts(), undoPlan.warnings);
+        for (const part of [warnings, page.getByLabel("Type ORDERS to confirm"), role("button", /^Undo$/)]) {
+          const { y, height } = (await part.boundingBox()) ?? assert.fail();
+          assert.ok(y >= 0 && y + height <= 768, `${part} is at ${y} in ${hash}`);
+        }
+      }
+    }
+  });
+
+  it("after a lost disk, says that the streams can be restored, until a read of their backup fails", async () => {
+    await using story = await openShop("2.15");
+    await publishAll(story.server.nc, [...orders(1, 30), user("alice", "green")]);
+    await story.backUp();
+    for (const name of ["ORDERS", "KV_users", "OBJ_files"]) await story.server.session.api.deleteStream(name);
+    await story.backUp();
+    const firstTile = async (): Promise<string> => {
+      const facts = await new FactReader(story.repository).read();
+      const histories = { since: "", pointsOf: () => [], bytesOf: () => null };
+      const document = describeRepository({ facts, now: new Date(), address: "/b", trouble: undefined, histories });
+      await page.goto("about:blank");
+      await open("", { ...shop, "GET overview": overviewDocument([], document) });
+      return (await page.locator(".tiles > div").first().textContent()) ?? "";
+    };
+    assert.equal(await firstTile(), "Restorable streams3 of 3Critical: Data lost, backups available");
+    const { streams: entries } = await new FactReader(story.repository).read();
+    await writeReport(story.repository, "damaged-packs", { packs: entries.flatMap(({ packs }) => packs) });
+    assert.equal(await firstTile(), "Protected streams0 of 3Critical: 3 streams with problems");
   });
 
   it("asks for a backup, and restores several streams from the list of backups", async () => {

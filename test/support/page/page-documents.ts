@@ -243,11 +243,8 @@ export const restorePlan: RestorePlanDocument = {
 
 export const undoPlan: RestorePlanDocument = {
   found: ["ORDERS lost messages after the backup at 2026-12-18 03:10:00 UTC."],
-  steps: [
-    "48,211 messages will be restored (sequences 1 to 48,211).",
-    "Publishes will be rejected for about 2 s, and consumers will wait.",
-  ],
-  warnings: [],
+  steps: ["48,211 messages will be restored (sequences 1 to 48,211)."],
+  warnings: ["Publishes will be rejected for about 2 s, and consumers will wait."],
   refusals: [],
   plan: "77aa",
   confirm: "ORDERS",

@@ -2,6 +2,7 @@ import { Flag } from "../../../hints/flag.ts";
 import type { MergedConsumer } from "../../../source/merge/merge-consumers.ts";
 import { type GoBackReason, maxPending } from "../../../source/merge/rewind-reason.ts";
 import { countText, groupDigits } from "../../../text/text.ts";
+import { caution, type PlanLine } from "./plan-lines.ts";
 
 /** So many consumers get lines of their own. */
 const shownConsumers = 8;
@@ -40,7 +41,10 @@ const goBackLines = (
   { because, repeats, isExact }: NonNullable<MergedConsumer["goesBack"]>,
 ): string[] => [`${rewind}, so ${againText(repeats, isExact)}.`, ...reasonLines(because)];
 
-function shown(consumers: readonly MergedConsumer[], linesOf: (one: MergedConsumer) => readonly string[]): string[] {
+function shown<Line>(
+  consumers: readonly MergedConsumer[],
+  linesOf: (one: MergedConsumer) => Line[],
+): (Line | string)[] {
   const sorted = consumers.toSorted((a, b) => repeatsOf(b) - repeatsOf(a) || b.twice - a.twice || b.gets - a.gets);
   const more = sorted.length - shownConsumers;
   const lines = sorted.slice(0, shownConsumers).flatMap(linesOf);
@@ -56,7 +60,7 @@ interface LineOptions {
   readonly copiesAgain?: boolean;
 }
 
-function planLines(consumer: MergedConsumer, { isDone, copiesAgain }: LineOptions): string[] {
+function planLine(consumer: MergedConsumer, { isDone, copiesAgain }: LineOptions): PlanLine {
   const { name, from, gets, redelivered, goesBack, liveRepeats } = consumer;
   const be = isDone ? "was" : "will be";
   const who = `Consumer "${name}"${from === "backup" ? ` ${be} recreated and` : ""}`;
@@ -75,19 +79,20 @@ function planLines(consumer: MergedConsumer, { isDone, copiesAgain }: LineOption
       "If the consumer catches up before the stream is rebuilt, restored messages will arrive after newer messages instead.",
     );
   if (!goesBack && redelivered) details.push("Restored messages will arrive after newer messages.");
-  return [...lines, ...details.map((detail) => `  ${detail}`)];
+  const hasSideEffects = duplicates > 0 || Boolean(goesBack || copiesAgain || liveRepeats || redelivered);
+  return caution([...lines, ...details].join("\n  "), hasSideEffects);
 }
 
 /** Describes the effect of a merge on the consumers of one stream. Pure. */
-export const consumerLines = (consumers: readonly MergedConsumer[], options: LineOptions): string[] => [
-  ...shown(consumers, (consumer) => planLines(consumer, options)),
-  ...(consumers.some(mayBeReordered) ? [orderOffer] : []),
+export const consumerLines = (consumers: readonly MergedConsumer[], options: LineOptions): PlanLine[] => [
+  ...shown(consumers, (consumer) => [planLine(consumer, options)]),
+  ...(consumers.some(mayBeReordered) ? [caution(orderOffer)] : []),
 ];
 
 /** A plan counts duplicates from the current positions, and workers keep moving those until the swap. Pure. */
-export const runningWorkersLines = (consumers: readonly MergedConsumer[]): string[] =>
+export const runningWorkersLines = (consumers: readonly MergedConsumer[]): PlanLine[] =>
   consumers.some(({ from }) => from !== "backup")
-    ? ["More duplicates are possible if consumers keep running until the stream is rebuilt."]
+    ? [caution("More duplicates are possible if consumers keep running until the stream is rebuilt.")]
     : [];
 
 /** Which consumers a swap has set back, and which get redeliveries. Pure. */
@@ -108,7 +113,7 @@ export const duplicateLines = (consumers: readonly MergedConsumer[]): string[] =
   );
 
 /** What a plan says of the consumers of many streams. Pure. */
-export function manyConsumersLines(consumers: readonly MergedConsumer[]): string[] {
+export function manyConsumersLines(consumers: readonly MergedConsumer[]): PlanLine[] {
   const back = consumers.flatMap(({ goesBack }) => goesBack ?? []);
   const repeats = back.reduce((sum, one) => sum + one.repeats, 0);
   const isExact = back.every((one) => one.isExact);
@@ -125,5 +130,5 @@ export function manyConsumersLines(consumers: readonly MergedConsumer[]): string
     ...(reordered > 0
       ? [`${countText(reordered, "consumer")} will receive restored messages after newer messages.`, orderOffer]
       : []),
-  ];
+  ].map((text) => caution(text));
 }

@@ -6,6 +6,7 @@ import { faultLines } from "../../plan/fault.ts";
 import { entryWord, isWrite, type KeysOutcome, type KeysPlan, type PlannedKey } from "../../plan/keys-plan.ts";
 import type { RestorePlan } from "../../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../send/execute-restore.ts";
+import { block, caution, type PlanLine, warning } from "./plan-lines.ts";
 
 /** So many keys of each group get a line. */
 const shownKeys = 25;
@@ -23,8 +24,10 @@ const headings: Readonly<Record<PlannedKey["action"], string>> = {
 const nameOf = ({ kind, stream }: KeysPlan): string =>
   `${kind === "objects" ? "Object store" : "KV bucket"} "${stream}"`;
 
-/** What would be written into a bucket. `isShort`: the keys that are written get no lines of their own. */
-export function keysPlanText({ changes, warnings }: RestorePlan, plan: KeysPlan, isShort = false): string {
+export const keysPlanText = (plan: RestorePlan, keys: KeysPlan): string => block(keysPlanLines(plan, keys));
+
+/** What would be written into a bucket, after a heading. `isShort`: the keys that are written get no lines of their own. */
+export function keysPlanLines({ changes, warnings }: RestorePlan, plan: KeysPlan, isShort = false): PlanLine[] {
   const { to, keys, unchanged, newer } = plan;
   const hasWrites = keys.some(isWrite);
   const count = (entries: number): string => countText(entries, entryWord(plan.kind));
@@ -32,22 +35,26 @@ export function keysPlanText({ changes, warnings }: RestorePlan, plan: KeysPlan,
     const some = keys.filter((one) => one.action === action);
     if (some.length === 0) return [];
     const title = `${count(some.length)} ${heading}:`;
-    if (!isShort || action === "impossible") return [title, ...keyLines(some, detailOf)];
-    return [`${title} ${shortNameList(some.map(({ key }) => visibleText(key)))}.`];
+    const text =
+      !isShort || action === "impossible"
+        ? [title, ...keyLines(some, detailOf)].join("\n")
+        : `${title} ${shortNameList(some.map(({ key }) => visibleText(key)))}.`;
+    return caution(text, action !== "change-back" && action !== "bring-back");
   });
   const whyKept = plan.isForeign
     ? "the bucket has unrelated entries, which may be older than the backup"
     : "modified after the backup";
   const headOfWrites = to ? ` will be reverted to ${timeText(to)}:` : ":";
   const head = hasWrites ? headOfWrites : ": no changes.";
-  return block(nameOf(plan) + head, [
+  return [
+    nameOf(plan) + head,
     ...groups,
     ...(unchanged > 0 ? [`${count(unchanged)} unchanged since ${to ? "the specified time" : "the backup"}.`] : []),
     ...(newer > 0 ? [`${count(newer)} will be skipped (${whyKept}).`] : []),
     ...(hasWrites ? ["The bucket will stay online. Watchers will see each write as a new revision."] : []),
     ...changes.map((change) => `change: ${change}`),
-    ...warnings.map((warning) => `warning: ${warning}`),
-  ]);
+    ...warnings.map(warning),
+  ];
 }
 
 /** What was written. */
@@ -57,7 +64,8 @@ export function keysResultText(plan: KeysPlan, outcome: KeysOutcome, done: Execu
   const parts = Object.entries({ reverted: changedBack, restored: broughtBack, deleted })
     .filter(([, count]) => count > 0)
     .map(([what, count]) => `${groupDigits(count)} ${what}`);
-  return block(`Wrote ${written} to "${plan.stream}" in ${formatSeconds(done.seconds)}.`, [
+  return block([
+    `Wrote ${written} to "${plan.stream}" in ${formatSeconds(done.seconds)}.`,
     ...(parts.length > 0 ? [`${nameList(parts)}.`] : []),
     ...(left.length > 0 ? [`Skipped ${countText(left.length, entryWord(plan.kind))}:`] : []),
     ...keyLines(left, ({ reason }) => reason),
@@ -80,6 +88,3 @@ function keyLines<Key extends { readonly key: string }>(keys: readonly Key[], de
     ...(more > 0 ? [`  and ${groupDigits(more)} more (use ${Flag.json} for the full list)`] : []),
   ];
 }
-
-const block = (head: string, lines: readonly string[]): string =>
-  `${head}\n${lines.map((line) => `  ${line}\n`).join("")}`;

@@ -4,6 +4,7 @@ import { codedRemarks } from "../../plan/remarks.ts";
 import type { MergePlan, RestorePlan } from "../../plan/restore-plan.ts";
 import { manyConsumersLines, runningWorkersLines } from "./consumer-lines.ts";
 import { mergeDoubts } from "./merge-report.ts";
+import { caution, type PlanLine } from "./plan-lines.ts";
 
 /** The plans of more streams than this are summed up. */
 export const fewMerges = 10;
@@ -15,7 +16,7 @@ const namesOf = (some: readonly { readonly stream: string }[]): string =>
   );
 
 /** What the merges of many streams do, in a few lines. Pure. */
-export function manyMergesLines(plans: readonly RestorePlan[]): readonly string[] {
+export function manyMergesLines(plans: readonly RestorePlan[]): readonly PlanLine[] {
   const working = plans.filter(({ action }) => action !== "skip");
   const merges = working.flatMap(({ stream, merge, keys }) => (merge && !keys ? { ...merge, stream } : []));
   const {
@@ -37,11 +38,11 @@ export function manyMergesLines(plans: readonly RestorePlan[]): readonly string[
       "will be deleted and rebuilt",
       swap,
       ` Each stream will be unavailable for about ${spanText(longestMs)} or less. Messages published without waiting for an acknowledgement will be lost during that time.`,
-    ),
+    ).map((text) => caution(text)),
     ...line(
       "will have newer messages renumbered",
       swap.filter(({ renumbered }) => renumbered),
-    ),
+    ).map((text) => caution(text)),
     ...line("will have the lost messages appended", append, " Every consumer will receive the restored messages."),
     ...line(
       "will have keys or objects restored",

@@ -11,48 +11,51 @@ import { roomText } from "../../plan/required-space.ts";
 import type { MergePlan, MessageSpan, RestorePlan } from "../../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../send/execute-restore.ts";
 import { consumerLines, duplicateLines, orderResultLines, runningWorkersLines } from "./consumer-lines.ts";
-import { deliveryLines, goneLine, moveText, repeatLines, skippedLine } from "./move-lines.ts";
+import { deliveryLines, goneLine, hasSideEffects, moveText, repeatLines, skippedLine } from "./move-lines.ts";
+import { block, caution, type PlanLine, warning } from "./plan-lines.ts";
 
 const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan): string =>
   sequenceRangeText(first, last, groupDigits);
 
-/** What a merge would do to a stream. */
-export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
+export const mergePlanText = (plan: RestorePlan, merge: MergePlan): string => block(mergePlanLines(plan, merge));
+
+/** What a merge would do to a stream, after a heading. */
+export function mergePlanLines(plan: RestorePlan, merge: MergePlan): PlanLine[] {
   const { stream, action, changes, warnings } = plan;
   const { returning, found } = merge;
-  if (merge.moved?.isAlone) return movePlanText(plan, merge, merge.moved.moves[0]);
-  if (action === "skip") {
-    return block(`Stream "${stream}": no messages to restore.`, leftOutLines(merge));
-  }
+  if (merge.moved?.isAlone) return movePlanLines(plan, merge, merge.moved.moves[0]);
+  if (action === "skip") return [`Stream "${stream}": no messages to restore.`, ...leftOutLines(merge)];
   const { messages } = returning;
   const moves = merge.moved?.moves ?? [];
   const isOnlyOpened =
     found === "continued" && messages + moves.length === 0 && !merge.consumers.some(({ from }) => from === "backup");
-  if (isOnlyOpened) return block(`Stream "${stream}" is already restored and will be reopened for publishing.`, []);
+  if (isOnlyOpened) return [`Stream "${stream}" is already restored and will be reopened for publishing.`];
   const isAppend = merge.way === "append";
   const which = messages > 0 ? ` (${isAppend ? "original " : ""}${sequencesText(returning)})` : "";
-  return block(`Stream "${stream}"${found === "missing" ? " will be recreated" : ""}:`, [
+  return [
+    `Stream "${stream}"${found === "missing" ? " will be recreated" : ""}:`,
     ...(messages === 0 && moves.length > 0 ? [] : [`${countText(messages, "message")} will be restored${which}.`]),
     ...tailLines(plan.tail),
     ...takenLines(merge),
     ...(isAppend ? [] : stayingLines(plan, merge)),
     ...leftOutLines(merge),
-    ...withoutRoom(merge).map(
-      ({ limit }) =>
+    ...withoutRoom(merge).map(({ limit }) =>
+      caution(
         `The skipped messages will not be restored, but the data loss will be marked as resolved. To restore them, raise ${limit} first.`,
+      ),
     ),
-    ...moves.flatMap((move) => [`${moveText(move)}.`, ...deliveryLines(move)]),
+    ...moves.map((move) => caution([`${moveText(move)}.`, ...deliveryLines(move)].join("\n"), hasSideEffects(move))),
     ...consumerLines(unmoved(merge), { copiesAgain: copiesAgain(plan, merge) }),
     ...(isAppend ? appendLines : []),
     ...(isAppend || found === "missing" ? [] : swapLines(merge)),
-    ...roomRemarks(plan, merge).map(({ text }) => text),
+    ...roomRemarks(plan, merge).map(({ text }) => caution(text)),
     ...(merge.otherSettings.length > 0
       ? [`These settings differ from the backup and will not be changed: ${merge.otherSettings.join(", ")}.`]
       : []),
     ...changes.map((change) => `change: ${change}`),
-    ...[...generalWarnings(plan, merge), ...warnings].map((warning) => `warning: ${warning}`),
+    ...[...generalWarnings(plan, merge), ...warnings].map(warning),
     ...(merge.mayAppend && !isAppend ? [offer] : []),
-  ]);
+  ];
 }
 
 /** Where each consumer will resume, and how many duplicates it may receive. */
@@ -69,12 +72,12 @@ const unmoved = ({ consumers, moved }: MergePlan): MergePlan["consumers"] =>
   consumers.filter(({ name }) => !moved?.moves.some((move) => move.name === name));
 
 /** The plan of the undo of one consumer. */
-function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | undefined): string {
+function movePlanLines(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | undefined): PlanLine[] {
   const { stream, action, changes, warnings } = plan;
   if (action === "skip" || !move) {
     if (move?.gone)
-      return block(goneLine(move), ["Rewinding cannot recover deleted messages, so the consumer will not be changed."]);
-    return block(`Nothing to undo: the consumer has not missed or repeated any messages in "${stream}".`, []);
+      return [goneLine(move), "Rewinding cannot recover deleted messages, so the consumer will not be changed."];
+    return [`Nothing to undo: the consumer has not missed or repeated any messages in "${stream}".`];
   }
   const others = unmoved(merge).filter(({ twice }) => twice > 0);
   const swap = [
@@ -82,22 +85,24 @@ function movePlanText(plan: RestorePlan, merge: MergePlan, move: ConsumerMove | 
       ? `A consumer reset would redeliver acknowledged messages, so the stream will be rebuilt instead. To reset anyway, add ${Flag.keepOrder}.`
       : "The server cannot reset this consumer, so the stream will be rebuilt. All messages will be kept.",
     ...swapLines(merge),
-    ...others.map(
-      ({ name, twice }) =>
+    ...others.map(({ name, twice }) =>
+      caution(
         `Consumer "${name}" has unacknowledged messages and may receive up to ${countText(twice, "message")} twice.`,
+      ),
     ),
-    ...roomRemarks(plan, merge).map(({ text }) => text),
+    ...roomRemarks(plan, merge).map(({ text }) => caution(text)),
   ];
-  return block(`${moveText(move)}:`, [
-    ...deliveryLines(move),
-    skippedLine(move),
-    goneLine(move),
+  return [
+    `${moveText(move)}:`,
+    caution(deliveryLines(move).join("\n"), hasSideEffects(move)),
+    caution(skippedLine(move), move.skipped > 0),
+    caution(goneLine(move), move.gone > 0),
     ...(merge.way === "reset"
       ? ["The consumer will be reset on the server. Messages and other consumers will not be changed."]
       : swap),
     ...changes.map((change) => `change: ${change}`),
-    ...warnings.map((warning) => `warning: ${warning}`),
-  ]);
+    ...warnings.map(warning),
+  ];
 }
 
 /** The lines of a plan that a summary must not lose. */
@@ -111,16 +116,16 @@ export const mergeDoubts = (plan: RestorePlan, merge: MergePlan): readonly (stri
 
 const appendLines = [
   "Restored messages will be appended with new sequence numbers and timestamps.",
-  "All matching consumers and subscribers will receive the restored messages.",
+  caution("All matching consumers and subscribers will receive the restored messages."),
   "The stream will stay online, and nothing will be deleted.",
 ];
 
 const offer = `To avoid downtime, use ${Flag.append} to publish the lost messages to the end of the stream instead.`;
 
-const swapLines = ({ refusedSeconds, waiting, consumers }: MergePlan): string[] => [
+const swapLines = ({ refusedSeconds, waiting, consumers }: MergePlan): PlanLine[] => [
   "The stream and its consumers will be deleted and rebuilt.",
-  `Publishes will be rejected for about ${spanText(refusedSeconds * 1000)}, and consumers will wait.`,
-  "Messages published without waiting for an acknowledgement will be lost during that time.",
+  caution(`Publishes will be rejected for about ${spanText(refusedSeconds * 1000)}, and consumers will wait.`),
+  caution("Messages published without waiting for an acknowledgement will be lost during that time."),
   ...runningWorkersLines(consumers),
   ...(waiting.length > 0
     ? [
@@ -168,7 +173,8 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
       : `Stream "${plan.stream}" contains ${countText(info.state.messages, "message")}`;
   const moves = (merge.moved?.moves ?? []).flatMap((move) => [`${moveText(move, true)}.`, ...repeatLines(move)]);
   const head = (merge.moved?.isAlone && moves.shift()) || `${result}.`;
-  return block(`Done in ${formatSeconds(seconds)}. ${head}`, [
+  return block([
+    `Done in ${formatSeconds(seconds)}. ${head}`,
     ...moves,
     ...takenLines(merge),
     ...(isAppend
@@ -184,7 +190,7 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
     ...(refusedSeconds === undefined || isAppend
       ? []
       : [`Publishes were rejected for ${formatSeconds(refusedSeconds)}.`]),
-    ...(isPlanShown ? [] : [...generalWarnings(plan, merge), ...plan.warnings].map((one) => `warning: ${one}`)),
+    ...(isPlanShown ? [] : [...generalWarnings(plan, merge), ...plan.warnings].map(warning)),
     ...faultLines(outcome),
     ...outcome.notes.map((note) => `note: ${note}`),
     ...(safety ? [`Saved the previous state in ${safety}`] : []),
@@ -206,7 +212,7 @@ function stayingLines(
   { expected }: RestorePlan,
   { staying, renumbered, returning }: MergePlan,
   isDone = false,
-): string[] {
+): PlanLine[] {
   if (staying === 0) return [];
   // After a purge of some subjects, they lie between the old ones.
   const areNewer = expected.lastSequence - staying >= returning.lastSequence;
@@ -215,7 +221,10 @@ function stayingLines(
   if (!renumbered) return [keptLine];
   const moved = countText(renumbered.messages, "message");
   const target = `${sequencesText(renumbered)} (shifted up by ${groupDigits(renumbered.by)})`;
-  return [keptLine, isDone ? `Renumbered ${moved} to ${target}.` : `${moved} will be renumbered to ${target}.`];
+  return [
+    keptLine,
+    isDone ? `Renumbered ${moved} to ${target}.` : caution(`${moved} will be renumbered to ${target}.`),
+  ];
 }
 
 const leftOutTexts: Readonly<Record<MergePlan["leftOut"][number]["why"], (span: MessageSpan) => string>> = {
@@ -261,8 +270,7 @@ function leftOutRemarks({ removedAgain, inNoBackup, consumed, leftOut }: MergePl
   return remarks;
 }
 
-const leftOutLines = (merge: MergePlan): string[] =>
-  leftOutRemarks(merge).map(({ text, isWarning }) => (isWarning ? `warning: ${text}` : text));
-
-const block = (head: string, lines: readonly string[]): string =>
-  `${head}\n${lines.map((line) => `  ${line}\n`).join("")}`;
+const leftOutLines = (merge: MergePlan): PlanLine[] =>
+  leftOutRemarks(merge).map(({ text, code, isWarning }) =>
+    isWarning ? warning(text) : caution(text, code === "consumed"),
+  );

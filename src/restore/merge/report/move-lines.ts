@@ -47,6 +47,10 @@ export function deliveryLines(move: ConsumerMove): string[] {
   ];
 }
 
+/** Whether the consumer will get duplicates, or messages out of order. Pure. */
+export const hasSideEffects = ({ again, unsure, missed, kept }: ConsumerMove): boolean =>
+  again + unsure > 0 || (missed > 0 && Boolean(kept?.pending.length));
+
 /** The bound on the consumer's duplicates. Pure. */
 export function repeatLines({ again, unsure, isEstimate, because }: ConsumerMove): string[] {
   const repeats = `${capitalized(amount(again, isEstimate))} will be redelivered.`;

@@ -132,6 +132,8 @@ describe("a restore on the page", () => {
       (await page.ended(await page.post<JobDocument>("/api/restore", { plan, confirm: "ORDERS" }))).text;
     assert.equal(await alarms(), 1);
     const undo = await page.post<RestorePlanDocument>("/api/undo/plan", stream);
+    assert.match(undo.warnings.join(" "), /Publishes will be rejected/);
+    assert.doesNotMatch(undo.steps.join(" "), /rejected|will be lost|warning/);
     assert.match(undo.steps.join(" "), /^30 messages will be restored \(sequences 1 to 30\)\. 12 /);
     assert.equal(undo.command, `relight undo '$G/ORDERS' -r ${story.store.address}`);
     assert.match(await carryOut(undo), /Restored 30 messages .*\(42 in total\)\..* safety backup/);

@@ -34,7 +34,7 @@ import {
   summarizeRequest,
   toBackupRequest,
 } from "./restore-request.ts";
-import { describePlanSteps, jobSteps, keptKeys, planWarnings, resultText, showEvent } from "./restore-steps.ts";
+import { describePlan, jobSteps, keptKeys, resultText, showEvent } from "./restore-steps.ts";
 import type { Servers } from "./servers.ts";
 import { severalPlan, severalResult, showResult, showStream } from "./several-streams.ts";
 import { showSummary } from "./show-summary.ts";
@@ -290,8 +290,7 @@ function plannedOf(
   return {
     appends: plan.merge?.mayAppend || request.append ? (request.append ?? plan.merge?.way === "append") : undefined,
     refusals: refusalsOf(plan, chosen),
-    warnings: planWarnings(plan, stream),
-    steps: describePlanSteps(plan, account),
+    ...describePlan(plan, account, stream),
     jobSteps: jobSteps(plan, account),
   };
 }

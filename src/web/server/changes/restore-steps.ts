@@ -1,39 +1,42 @@
 import { Flag } from "../../../hints/flag.ts";
 import { safetyHoldEnd } from "../../../repository/retention/holds.ts";
-import { keysPlanText, keysResultText } from "../../../restore/merge/report/keys-report.ts";
-import { mergePlanText, mergeResultText } from "../../../restore/merge/report/merge-report.ts";
+import { keysPlanLines, keysResultText } from "../../../restore/merge/report/keys-report.ts";
+import { mergePlanLines, mergeResultText } from "../../../restore/merge/report/merge-report.ts";
+import { lineText, type PlanLine, warning } from "../../../restore/merge/report/plan-lines.ts";
 import { entryWord, type KeysPlan } from "../../../restore/plan/keys-plan.ts";
 import { renameChange } from "../../../restore/plan/plan-config.ts";
 import { tailLines } from "../../../restore/plan/plan-tail.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../../restore/plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../../restore/send/execute-restore.ts";
 import { countText, shortNameList, timeText } from "../../../text/text.ts";
+import type { RestorePlanDocument } from "../api.ts";
 import type { RunningJob } from "./jobs.ts";
-
-/** An indented line, such as a consumer's duplicates, is ambiguous without the line above it. */
-const nestedLineBreak = /\n {4,}/g;
 
 const linesOf = (text: string): readonly string[] =>
   text.replaceAll(` (use ${Flag.json} for the full list)`, "").trim().split(/\n */);
 
-/** What will happen, a line each. Pure. */
-export function describePlanSteps(plan: RestorePlan, account: string): readonly string[] {
+type PlanDescription = Pick<RestorePlanDocument, "steps" | "warnings">;
+
+/** Sets the cautions apart. A continued line is joined, because its details are ambiguous alone. Pure. */
+export const splitLines = (lines: readonly PlanLine[]): PlanDescription => ({
+  steps: lines.flatMap((line) => (typeof line === "string" ? linesOf(line).join(" ") : [])),
+  warnings: lines.flatMap((line) => (typeof line === "string" ? [] : linesOf(line.text).join(" "))),
+});
+
+/** What will happen, a line each. `original`: the stream's name in the backup. Pure. */
+export function describePlan(plan: RestorePlan, account: string, original = plan.stream): PlanDescription {
+  const unasked = plan.changes.filter((change) => change !== renameChange(original, plan.stream));
+  const warnings = [...plan.warnings, ...unasked.map((text) => `Differs from the backup: ${text}.`)];
+  return splitLines([...planLines({ ...plan, changes: [], warnings: [] }, account), ...warnings.map(warning)]);
+}
+
+/** The page has the stream's name in its title, so a heading that says no more is left out. */
+function planLines(plan: RestorePlan, account: string): readonly PlanLine[] {
   const { stream, merge, keys } = plan;
-  if (keys)
-    return linesOf(keysPlanText({ ...plan, changes: [], warnings: [] }, keys, true)).filter(
-      (line) => line !== `KV bucket "${stream}":`,
-    );
-  if (merge) {
-    // The page shows changes and warnings apart from the steps, and has the stream's name in its title.
-    const [head = "", ...lines] = linesOf(
-      mergePlanText({ ...plan, changes: [], warnings: [] }, { ...merge, mayAppend: false }).replace(
-        nestedLineBreak,
-        " ",
-      ),
-    );
-    return head === `Stream "${stream}":` ? lines : [head.replace(/:$/, "."), ...lines];
-  }
-  return [...creationSteps(plan, account), ...tailLines(plan.tail)];
+  if (keys) return keysPlanLines(plan, keys, true).filter((line) => line !== `KV bucket "${stream}":`);
+  if (!merge) return [...creationSteps(plan, account), ...tailLines(plan.tail)];
+  const [head = "", ...lines] = mergePlanLines(plan, { ...merge, mayAppend: false });
+  return head === `Stream "${stream}":` ? lines : [lineText(head).replace(/:$/, "."), ...lines];
 }
 
 function creationSteps({ stream, action, config, expected }: RestorePlan, account: string): readonly string[] {
@@ -71,12 +74,6 @@ export function keptKeys({
       ? `To restore old values, select a point in time on the stream's page. Then choose “Revert all ${word}s to this point in time”, or open a single ${word}.`
       : "Select another point in time, or download the value.";
   return { text: texts.join(". "), hint };
-}
-
-/** `original`: the name in the backup. Pure. */
-export function planWarnings({ stream, warnings, changes }: RestorePlan, original = stream): readonly string[] {
-  const unasked = changes.filter((change) => change !== renameChange(original, stream));
-  return [...warnings, ...unasked.map((text) => `Differs from the backup: ${text}.`)];
 }
 
 /** The steps of the job, in the order of {@link showEvent}. Pure. */

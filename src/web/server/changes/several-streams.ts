@@ -1,11 +1,12 @@
 import { RelightError } from "../../../errors.ts";
 import { fewMerges, manyMergesLines, manyMergesWarnings } from "../../../restore/merge/report/many-merges.ts";
+import { warning } from "../../../restore/merge/report/plan-lines.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import { countText, nameList, shortNameList } from "../../../text/text.ts";
 import type { ClusterStep, RestorePlanDocument } from "../api.ts";
 import type { RunningJob } from "./jobs.ts";
-import { describePlanSteps, keptKeys, planWarnings, resultText } from "./restore-steps.ts";
+import { describePlan, keptKeys, resultText, splitLines } from "./restore-steps.ts";
 
 type Planned = Pick<RestorePlanDocument, "steps" | "warnings" | "refusals">;
 
@@ -36,13 +37,13 @@ export function severalPlan(results: readonly StreamRestoreResult[], account: st
         text: `${countText(more, "more error")} not shown`,
         hint: "Run the restore from the command line to list all errors.",
       });
-    return { refusals, steps: manyMergesLines(plans), warnings: manyMergesWarnings(plans) };
+    return { refusals, ...splitLines([...manyMergesLines(plans), ...manyMergesWarnings(plans).map(warning)]) };
   }
   const what = (plan: RestorePlan): string => {
     const isSkipped = plan.action === "skip" && !plan.keys && !plan.merge?.removedAgain.length;
     if (!isSkipped)
-      return describePlanSteps(plan, account)
-        .map((step) => step.replace(/(?<![.:])$/, "."))
+      return describePlan(plan, account)
+        .steps.map((step) => step.replace(/(?<![.:])$/, "."))
         .join(" ");
     if (plan.merge?.consumed)
       return "Will be skipped: cannot determine whether the missing messages were acknowledged or purged.";
@@ -51,13 +52,15 @@ export function severalPlan(results: readonly StreamRestoreResult[], account: st
   return {
     refusals,
     steps: plans.map((plan) => `${plan.stream}: ${what(plan)}`),
-    warnings: sharedWarnings(plans),
+    warnings: sharedWarnings(plans, account),
   };
 }
 
 /** Each warning once, with the streams it applies to. */
-function sharedWarnings(plans: readonly RestorePlan[]): readonly string[] {
-  const warnings = plans.flatMap((plan) => planWarnings(plan).map((text) => ({ text, stream: plan.stream })));
+function sharedWarnings(plans: readonly RestorePlan[], account: string): readonly string[] {
+  const warnings = plans.flatMap((plan) =>
+    describePlan(plan, account).warnings.map((text) => ({ text, stream: plan.stream })),
+  );
   const byText = Map.groupBy(warnings, ({ text }) => text);
   return [...byText].map(([text, group]) => `${nameList(group.map(({ stream }) => stream))}: ${text}`);
 }

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { ago, backedUp, now, sketchFacts } from "../../../../test/support/sketch-overview.ts";
+import { ago, backedUp, byStream, now, sketchFacts } from "../../../../test/support/sketch-overview.ts";
 import { RelightError } from "../../../errors.ts";
 import type { RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
-import { noFacts } from "../../../maintenance/overview/facts.ts";
+import { noFacts, type RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import type { Targets } from "../../../repository/reports/targets.ts";
+import type { StreamEntry } from "../../../repository/snapshots/snapshot.ts";
+import type { VerifiedRepository } from "../../../repository/verify/verification-reports.ts";
 import { overviewDocument } from "./overview-document.ts";
 
 const entry = {
@@ -109,4 +111,24 @@ it("shows a leaf node as unreachable if a command has failed to reach its contex
   const facts = sketchFacts(streams, { unexpected }, { accounts });
   const document = overviewDocument({ ...source, facts, now });
   assert.deepEqual([document.state, ...document.streams.map(({ note }) => note)], ["late", "unreachable", ""]);
+});
+
+it("counts a lost stream as restorable only while its backups have no known fault", () => {
+  const lost = (name: string): StreamEntry => backedUp(name, ago(10), { vanishedAt: ago(5), packs: [name] });
+  const streams = [lost("A"), lost("B"), backedUp("HEALTHY")];
+  const count = (more: Partial<RepositoryFacts>, trouble?: RelightError): number | undefined =>
+    overviewDocument({ ...source, facts: sketchFacts(streams, more), now, trouble }).restorableStreams;
+  const afterVerification = (findings: Partial<VerifiedRepository>): number | undefined => {
+    const content = { snapshots: 1, packs: 2, read: 2, messages: 2, damages: [], ...findings };
+    return count({ newest: { verification: { at: ago(1), content } } });
+  };
+  const damage = { code: "REPOSITORY_DAMAGED", object: "packs/older", text: "", snapshots: [], streams: ["APP/A"] } as const;
+  assert.equal(afterVerification({}), 2);
+  assert.equal(afterVerification({ damages: [damage] }), 1);
+  assert.equal(afterVerification({ damages: [{ ...damage, streams: [] }] }), 0);
+  assert.equal(afterVerification({ accepted: [{ ...damage, since: ago(1) }] }), 1);
+  assert.equal(afterVerification({ unavailable: [{ ...damage, code: "OBJECT_ARCHIVED", objects: [], hint: "" }] }), 1);
+  assert.equal(count({ failedPacks: ["A"] }), 1);
+  assert.equal(count({ drills: byStream({ A: { lastAt: ago(20), hasFailed: true, proven: null } }) }), 1);
+  assert.equal(count({}, new RelightError("REPOSITORY_NOT_FOUND", "it is gone")), 0);
 });

@@ -16,6 +16,7 @@ import { newestTime } from "../../../time/newest-time.ts";
 import type { AlarmRow, OverviewDocument, SessionDocument, StreamRow } from "../api.ts";
 import { copyRows } from "./copy-rows.ts";
 import { type HeadlineFacts, headline, listNotices, retiredHeadline, totalCaveat } from "./headline.ts";
+import { restorableStreams } from "./restorable-streams.ts";
 import { shardRows } from "./shard-rows.ts";
 import {
   alarmedStreamKeys,
@@ -59,6 +60,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const refused = listRefused(facts, streams, alarms);
   const unseen = listUnreached(facts, streams, new Set(refused.map(({ name }) => name)));
   const unfinished = alarmedStreamKeys(alarms.filter(isUnfinished));
+  const restorable = restorableStreams(facts, alarms);
   const [worst] = alarms;
   const retired = worst || trouble ? undefined : facts.standing?.retired;
   const isWhole = total !== null && withoutBackup.length + stopped.length + unseen.length + refused.length === 0;
@@ -94,6 +96,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     isRetired: retired !== undefined,
     notices: retired ? [] : listNotices(headlineFacts),
     streamsWithoutBackup: withoutBackup.length,
+    restorableStreams: trouble ? 0 : streams.filter((row) => restorable.has(keyOf(row))).length,
     totalCaveat: retired ? "No longer backed up" : totalCaveat(headlineFacts),
     lastDrillAt: newestTime([...facts.drills.values()].map(({ lastAt }) => lastAt)) || null,
     state: trouble ? "wrong" : (worst?.state ?? stateWithoutAlarms),

@@ -30,6 +30,21 @@ it("counts lost streams and streams without a backup as unprotected, but not exp
   ]);
 });
 
+it("says how many lost streams can be restored", () => {
+  const lost = ["A", "B"].map((name) => streamRow(name, { vanishedAt: ago(0), state: "wrong" }));
+  assert.deepEqual(readTile("Restorable streams", lost, { restorableStreams: 2 }), [
+    "2 of 2",
+    "Data lost, backups available",
+    "wrong",
+  ]);
+  assert.deepEqual(readTile("Protected streams", [...lost, streamRow("C")], { restorableStreams: 1 }), [
+    "1 of 3",
+    "2 streams with problems, 1 can be restored",
+    "wrong",
+  ]);
+  assert.deepEqual(readTile("Current RPO", lost), ["Unknown", "No streams on the servers", undefined]);
+});
+
 it("does not hide an empty copy behind a current one", () => {
   const copy = { name: "a", place: "/a", state: "safe", newestAt: ago(0), text: "" } as const;
   const copies = [copy, { ...copy, name: "b", state: "late", newestAt: null } as const];

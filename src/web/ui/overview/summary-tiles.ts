@@ -34,8 +34,13 @@ const alarmState = ({ alarms }: OverviewDocument, ...kinds: readonly AlarmRow["k
 const worstState = (rows: readonly { readonly state: PageState }[]): PageState =>
   (["wrong", "late"] as const).find((state) => rows.some((row) => row.state === state)) ?? "safe";
 
-function protectedStreams(overview: OverviewDocument): Reading {
-  const { streams, streamsWithoutBackup, totalCaveat, trouble, isRetired } = overview;
+const withoutStreams = ({ streams }: OverviewDocument): Reading => ({
+  value: "Unknown",
+  detail: streams.length > 0 ? "No streams on the servers" : "No streams backed up",
+});
+
+function protectedStreams(overview: OverviewDocument): Reading & Partial<Tile> {
+  const { streams, streamsWithoutBackup, totalCaveat, trouble, isRetired, restorableStreams = 0 } = overview;
   if (totalCaveat && (trouble || isRetired)) return { value: "Unknown", detail: totalCaveat, state: "late" };
   // A deleted stream counts until the operator has accepted its loss.
   const expected = streams.filter(({ isPresent, state }) => isPresent || state !== "safe");
@@ -45,7 +50,16 @@ function protectedStreams(overview: OverviewDocument): Reading {
   const value = `${groupDigits(healthy)} of ${groupDigits(total)}`;
   if (healthy < total) {
     const state = worstState(expected) === "wrong" ? "wrong" : "late";
-    return { value, detail: `${countText(total - healthy, "stream")} with problems`, state };
+    const restorable = groupDigits(restorableStreams);
+    if (restorableStreams === total)
+      return {
+        label: "Restorable streams",
+        value: `${restorable} of ${restorable}`,
+        detail: "Data lost, backups available",
+        state,
+      };
+    const problems = `${countText(total - healthy, "stream")} with problems`;
+    return { value, detail: restorableStreams > 0 ? `${problems}, ${restorable} can be restored` : problems, state };
   }
   if (alarmState(overview, "expiring")) return { value, detail: "The bucket will delete backups", state: "wrong" };
   return { value, detail: totalCaveat ?? "All backed up on schedule", state: totalCaveat ? "late" : "safe" };
@@ -55,7 +69,7 @@ function protectedStreams(overview: OverviewDocument): Reading {
 function currentRpo(overview: OverviewDocument): Reading {
   if (overview.totalCaveat) return { value: "Unknown", detail: overview.totalCaveat, state: "late" };
   const streams = existingStreams(overview);
-  if (streams.length === 0) return { value: "Unknown", detail: "No streams backed up" };
+  if (streams.length === 0) return withoutStreams(overview);
   const usedShare = ({ lossMs, target }: StreamRow): number => lossMs / target.loseAtMostMs;
   const worst = streams.reduce((a, b) => (usedShare(b) > usedShare(a) ? b : a));
   const targetMs = worst.target.loseAtMostMs;
@@ -70,7 +84,7 @@ function currentRpo(overview: OverviewDocument): Reading {
 function estimatedRto(overview: OverviewDocument): Reading {
   const { total, totalCaveat } = overview;
   if (totalCaveat) return { value: "Unknown", detail: totalCaveat, state: "late" };
-  if (!total) return { value: "Unknown", detail: "No streams backed up" };
+  if (!total) return withoutStreams(overview);
   if (total.restoreMs === null) {
     const untested = existingStreams(overview).filter(({ restoreMs }) => restoreMs === null).length;
     return { value: "Unknown", detail: `${countText(untested, "stream")} not restore-tested` };

@@ -1,8 +1,10 @@
 import { useEffect, useRef } from "preact/hooks";
+import { countText } from "../../../text/text.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument } from "../../server/api.ts";
 import { Advice } from "../parts/advice.tsx";
 import { Command } from "../parts/command.tsx";
 import { Confirmation } from "../parts/confirmation.tsx";
+import { Badge } from "../parts/mark.tsx";
 import { NotAllowed } from "../parts/not-allowed.tsx";
 import { choose, place } from "../place.ts";
 import { callApi } from "../server.ts";
@@ -24,7 +26,10 @@ export function RestorePlan({ plan, mayRestore, action = "Restore", onAppend, on
   // Where no server was reached there is a command, and no plan.
   const canBegin = mayRestore && plan.plan !== "";
   const title = useRef<HTMLHeadingElement>(null);
-  useEffect(() => title.current?.focus(), []);
+  useEffect(() => {
+    title.current?.parentElement?.scrollIntoView({ block: "nearest" });
+    title.current?.focus();
+  }, []);
   const begin = async ([typed = ""]: readonly string[]): Promise<void> => {
     const order: RestoreOrder = { plan: plan.plan, confirm: typed };
     const { id } = await callApi<JobDocument>("restore", { method: "POST", body: order });
@@ -54,18 +59,25 @@ export function RestorePlan({ plan, mayRestore, action = "Restore", onAppend, on
           <Advice hint={hint} code={code} />
         </div>
       ))}
-      {refusals.length === 0 && (
-        <ul>
-          {steps.map((step) => (
-            <li key={step}>{inOwnZone(step)}</li>
-          ))}
-        </ul>
-      )}
-      {warnings.map((warning) => (
-        <p key={warning} class="note late">
-          {inOwnZone(warning)}
-        </p>
-      ))}
+      <div class="outlook">
+        {refusals.length === 0 && (
+          <ul>
+            {steps.map((step) => (
+              <li key={step}>{inOwnZone(step)}</li>
+            ))}
+          </ul>
+        )}
+        {warnings.length > 0 && (
+          <section class="note late" aria-label="Warnings">
+            <Badge state="late" label={countText(warnings.length, "warning")} />
+            <ul>
+              {warnings.map((warning) => (
+                <li key={warning}>{sentence(warning)}</li>
+              ))}
+            </ul>
+          </section>
+        )}
+      </div>
       {onAppend && plan.appends !== undefined && (
         <p>
           <button type="button" onClick={() => onAppend(!plan.appends)}>
