@@ -123,7 +123,7 @@ const appendLines = [
 const offer = `To avoid downtime, use ${Flag.append} to publish the lost messages to the end of the stream instead.`;
 
 const swapLines = ({ refusedSeconds, waiting, consumers }: MergePlan): PlanLine[] => [
-  "The stream and its consumers will be deleted and rebuilt.",
+  caution("The stream and its consumers will be deleted and rebuilt."),
   caution(`Publishes will be rejected for about ${spanText(refusedSeconds * 1000)}, and consumers will wait.`),
   caution("Messages published without waiting for an acknowledgement will be lost during that time."),
   ...runningWorkersLines(consumers),

@@ -122,7 +122,13 @@ it("counts a lost stream as restorable only while its backups have no known faul
     const content = { snapshots: 1, packs: 2, read: 2, messages: 2, damages: [], ...findings };
     return count({ newest: { verification: { at: ago(1), content } } });
   };
-  const damage = { code: "REPOSITORY_DAMAGED", object: "packs/older", text: "", snapshots: [], streams: ["APP/A"] } as const;
+  const damage = {
+    code: "REPOSITORY_DAMAGED",
+    object: "packs/older",
+    text: "",
+    snapshots: [],
+    streams: ["APP/A"],
+  } as const;
   assert.equal(afterVerification({}), 2);
   assert.equal(afterVerification({ damages: [damage] }), 1);
   assert.equal(afterVerification({ damages: [{ ...damage, streams: [] }] }), 0);

@@ -39,7 +39,7 @@ it("says how many lost streams can be restored", () => {
   ]);
   assert.deepEqual(readTile("Protected streams", [...lost, streamRow("C")], { restorableStreams: 1 }), [
     "1 of 3",
-    "2 streams with problems, 1 can be restored",
+    "2 with problems, 1 can be restored",
     "wrong",
   ]);
   assert.deepEqual(readTile("Current RPO", lost), ["Unknown", "No streams on the servers", undefined]);

@@ -58,8 +58,9 @@ function protectedStreams(overview: OverviewDocument): Reading & Partial<Tile> {
         detail: "Data lost, backups available",
         state,
       };
-    const problems = `${countText(total - healthy, "stream")} with problems`;
-    return { value, detail: restorableStreams > 0 ? `${problems}, ${restorable} can be restored` : problems, state };
+    if (restorableStreams > 0)
+      return { value, detail: `${groupDigits(total - healthy)} with problems, ${restorable} can be restored`, state };
+    return { value, detail: `${countText(total - healthy, "stream")} with problems`, state };
   }
   if (alarmState(overview, "expiring")) return { value, detail: "The bucket will delete backups", state: "wrong" };
   return { value, detail: totalCaveat ?? "All backed up on schedule", state: totalCaveat ? "late" : "safe" };
