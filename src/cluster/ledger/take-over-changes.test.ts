@@ -85,6 +85,12 @@ describe("the ledger entry of a stream", () => {
     assert.equal(apply({ releases: [release] })?.goneOnRequestAt, null);
   });
 
+  it("takes its new baseline from an append that has undone a loss before any probe saw it", () => {
+    const baselineAfter = (undoes: readonly string[]) =>
+      apply({ restores: [{ ...restore, action: "append", undoes }] }, { loss: undefined })?.countersAt;
+    assert.deepEqual([baselineAfter([time(-10)]), baselineAfter([])], [restore.at, entry.countersAt]);
+  });
+
   it("takes its new baseline from the last restore", () => {
     const { counters, countersAt, restoredFrom } =
       apply({ restores: [{ ...restore, at: time(55) }, restore] }, { restoredFrom: [time(1)] }) ?? {};

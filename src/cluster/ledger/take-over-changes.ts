@@ -80,7 +80,9 @@ const isAfterLoss = (time: string | undefined, { loss }: LedgerStream): boolean 
 function replacesBaseline(restore: RestoreRecord, entry: LedgerStream): boolean {
   if (restore.isElsewhere || isBeingRestored(entry)) return false;
   // Publishing old values again changes no baseline, unless it brings back what the loss took.
-  if (onlyPublishes(restore)) return restore.undoes.length > 0 && isAfterLoss(restore.at, entry);
+  if (onlyPublishes(restore) && restore.undoes.length === 0) return false;
+  // If no probe has seen the loss yet, the next one must not report what this restore has already undone.
+  if (onlyPublishes(restore) && entry.loss) return isAfterLoss(restore.at, entry);
   return Date.parse(restore.at) > Date.parse(entry.countersAt ?? "");
 }
 
