@@ -85,11 +85,13 @@ export interface LossSearch {
   readonly before: StreamInfo | undefined;
   /** The job has created or replaced the stream. */
   readonly isRebuilt: boolean;
+  /** A merge has found other messages under the sequences of its backup. The counters may not show that. */
+  readonly hasDiverged?: boolean | undefined;
 }
 
 /** The losses that a stream had when a job began, newest first, also one that no backup has seen. Throws the store's errors. */
 export async function findLosses(backups: KnownBackups, search: LossSearch): Promise<readonly Loss[]> {
-  const { stream, localBackup, before, isRebuilt } = search;
+  const { stream, localBackup, before, isRebuilt, hasDiverged } = search;
   const read = backups.kind === "read" ? backups : undefined;
   const repository = read?.repository ?? localBackup?.repository;
   const last = read ? read.entries.get(keyOf({ account: read.account, stream })) : localBackup?.state.entry;
@@ -118,7 +120,9 @@ export async function findLosses(backups: KnownBackups, search: LossSearch): Pro
   // A merge keeps all that a killed one has saved.
   if (losses[0]?.backup === last.takenAt || (last.isSafety && !isRebuilt)) return losses;
   const isExplained = read?.accidents.wasRestoredAfter(last);
-  const isLost = !before || (!isExplained && showsLoss(await repository.readRecord(last.record), before));
+  const divergesFromLast = hasDiverged && losses.length === 0 && localBackup?.state.entry.takenAt === last.takenAt;
+  const isLost =
+    !before || (!isExplained && (divergesFromLast || showsLoss(await repository.readRecord(last.record), before)));
   return isLost
     ? [
         {

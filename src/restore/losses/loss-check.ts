@@ -154,7 +154,8 @@ export class LossCheck implements LossReview {
   ): Promise<readonly Loss[] | undefined> {
     if (isFromOtherAccount) return [];
     const localBackup = isLocal ? repositoryBackup : undefined;
-    const search = { stream: plan.stream, localBackup, before, isRebuilt: done !== undefined };
+    const hasDiverged = plan.merge?.found === "went-back";
+    const search = { stream: plan.stream, localBackup, before, isRebuilt: done !== undefined, hasDiverged };
     return await findLosses(this.#backups, search).catch(ignoring());
   }
 
