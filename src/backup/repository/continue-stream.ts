@@ -67,11 +67,10 @@ function firstSequenceToStore(backup: StreamRecord, onServer: SequenceRanges, an
   return lastSegment && lastSegment.bytes < tinySegmentBytes ? Math.min(sequence, lastSegment.first) : sequence;
 }
 
-/** An upper bound for the timestamps of a backup's messages. In effect infinite, if the last one is unknown. */
-function maxMessageTimeNs({ state, takenAt }: StreamRecord): bigint {
-  // Take the later of the server's and the store's time, because either clock can be wrong.
+/** Just after the later of a backup's last message and `time`. In effect infinite, if that message's time is unknown. */
+function maxMessageTimeNs({ state }: StreamRecord, time: string): bigint {
   const lastMessageMs = Date.parse(state.last_ts);
-  const maxMs = lastMessageMs > 0 ? Math.max(lastMessageMs, Date.parse(takenAt)) : Number.MAX_SAFE_INTEGER;
+  const maxMs = lastMessageMs > 0 ? Math.max(lastMessageMs, Date.parse(time)) : Number.MAX_SAFE_INTEGER;
   return BigInt(maxMs + 1) * 1_000_000n;
 }
 
@@ -81,8 +80,10 @@ export class ContinuityCheck {
   readonly #marks: ReadonlyMap<number, string>;
   readonly #lastSequenceToCheck: number;
   readonly #hash: KeyedHash;
-  /** No message of the backup was published after this time, in ns. */
+  /** No message of the backup was published after this time, in ns. It allows for a wrong clock on the server or the store. */
   readonly #backupTimeNs: bigint;
+  /** The server's clock alone. It suffices where the backup had no message, so a store's fast clock hides no rollback. */
+  readonly #lastMessageNs: bigint;
   /**
    * The last sequence that was assigned before the backup, and now holds a message from after it. The backup need not
    * have a message there: an interest stream also assigns sequences to the messages that it drops.
@@ -96,13 +97,14 @@ export class ContinuityCheck {
     this.#marks = new Map(backup.marks.map(({ sequence, mark }) => [sequence, mark]));
     this.#lastSequenceToCheck = Math.max(backup.through, ...this.#marks.keys());
     this.#hash = hash;
-    this.#backupTimeNs = maxMessageTimeNs(backup);
+    this.#backupTimeNs = maxMessageTimeNs(backup, backup.takenAt);
+    this.#lastMessageNs = maxMessageTimeNs(backup, backup.state.last_ts);
   }
 
   /** Throws HISTORY_DIVERGED. */
   messages(batch: EntryBatch): void {
     const { sequence: sequences, timestamp } = batch.rows;
-    const { state, stream } = this.#backup;
+    const { state, stream, live } = this.#backup;
     for (let row = 0; row < batch.count && (sequences[row] as number) <= this.#lastSequenceToCheck; row++) {
       const sequence = sequences[row] as number;
       const mark = this.#marks.get(sequence);
@@ -112,14 +114,15 @@ export class ContinuityCheck {
         });
       }
       if (mark !== undefined) this.confirmedSequence = Math.max(this.confirmedSequence, sequence);
-      const isNewerThanBackup = (timestamp[row] as bigint) > this.#backupTimeNs && sequence <= state.last_seq;
-      if (isNewerThanBackup) this.#lastReplacedSequence = sequence;
+      const time = timestamp[row] as bigint;
+      const isNewerThanBackup = time > this.#backupTimeNs || (time > this.#lastMessageNs && !live.has(sequence));
+      if (isNewerThanBackup && sequence <= state.last_seq) this.#lastReplacedSequence = sequence;
     }
   }
 
   /** After the reading: why the stream is not the stored one; undefined if it can be. Throws if a request fails. */
   async verdict(session: Session, info: StreamInfo): Promise<string | undefined> {
-    const { stream, takenAt, live } = this.#backup;
+    const { stream, live } = this.#backup;
     // A timestamp is weaker evidence than a mark, so it counts only after the last confirmed one.
     const hasUnconfirmedMessages = live.above(this.confirmedSequence).count > 0;
     if (hasUnconfirmedMessages && this.#lastReplacedSequence > this.confirmedSequence)
@@ -129,7 +132,7 @@ export class ContinuityCheck {
     const evidence = await readCreationEvidence(session, this.#backup, info);
     if (hasResetCreation(this.#backup, evidence)) return undefined;
     const caveat = mayHaveResetCreation(this.#backup, info, evidence.server) ? `. ${restartCaveat}` : "";
-    return `the stream was recreated at ${timeText(info.created)}. It has none of the newest messages from the backup of ${timeText(takenAt)}${caveat}`;
+    return `the stream was recreated at ${timeText(info.created)}. It has none of the newest messages from the last backup${caveat}`;
   }
 }
 
@@ -144,7 +147,7 @@ export function otherStream(backup: StreamRecord, { created, state }: StreamInfo
   const storedLastSequence = Math.max(backup.state.last_seq, backup.live.last);
   if (state.last_seq >= storedLastSequence) return undefined;
   const recreation = created === backup.created ? "" : `. The stream was recreated at ${timeText(created)}`;
-  return `the last sequence dropped from ${storedLastSequence} to ${state.last_seq} since the backup of ${timeText(backup.takenAt)}${recreation}`;
+  return `the last sequence dropped from ${storedLastSequence} to ${state.last_seq} since the last backup${recreation}`;
 }
 
 export interface StreamEnd {
