@@ -211,6 +211,14 @@ describe("RP-54: the backups that a new record keeps", () => {
     assert.deepEqual(kept(known({}, false), { history }), [{ ...last, packs: ["of-entry"] }]);
   });
 
+  it("lose those with missing packs, unless a loss is open", () => {
+    const look = { ...known({ before: [earlier(6, { packs: ["gone"] }), earlier(4)] }), missingPacks: ["gone"] };
+    assert.deepEqual(kept(look), [earlier(4)]);
+    assert.deepEqual(kept(look, { history }), [last, ...look.intact.record.before]);
+    const restart = { notes: [], beforeLosses: [], pinned: { ...pinned, isRestart: true } } as const;
+    assert.deepEqual(kept({ ...known({}), missingPacks: ["messages"] }, { history: restart }), []);
+  });
+
   it("name the followed state that has found the loss", () => {
     const followed = { chain: "chain", number: 3 };
     assert.deepEqual(kept({ loss: { followed } }, { history }), [{ ...last, followed }]);

@@ -134,6 +134,9 @@ function decideLossesAndPins(inspection: StreamInspection, reading: Reading, now
   // A loss expires once `max_age` would have removed its messages anyway.
   const openLosses = losses.filter((time) => !inspection.expired.has(time));
   pins = withoutExpiredHistory(pins, losses, inspection.expired);
+  // Only an open loss may list missing packs. Any other pin of them would fail the commit of this and every later run.
+  const isMissing = (pack: string): boolean => inspection.missingPacks?.includes(pack) ?? false;
+  if (openLosses.length === 0) pins = pins.filter(({ record, packs }) => ![record.pack, ...packs].some(isMissing));
   return { openLosses, pins: inspection.hasSpentPins ? withoutSpentPins(pins, openLosses, now) : pins };
 }
 

@@ -28,6 +28,8 @@ export interface StreamInspection extends ComparedStream, Omit<Positions, "readA
   readonly expired: ReadonlySet<string>;
   /** Some pins, which protect earlier backups from prunes, are past their time limit. Only with retention per stream. */
   readonly hasSpentPins?: boolean | undefined;
+  /** The packs of the last backup, and of its pins, that no longer exist. */
+  readonly missingPacks?: readonly string[] | undefined;
   /** The restores since the last backup. */
   readonly restores: readonly RestoreRecord[];
 }
@@ -69,7 +71,8 @@ export function unchangedEntry(
   // Losses and pins can change although the stream has not.
   const hasExpiredLoss = lastEntry.beforeLosses?.some((time) => expired.has(time));
   const wasRestored = restores.length > 0;
-  if (hasExpiredLoss || inspection.hasSpentPins || wasRestored) return undefined;
+  const hasDeadPins = !lastEntry.beforeLosses && Boolean(inspection.missingPacks?.length);
+  if (hasExpiredLoss || inspection.hasSpentPins || hasDeadPins || wasRestored) return undefined;
   return { ...asPresent(lastEntry), takenAt: started, compared: checked.compared, isSafety };
 }
 

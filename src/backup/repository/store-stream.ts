@@ -8,7 +8,7 @@ import { markDifference } from "../../repository/reports/differences.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { storedBytesOf, storeRecord } from "../../repository/snapshots/record-index.ts";
-import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
+import { packsOf, type StreamEntry, type Unexpected } from "../../repository/snapshots/snapshot.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
 import { checkPurges, pendingPurges } from "./check-purges.ts";
@@ -128,6 +128,7 @@ async function inspectStream(
     checked,
     expired,
     hasSpentPins: arePinsSpent,
+    missingPacks: lastEntry && [...packsOf({ streams: [lastEntry] })].filter((pack) => context.run.missing.has(pack)),
     restores: lastEntry ? restores.since(lastEntry) : [],
   };
 }
