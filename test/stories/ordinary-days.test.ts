@@ -89,7 +89,7 @@ it("lists a memory stream that a restart has emptied, also after retention and u
   assert.doesNotMatch(await stage.expect(0, "undo"), /CACHE/);
 });
 
-it("undoes a purge of a memory stream without its earlier restart, which a merge that names it then restores", async () => {
+it("undoes a purge of a memory stream without its earlier restart, which a merge then restores", async () => {
   await using stage = await UndoStage.start({ version: "2.15" });
   await stage.create("CACHE", { storage: "memory" });
   const old = await stage.publish("CACHE.a", "old", 5);
@@ -104,10 +104,9 @@ it("undoes a purge of a memory stream without its earlier restart, which a merge
   await stage.expect(16, "backup");
   await stage.expect(0, "undo", "CACHE", "--yes");
   await stage.expect(0, "backup");
-  await stage.expect(0, "restore", "latest", "--if-exists", "merge", "--yes");
   assert.deepEqual(await stage.texts("CACHE"), fresh);
   assert.match(await stage.expect(0, "undo"), /CACHE \(memory storage\) was emptied by a server restart/);
-  await stage.expect(0, "restore", "latest", "CACHE", "--if-exists", "merge", "--yes");
+  await stage.expect(0, "restore", "latest", "--if-exists", "merge", "--yes");
   assert.deepEqual(await stage.texts("CACHE"), [...old, ...fresh]);
   assert.doesNotMatch(await stage.expect(0, "undo"), /CACHE/);
 });

@@ -114,7 +114,7 @@ export async function chooseBackups(
   if (request.recovered)
     return { ...base, states: await recoveryStates(repository, states[0] as StreamState, request.recovered) };
   const toMerge = isLatestMerge(request)
-    ? await withLosses(repository, session, states, { inspectsBuckets: true, isNamed: request.streams.length > 0 })
+    ? await withLosses(repository, session, states, { inspectsBuckets: true })
     : await withInterruptedMerge(repository, session, states);
   // This is only a warning, so a failed check must not block the recovery.
   const maybeNotLoaded = (await findMaybeNotLoaded(repository, session, base).catch(ignoring())) ?? [];
@@ -129,10 +129,10 @@ export const statesToMerge = (
   repository: Repository,
   session: Pick<Session, "api">,
   states: readonly StreamState[],
-  { isLatest, isNamed = false }: { readonly isLatest: boolean; readonly isNamed?: boolean },
+  isLatest: boolean,
 ): Promise<readonly StreamState[]> =>
   isLatest
-    ? withLosses(repository, session, states, { isOffline: true, isNamed })
+    ? withLosses(repository, session, states, { isOffline: true })
     : withInterruptedMerge(repository, session as Session, states);
 
 /**

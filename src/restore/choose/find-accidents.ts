@@ -65,9 +65,8 @@ export interface MergeSearch {
   readonly isOffline?: boolean;
   /** Also looks for a mass deletion or a rollback in a live bucket that no backup has seen yet. */
   readonly inspectsBuckets?: boolean;
-  /** The operator has named the streams. Only then does a merge revive what a memory stream had before a restart. */
-  readonly isNamed?: boolean;
-  readonly skipsQueuePurges?: boolean;
+  /** Leaves out the losses that raise no alarm: the unreported purge of a queue, and the restart of a memory stream. */
+  readonly isAlarmingOnly?: boolean;
 }
 
 /** The search depth for unreported losses: deep for a stream that the operator has named, shallow in a listing. */
@@ -223,18 +222,19 @@ export class Accidents {
    * and that before a queue's latest confirmed purge.
    */
   async latestStates(state: StreamState, options: MergeSearch = {}): Promise<readonly StreamState[]> {
-    const { isOffline = false, inspectsBuckets = false, isNamed = false } = options;
+    const { isOffline = false, inspectsBuckets = false, isAlarmingOnly = false } = options;
     const lastBackup = state.entry;
     const keyLoss = inspectsBuckets ? await this.#keyLossSinceBackup(lastBackup) : undefined;
     const losses = withLatest(keyLoss, await this.stillOpen(lastBackup));
     const { config } = await this.#search.repository.readRecord(lastBackup.record);
     const needsLiveState = removesAcknowledged(config) && !isOffline;
     const info = needsLiveState ? await fetchLeaderInfo(this.#search.session, lastBackup.stream) : undefined;
-    const queue = options.skipsQueuePurges ? undefined : await this.#checkQueue(lastBackup, info, shallowSearch);
+    const queue = isAlarmingOnly ? undefined : await this.#checkQueue(lastBackup, info, shallowSearch);
     const [newestPurge, earlierPurge] = withoutReported(queue?.purges ?? [], losses);
     const toUndo = newestPurge ? [...losses.toReversed(), newestPurge] : losses.toReversed();
     // As in an undo, alarming losses come first.
-    const restart = isNamed && toUndo.length === 0 ? await restartAccident(this.#search, lastBackup) : undefined;
+    const restart =
+      !isAlarmingOnly && toUndo.length === 0 ? await restartAccident(this.#search, lastBackup) : undefined;
     if (restart) toUndo.push(restart);
     const statesBeforeLosses = toUndo.flatMap(({ states }) => states);
     const states = await this.#withLastBackup(statesBeforeLosses, state);

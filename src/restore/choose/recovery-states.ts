@@ -44,11 +44,11 @@ export async function recoveryStates(
 
 async function statesOfMerge(latest: StreamState, loss: RecoveredLoss): Promise<readonly StreamState[]> {
   const { planned, isRequested, accidents } = loss;
-  if (isRequested) return await accidents.latestStates(latest, { inspectsBuckets: true, isNamed: true });
+  if (isRequested) return await accidents.latestStates(latest, { inspectsBuckets: true });
   const unrequested = (await accidents.stillOpen(latest.entry))
     .filter(({ kind, backup }) => kind === "purged" || backup < planned.takenAt)
     .flatMap(({ states }) => states);
-  const states = await accidents.latestStates(latest, { isOffline: true, skipsQueuePurges: true });
+  const states = await accidents.latestStates(latest, { isOffline: true, isAlarmingOnly: true });
   return states.filter(
     ({ entry }) => isSameBackup(entry, latest.entry) || !unrequested.some((other) => isSameBackup(entry, other.entry)),
   );

@@ -13,8 +13,6 @@ export interface SiteFacts {
   /** `lostAt` is set if "latest" stops before backups that found the site empty. */
   readonly times: Times;
   readonly isLatest: boolean;
-  /** Whether the operator has named streams. The run records of 1.3.0 lack it. */
-  readonly isNamed?: boolean;
   readonly backup: Omit<SiteBackup, "states">;
 }
 
@@ -39,7 +37,7 @@ export async function chooseSite(
     withGone: isLatest && isMerge,
     withSafety: isMerge,
   });
-  return { states, facts: { times, isLatest, isNamed: streams.length > 0, backup } };
+  return { states, facts: { times, isLatest, backup } };
 }
 
 /**

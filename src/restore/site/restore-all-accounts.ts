@@ -200,7 +200,7 @@ async function assembleBackup(
   const assignedStates = part.map(({ state }) => state);
   const api = new JetStreamApi(access.system);
   const untrimmed =
-    ifExists === "merge" ? await statesToMerge(repository, { api }, assignedStates, facts) : assignedStates;
+    ifExists === "merge" ? await statesToMerge(repository, { api }, assignedStates, facts.isLatest) : assignedStates;
   const states = choice
     ? await chooseStarts(repository, untrimmed, { ...context, choice, copyOf: await findCopies(repository) })
     : untrimmed;
