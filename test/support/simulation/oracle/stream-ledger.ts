@@ -38,6 +38,11 @@ function without(ids: Iterable<number>, others: Iterable<number>): number[] {
   return [...new Set(ids)].filter((id) => !excluded.has(id));
 }
 
+function maxMessagesOf(config = "{}"): number {
+  const limit = Number(JSON.parse(config).max_msgs);
+  return limit > 0 ? limit : Number.POSITIVE_INFINITY;
+}
+
 /** What became of each message of one stream, from the application's records and reads of the server. */
 export class StreamLedger {
   readonly spec: StreamSpec;
@@ -56,6 +61,7 @@ export class StreamLedger {
   /** By consumer: the finished messages that a recovery has queued again, and that the consumer has not received since. */
   readonly #queuedRepeats = new Map<string, Set<number>>();
   #unsavedLosses: number[] = [];
+  #backedUpConfig: string | undefined;
   /** The publishes during the current command. */
   #attempts: Attempt[] = [];
   #declaredConfig: string | undefined;
@@ -99,6 +105,7 @@ export class StreamLedger {
   }
 
   backedUp(): void {
+    this.#backedUpConfig = this.view?.config ?? this.#backedUpConfig;
     for (const id of idsOf(this.view)) this.#backedUp.add(id);
     for (const [name, { backlog }] of Object.entries(this.view?.consumers ?? {}))
       this.#awaited.set(name, new Set([...this.#stillAwaited(name), ...backlog]));
@@ -163,6 +170,11 @@ export class StreamLedger {
     const newestFirst = [...present, ...this.missing("lost")].sort((a, b) => b - a);
     const withoutRoom = new Set(newestFirst.slice(this.spec.maxMessages ?? Number.POSITIVE_INFINITY));
     this.excuse((id) => withoutRoom.has(id) && this.#absent.get(id) === "lost");
+    // Limit 6: without the accident, the limit of today or of the last backup would have removed these by now.
+    const limit = Math.min(maxMessagesOf(this.#backedUpConfig), maxMessagesOf(view?.config));
+    const everStored = [...present, ...this.#absent.keys()].sort((a, b) => b - a);
+    const evictable = new Set(everStored.slice(limit));
+    this.excuse((id) => evictable.has(id) && this.#absent.get(id) === "lost" && !this.#reported.has(id));
   }
 
   /** A bucket keeps one value of each key, so the return of a later value removes an earlier one. */
@@ -251,7 +263,9 @@ export class StreamLedger {
     const before = this.view;
     if (before && !view) yield { invariant: 1, code: "removed-stream", text: "the stream was deleted" };
     if (!view || isCopy(this.spec)) return;
-    const isSameConfig = view.config === (before?.config ?? this.#declaredConfig);
+    // A missing stream returns as it was backed up, which may be with a lowered limit.
+    const expected = before ? [before.config] : [this.#declaredConfig, this.#backedUpConfig];
+    const isSameConfig = expected.includes(view.config);
     if (!isSameConfig && !announcement?.changesSettings)
       yield {
         invariant: 1,
