@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sketchServer } from "../../test/support/sketch-cluster.ts";
+import { stepAlarms } from "../../test/support/sketch-overview.ts";
 import {
   backup,
   remembered,
@@ -16,7 +17,6 @@ import { knownOr } from "../cluster/state/known.ts";
 import type { ObservedJetStream } from "../cluster/state/observed-server.ts";
 import { commandsIn } from "../hints/read-hint.ts";
 import type { Alarm } from "../maintenance/overview/alarm.ts";
-import { alarmChanges, withoutExplained } from "../maintenance/overview/alarms.ts";
 import { ClusterAlarms } from "./cluster-alarms.ts";
 import { type ClusterSight, clusterSight } from "./cluster-faults.ts";
 
@@ -75,13 +75,13 @@ describe("an alarm about the cluster", () => {
   it("follows the state of its server, and is not raised again for that", () => {
     const alarms = new ClusterAlarms();
     alarms.see(down, 0);
-    const { lasting } = alarmChanges([], alarms.open([], 60_000), "2026-01-01T12:00:00Z");
+    const { lasting } = stepAlarms([], alarms.open([], 60_000), "2026-01-01T12:00:00Z");
     assert.match(lasting[0]?.text ?? "", /n3 is unreachable/);
     const full = {
       n3: { jetstream: { ...knownOr(sketchServer("n3").jetstream, null), enabled: false } as ObservedJetStream },
     };
     alarms.see(sightOf({ servers: three, streams: withoutN3, server: full }), 80_000);
-    const changes = alarmChanges(lasting, alarms.open(lasting, 80_000), "2026-01-01T12:01:00Z");
+    const changes = stepAlarms(lasting, alarms.open(lasting, 80_000), "2026-01-01T12:01:00Z");
     assert.deepEqual([changes.began, changes.ended], [[], []]);
     assert.match(changes.lasting[0]?.text ?? "", /^JetStream is disabled on n3/);
     assert.match(changes.lasting[0]?.hint ?? "", /^Free up or repair/);
@@ -105,9 +105,9 @@ describe("an alarm about the cluster", () => {
   it("no longer suggests the recovery once the loss is handled, while a stream is still unhealthy", () => {
     const alarms = new ClusterAlarms(["-r", "backups"]);
     alarms.see(emptied, 0);
-    const { lasting } = alarmChanges([], alarms.open([], 0), "2026-01-01T12:00:00Z");
+    const { lasting } = stepAlarms([], alarms.open([], 0), "2026-01-01T12:00:00Z");
     alarms.see({ ...well, unsettled: ["APP/ONE"] }, 1_000);
-    const changes = alarmChanges(lasting, alarms.open(lasting, 1_000), "2026-01-01T12:01:00Z");
+    const changes = stepAlarms(lasting, alarms.open(lasting, 1_000), "2026-01-01T12:01:00Z");
     assert.deepEqual([changes.began, changes.ended], [[], []]);
     assert.deepEqual(
       changes.lasting.flatMap(({ hint }) => commandsIn(hint)),
@@ -149,8 +149,8 @@ describe("an alarm about the cluster", () => {
     const alarms = new ClusterAlarms();
     alarms.see(emptied, 0);
     const both = [wentBack, { ...wentBack, id: "other", stream: "ORDERS" }, ...alarms.open([], 0)];
-    assert.deepEqual(idsOf(withoutExplained(both, new Set())), ["other", "cluster disk n3"]);
-    assert.equal(withoutExplained(both, new Set([wentBack.id])).length, 3);
+    assert.deepEqual(idsOf(stepAlarms([], both, "").began), ["other", "cluster disk n3"]);
+    assert.equal(stepAlarms([{ ...wentBack, since: "" }], both, "").lasting.length, 3);
   });
 
   it("makes that alarm wait for the next probe, and for no more than a minute", () => {

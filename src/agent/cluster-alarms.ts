@@ -113,6 +113,8 @@ export class ClusterAlarms {
     const own = isOfLoss(alarm) ? faults.find(({ subject }) => subject === "disk") : this.#red.get(id)?.fault;
     if (own !== undefined) return worded(own);
     if (unknown.some((thing) => idOf(thing) === id)) return [alarm];
+    // Another fault may hide that of the stream.
+    if (isReplaced && unsettled.includes(alarm.subject ?? "")) return [alarm];
     // The alarm stays open until its streams work again. An election or a restore may still be under way.
     if ((isReplaced && !isOfLoss(alarm)) || !streams.some((key) => unsettled.includes(key))) return [];
     const left = faults.find(({ subject, name }) => subject === "server" || streams.includes(name));

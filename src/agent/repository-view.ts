@@ -1,7 +1,8 @@
 import { asRelightError, type RelightError } from "../errors.ts";
 import { nowhere, type Whereabouts } from "../hints/suggested-commands.ts";
-import { type Alarm, type Failure, failureOf } from "../maintenance/overview/alarm.ts";
-import { alarmsOf } from "../maintenance/overview/alarms.ts";
+import { type Alarm, type Failure, failureOf, type RaisedAlarm } from "../maintenance/overview/alarm.ts";
+import { type AlarmObservation, nextAlarms } from "../maintenance/overview/alarm-life.ts";
+import { observeAlarms } from "../maintenance/overview/alarms.ts";
 import { FactReader, noFacts, type RepositoryFacts, type WorkFailures } from "../maintenance/overview/facts.ts";
 import { withConfirmed } from "../maintenance/overview/followed-facts.ts";
 import { overviewOf, type RepositoryOverview } from "../maintenance/overview/overview.ts";
@@ -172,13 +173,21 @@ export class RepositoryView {
     return overviewOf(this.facts, this.now);
   }
 
-  /** Those that receivers get. A stalled stream wakes nobody before its `lose at most` is used up. */
+  /** Those that receivers get. */
   get alarms(): readonly Alarm[] {
+    const open = this.facts.newest.alarms?.content.lasting ?? [];
+    return nextAlarms(open, this.observeAlarms(open)).lasting;
+  }
+
+  /** `open` may be newer than the stored alarms. A stalled stream wakes nobody before its `lose at most` is used up. */
+  observeAlarms(open: readonly RaisedAlarm[]): AlarmObservation {
     const repository = this.#trouble && failureOf(this.#trouble);
     const failures = this.failures && { ...this.failures, repository, last: this.#lastFailure };
-    const facts = { ...this.facts, failures, seen: this.seen, unmoved: this.unmoved?.() };
-    return alarmsOf(facts, this.overview, this.whereabouts).filter(
-      ({ code }) => code !== "not-followed" && code !== "no-follower",
-    );
+    const { at = "", content = { ended: [] } } = this.facts.newest.alarms ?? {};
+    const newest = { ...this.facts.newest, alarms: { at, content: { ...content, lasting: open } } };
+    const facts = { ...this.facts, newest, failures, seen: this.seen, unmoved: this.unmoved?.() };
+    const observation = observeAlarms(facts, this.overview, this.whereabouts);
+    const found = observation.found.filter(({ code }) => code !== "not-followed" && code !== "no-follower");
+    return { ...observation, found };
   }
 }

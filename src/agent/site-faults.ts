@@ -1,7 +1,7 @@
 import type { FailedAccount } from "../backup/repository/backup-to-repository.ts";
 import { isRelightError, type RelightError } from "../errors.ts";
 import type { SiteGap } from "../jetstream/accounts/site.ts";
-import { type SiteFault, wholeSite } from "../maintenance/overview/site-facts.ts";
+import { type SiteFault, systemAccountFault as system, wholeSite } from "../maintenance/overview/site-facts.ts";
 import { ageOf } from "../repository/snapshots/times.ts";
 
 /** A restart or an election takes less time than this, and raises no alarm. */
@@ -42,7 +42,6 @@ export function nextFaults(before: readonly SiteFault[], found: FoundFaults, now
     const ofLeaf = leafOutages.includes(about) && { isLeafOutage: true as const };
     return { about, text, hint, since, isAccount: false, isLasting: false, ...ofLeaf, ...more };
   };
-  const system = "the system account";
   if (failure && isOutage(failure)) {
     return before.some(({ about }) => about === system)
       ? before

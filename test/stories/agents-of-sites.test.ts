@@ -80,7 +80,7 @@ describe("agents of two sites in one repository", () => {
     );
   });
 
-  it("ST-33: servers that seem to be a new site are backed up, and have an alarm until a person answers", async () => {
+  it("ST-33, AL-5: servers that seem to be a new site are backed up, and have an alarm until a person answers", async () => {
     await using shared = await SharedRepository.start();
     const old = await shared.place("prod");
     const fresh = await shared.place("rescue");
@@ -93,6 +93,7 @@ describe("agents of two sites in one repository", () => {
     assert.equal((await status(shared, "prod")).code, 1);
     assert.equal((await pasteIntoShell(shared.directory, commandsIn(hint)[1] ?? "", {})).code, 0);
     await agent.says("alarm", /ORDERS/);
+    await agent.says("alarm-ended", /as site rescue instead of prod/);
     const { sites } = await shared.json<"status">(undefined, "status");
     assert.deepEqual(sites, [
       { site: "prod", state: "wrong" },

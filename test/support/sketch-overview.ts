@@ -1,4 +1,6 @@
 // The facts of a repository with the account APP, for tests of its overview and its alarms.
+import type { Alarm, AlarmChanges, RaisedAlarm } from "../../src/maintenance/overview/alarm.ts";
+import { nextAlarms } from "../../src/maintenance/overview/alarm-life.ts";
 import { noFacts, type RepositoryFacts, type StreamDrills } from "../../src/maintenance/overview/facts.ts";
 import type { Targets } from "../../src/repository/reports/targets.ts";
 import type { StreamEntry } from "../../src/repository/snapshots/snapshot.ts";
@@ -44,3 +46,7 @@ export function proven(restoreMs: number, more: Partial<StreamDrills["proven"]> 
   const proof = { at: ago(30), messages: 100, restoreMs, ...more };
   return { lastAt: proof.at, hasFailed: false, proven: proof };
 }
+
+/** One step of the alarms' state machine, with evidence for the end of every alarm that is not `found`. */
+export const stepAlarms = (open: readonly RaisedAlarm[], found: readonly Alarm[], at: string): AlarmChanges =>
+  nextAlarms(open, { at, found, isOver: () => true });

@@ -27,4 +27,6 @@ export const repositoryFiles: readonly string[] = [
   "src/repository/snapshots/needed-pieces.ts",
   "src/maintenance/overview/overview.ts",
   "src/maintenance/overview/target-alarms.ts",
+  "src/maintenance/overview/alarm-life.ts",
+  "src/maintenance/overview/alarm-evidence.ts",
 ];

@@ -9,7 +9,8 @@ import {
   isSeenByAgent,
   type RaisedAlarm,
 } from "../../maintenance/overview/alarm.ts";
-import { alarmChanges, namedAlarm, withoutExplained } from "../../maintenance/overview/alarms.ts";
+import { nextAlarms } from "../../maintenance/overview/alarm-life.ts";
+import { namedAlarm } from "../../maintenance/overview/alarms.ts";
 import { type AgentReports, reportOf } from "../../maintenance/overview/facts.ts";
 import { strictestLossMs } from "../../repository/reports/targets.ts";
 import { ageOf } from "../../repository/snapshots/times.ts";
@@ -20,7 +21,9 @@ import type { JobContext } from "../job-context.ts";
 import { RestoreLogger } from "../restore-logger.ts";
 import { AlarmService, resolvedMs } from "./alarm-service.ts";
 import { channelsOf, publishOnce } from "./channels.ts";
-import { foldChanges, foldIncidents, markTogether } from "./fold-alarms.ts";
+import { foldChanges, foldIncidents, gatheringFinder, markTogether } from "./fold-alarms.ts";
+import { resolveLeftSites } from "./left-sites.ts";
+import { alarmSender } from "./messages.ts";
 import { publishAlarms } from "./request.ts";
 
 /** An alarm waits this long for the store to confirm it. */
@@ -48,20 +51,23 @@ export class AlarmRound {
     this.#watch = watch;
     this.#began = context.clock.monotonic();
     this.#restores = new RestoreLogger(context.report);
+    this.#service = this.#serviceOf(context.origin.installation);
+  }
+
+  #serviceOf(installation: string): AlarmService {
+    const context = this.#context;
     const publish = async (subject: string, message: string): Promise<void> => {
       if (context.settings.site?.allAccounts) return await publishOnce(context, context.settings)(subject, message);
       const { api } = await context.accounts.session(context, context.accounts.all[0] as AgentAccount);
       await publishAlarms(api.connection, subject, message);
     };
-    this.#service = new AlarmService(
-      channelsOf(context.settings.alarms, context.origin, publish, context),
-      context.report,
-      () => context.clock.monotonic(),
-    );
+    const channels = channelsOf(context.settings.alarms, { ...context.origin, installation }, publish, context);
+    return new AlarmService(channels, context.report, () => context.clock.monotonic());
   }
 
   /** Sends and records alarms until the scheduler ends. Never throws. */
   async run(): Promise<void> {
+    const resolving = resolveLeftSites(this.#context, (installation) => this.#serviceOf(installation));
     while (!this.#context.signal.aborted) {
       await this.tell();
       // Most messages arrive at once, and then one report is enough.
@@ -72,6 +78,7 @@ export class AlarmRound {
     }
     await Promise.allSettled([this.#service.settled(), this.#writing]);
     await this.write().catch(() => {});
+    await resolving;
   }
 
   /** Never throws: alarms matter most while the repository does not answer. */
@@ -116,7 +123,7 @@ export class AlarmRound {
   }
 
   async #write(): Promise<void> {
-    const { repository, view } = this.#context;
+    const { repository, view, settings, origin } = this.#context;
     const state = { lasting: this.#lasting ?? [], unsent: this.#service.unsent };
     const ended = [...this.#ended];
     if (this.#written === undefined || (ended.length === 0 && isDeepStrictEqual(state, this.#written))) return;
@@ -124,7 +131,8 @@ export class AlarmRound {
       const { connection, site } = view.whereabouts(account);
       return { account, connection, site };
     });
-    await reportOf(repository, "alarms", { ...state, ended, servers });
+    const sentBy = { agent: alarmSender(settings), installation: origin.installation };
+    await reportOf(repository, "alarms", { ...state, ended, servers, sentBy });
     this.#written = state;
     this.#ended.splice(0, ended.length);
     view.outdate();
@@ -133,15 +141,22 @@ export class AlarmRound {
   #changes(): AlarmChanges {
     const { view } = this.#context;
     const before = this.#lasting ?? [];
-    // The repository only knows what an agent saw of the cluster earlier.
-    const ofCluster = this.#watch?.alarms(before.filter(({ kind }) => kind === "cluster")) ?? [];
-    const others = view.facts.newest.targets ? view.alarms.filter((alarm) => !isSeenByAgent(alarm)) : this.#unusable();
-    const named = ofCluster.map((alarm) => namedAlarm(alarm, view.facts.site?.names));
-    const unencrypted = [...(this.#context.unencrypted ?? [])].map(unencryptedAlarm);
-    const told = new Set(before.map(({ id }) => id));
-    const alarms = withoutExplained([...others, ...named, ...unencrypted], told);
-    const due = alarms.filter((alarm) => told.has(alarm.id) || !this.#watch?.mayExplainSoon(alarm));
-    return markTogether(alarmChanges(before, due, view.now.toISOString()));
+    const { at, found, isOver } = view.observeAlarms(before);
+    const ofCluster = this.#watch?.alarms(before.filter((alarm) => alarm.kind === "cluster" && isSeenByAgent(alarm)));
+    const isGathering = gatheringFinder(before, found, at);
+    const changes = nextAlarms(before, {
+      at,
+      found: [
+        ...found,
+        ...(view.facts.newest.targets ? [] : this.#unusable()),
+        ...(ofCluster ?? []).map((alarm) => namedAlarm(alarm, view.facts.site?.names)),
+        ...[...(this.#context.unencrypted ?? [])].map(unencryptedAlarm),
+      ],
+      // The watch reports an alarm until a probe has shown that its cause is gone.
+      isOver: (alarm) => isSeenByAgent(alarm) || isOver(alarm),
+      mustWait: (alarm) => this.#watch?.mayExplainSoon(alarm) === true || isGathering(alarm),
+    });
+    return markTogether(changes);
   }
 
   /** Other alarms need the stored targets. This one is for an agent that can neither read nor store them. */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { stepAlarms } from "../../../test/support/sketch-overview.ts";
 import { type Alarm, causedBy, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
-import { alarmChanges } from "../../maintenance/overview/alarms.ts";
-import { foldChanges, markTogether } from "./fold-alarms.ts";
+import { foldChanges, foldIncidents, gatheringFinder, markTogether } from "./fold-alarms.ts";
 
 const unread = (account: string): Alarm => ({
   id: `no-access ${account}`,
@@ -17,7 +17,7 @@ it("tells one alarm for accounts that became unreadable together, and its end wi
   let lasting: readonly RaisedAlarm[] = [];
   let round = 0;
   const tell = (...accounts: string[]) => {
-    const changes = markTogether(alarmChanges(lasting, accounts.map(unread), new Date(++round).toISOString()));
+    const changes = markTogether(stepAlarms(lasting, accounts.map(unread), new Date(++round).toISOString()));
     lasting = changes.lasting;
     return foldChanges(changes);
   };
@@ -37,4 +37,31 @@ it("tells one alarm for accounts that became unreadable together, and its end wi
     tell("NEW").ended.map((one) => one.id),
     [id],
   );
+});
+
+const second = (count: number): string => new Date(count * 1_000).toISOString();
+const ofStream = (stream: string, more: Partial<Alarm>): Alarm => ({
+  ...{ id: stream, kind: "consumer", account: "APP", stream, since: second(0), until: null },
+  ...{ text: `APP/${stream} has a problem`, hint: `Undo ${stream}.`, ...more },
+});
+
+it("AL-4: the skipping consumers and rollbacks of a power cut are one notification", () => {
+  const tell = (...found: Alarm[]) => foldIncidents(markTogether(stepAlarms([], found, second(9)))).began;
+  const skipping = [ofStream("A", {}), ofStream("B", {})];
+  assert.deepEqual(
+    tell(...skipping).map(({ text }) => text),
+    ["2 streams have consumers that skip messages: APP/A and APP/B"],
+  );
+  const [all, ...others] = tell(ofStream("C", { kind: "history", code: "went-back" }), ...skipping);
+  assert.match(all?.text ?? "", /^APP\/C has a problem; 2 streams have consumers/);
+  assert.match(all?.hint ?? "", /^Undo C\. `relight status` lists/);
+  assert.deepEqual(others, []);
+});
+
+it("AL-4: a deletion waits while further ones are being found, but not for long", () => {
+  const deleted = (at: number): Alarm => ofStream(`S${at}`, { kind: "history", code: "vanished", since: second(at) });
+  const waits = (at: number, ...later: Alarm[]) => gatheringFinder([], [deleted(0), ...later], second(at))(deleted(0));
+  assert.deepEqual([waits(1), waits(5), waits(5, deleted(3)), waits(31, deleted(30))], [true, false, true, false]);
+  const purged = ofStream("P", { kind: "history", code: "messages-lost" });
+  assert.equal(gatheringFinder([], [deleted(0), purged], second(1))(purged), false);
 });

@@ -1,22 +1,50 @@
-import { type AlarmChanges, causedBy, isTailRestore, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
+import {
+  type Alarm,
+  type AlarmChanges,
+  causedBy,
+  isTailRestore,
+  type RaisedAlarm,
+} from "../../maintenance/overview/alarm.ts";
 import { incidentText } from "../../maintenance/overview/incident-text.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 
 type Group = readonly [RaisedAlarm, ...RaisedAlarm[]];
 
+/** Deletions are backed up one by one as they happen, so the streams of one accident are found moments apart. */
+const gatherMs = { quiet: 4_000, max: 30_000 };
+
+/** Returns whether a new alarm waits for further streams of its accident, so that all are in one notification. Pure. */
+export function gatheringFinder(
+  open: readonly Alarm[],
+  found: readonly Alarm[],
+  at: string,
+): (alarm: Alarm) => boolean {
+  const ids = new Set(open.map(({ id }) => id));
+  const ageOf = ({ since = "" }: Alarm): number => Math.abs(Date.parse(at) - Date.parse(since));
+  const ages = found.filter((alarm) => isOfAccident(alarm) && !ids.has(alarm.id)).map(ageOf);
+  const isRecent = ages.some((ms) => ms < gatherMs.quiet);
+  return (alarm) => isRecent && isOfAccident(alarm) && ageOf(alarm) < gatherMs.max;
+}
+
+const isOfAccident = ({ kind, code }: Alarm): boolean =>
+  kind === "consumer" || code === "vanished" || code === "created-anew" || code === "went-back";
+
 /**
- * Notes which new alarms have one cause: the losses of an incident, and accounts that became unreadable in the same
- * backup, as with a wrong directory of keys. What follows later is news of its own. Pure.
+ * Notes which new alarms have one cause: the losses of an incident, the skipping consumers and rollbacks that a power cut
+ * leaves, and accounts that became unreadable in the same backup. What follows later is news of its own. Pure.
  */
 export function markTogether({ lasting, began, ended }: AlarmChanges): AlarmChanges {
-  const causeOf = ({ id, incident, kind, account, since, hint }: RaisedAlarm): string =>
-    incident ?? (kind === "no-access" && account !== null ? `${since} ${hint}` : id);
+  const rollback = began.find(({ code }) => code === "went-back");
+  const causeOf = ({ id, incident, kind, account, since, hint }: RaisedAlarm): string => {
+    if (kind === "consumer") return rollback ? causeOf(rollback) : kind;
+    return incident ?? (kind === "no-access" && account !== null ? `${since} ${hint}` : id);
+  };
   const marks = new Map(
     [...Map.groupBy(began, causeOf).values()].flatMap((group) => {
       const [first, second] = group;
       if (!first || !second) return [];
       const id = `${first.id} and others ${first.since}`;
-      const mark = first.incident ? { toldAs: { id, text: incidentText(group) } } : { together: id };
+      const mark = first.kind === "no-access" ? { together: id } : { toldAs: { id, ...accidentWords(group) } };
       return group.map((one) => [one.id, mark] as const);
     }),
   );
@@ -24,11 +52,22 @@ export function markTogether({ lasting, began, ended }: AlarmChanges): AlarmChan
   return { lasting: lasting.map(marked), began: began.map(marked), ended };
 }
 
+function accidentWords(group: readonly RaisedAlarm[]): Omit<NonNullable<RaisedAlarm["toldAs"]>, "id"> {
+  const { skipping = [], losses = [] } = Object.groupBy(group, ({ kind }) =>
+    kind === "consumer" ? "skipping" : "losses",
+  );
+  if (skipping.length === 0) return { text: incidentText(losses) };
+  const texts = [losses, skipping].flatMap((part) => (part.length > 1 ? incidentText(part) : (part[0]?.text ?? [])));
+  // No command resets the consumers of several streams.
+  const others = "`relight status` lists the command for each other stream.";
+  return { text: texts.join("; "), hint: `${group[0]?.hint} ${others}` };
+}
+
 /** Replaces the alarms of accounts that were marked together by one. Pure. */
 export const foldChanges = (changes: AlarmChanges): AlarmChanges =>
   fold(changes, ({ together }) => together, ofAccounts);
 
-/** The same for the losses of an incident. Pure. */
+/** The same for the streams of an accident. Pure. */
 export const foldIncidents = (changes: AlarmChanges): AlarmChanges =>
   fold(changes, ({ toldAs }) => toldAs?.id, ofIncident);
 
@@ -60,7 +99,7 @@ function ofIncident(group: Group): Words {
   const [{ toldAs, text, hint, incident }] = group;
   // The code determines the severity.
   const isWarning = group.every(isTailRestore);
-  return { text: toldAs?.text ?? text, hint, incident, ...(isWarning && { code: "tail" }) };
+  return { text: toldAs?.text ?? text, hint: toldAs?.hint ?? hint, incident, ...(isWarning && { code: "tail" }) };
 }
 
 function ofAccounts(group: Group): Words {

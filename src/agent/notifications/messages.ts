@@ -21,6 +21,9 @@ export function alarmOrigin(settings: AgentSettings, served: string, siteName = 
   };
 }
 
+/** The name of an agent's installation without the site that it has found by itself. */
+export const alarmSender = (settings: AgentSettings): string => alarmOrigin(settings, "").installation;
+
 /** A real alarm, or that of `relight agent test-alarm`. */
 export type SentAlarm = Omit<RaisedAlarm, "kind"> & { readonly kind: AlarmKind | "test" };
 
@@ -117,7 +120,7 @@ export function alertmanagerAlerts({ began, ended }: SentNews, origin: AlarmOrig
 }
 
 /** An alarm for programs. The sentences are for people, and the other fields hold the exact names. */
-export const plainAlarm = ({ toldAs: _toldAs, ...one }: SentAlarm): object => ({
+export const plainAlarm = ({ toldAs: _toldAs, witnesses: _witnesses, ...one }: SentAlarm): object => ({
   ...withCure({ ...one, hint: visibleText(one.hint) }),
   severity: severityOf(one),
   text: visibleText(one.text),

@@ -1,6 +1,6 @@
 import type { RelightError } from "../../errors.ts";
 import { type Alarm, causedBy, failureOf, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
-import { alarmChanges } from "../../maintenance/overview/alarms.ts";
+import { nextAlarms } from "../../maintenance/overview/alarm-life.ts";
 import { type Shard, shardText } from "../../repository/snapshots/shard.ts";
 import type { Clock } from "../../system/clock.ts";
 import type { Report } from "../job-context.ts";
@@ -32,8 +32,11 @@ export class StartAlarm {
     if (error === undefined) this.#dueAt = Number.POSITIVE_INFINITY;
     // No waiting fixes a repository that somebody has replaced.
     const isDue = this.#clock.monotonic() >= this.#dueAt || error?.code === "NOT_ENCRYPTED";
-    const open = error && isDue ? [alarmOf(error, this.#shard)] : [];
-    const changes = alarmChanges(this.#lasting, open, new Date(this.#clock.now()).toISOString());
+    const changes = nextAlarms(this.#lasting, {
+      at: new Date(this.#clock.now()).toISOString(),
+      found: error && isDue ? [alarmOf(error, this.#shard)] : [],
+      isOver: () => error === undefined,
+    });
     this.#lasting = changes.lasting;
     this.#service.announce(changes);
   }

@@ -5,6 +5,7 @@ import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { incidentText } from "../../maintenance/overview/incident-text.ts";
 import { notCheckedText, replicaChecks } from "../../maintenance/overview/replica-checks.ts";
+import { LeaseObjects } from "../../repository/leases/lease-objects.ts";
 import type { Hold } from "../../repository/retention/holds.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import { holdJson } from "../../results/holds-json.ts";
@@ -62,6 +63,7 @@ export function registerStatus(parent: Command): void {
         }
         const { RepositoryView } = await import("../../agent/repository-view.ts");
         const { overviewDocument } = await import("../../web/server/documents/overview-document.ts");
+        const { stoppedAgent } = await import("../../web/server/documents/stopped-agent.ts");
         const { readHolds } = await import("../../repository/retention/holds.ts");
         const { sites, areMany, showsNames } = await sitesToShow(context, flags);
         // Without a typed connection, an alarm gets the one that the agent recorded for its account.
@@ -88,12 +90,16 @@ export function registerStatus(parent: Command): void {
             // Only the page's graphs need the older snapshots.
             histories: { since: "", pointsOf: () => [], bytesOf: () => null },
           });
+          const isRetired = facts.standing?.retired !== undefined;
+          const lease = isRetired ? undefined : await new LeaseObjects(repository.store).lastHeld(now);
+          const stopped = stoppedAgent(lease, facts, status.alarms);
           return {
             site,
             areMany,
-            status: { ...status, replicas: replicaChecks(facts) },
+            notice: stopped?.notice,
+            status: { ...status, alarms: stopped?.alarms ?? status.alarms, replicas: replicaChecks(facts) },
             holds: await readHolds(repository, now),
-            isRetired: facts.standing?.retired !== undefined,
+            isRetired,
           };
         });
       },
@@ -115,6 +121,8 @@ interface SiteStatus {
   /** Set if the repository has several, or a named one. */
   readonly site: string | undefined;
   readonly areMany: boolean;
+  /** Set if the agent has stopped. It comes before the headline. */
+  readonly notice: string | undefined;
   readonly status: Status;
   readonly holds: readonly Hold[];
   readonly isRetired: boolean;
@@ -131,8 +139,9 @@ const worstOf = (sites: readonly SiteStatus[]): SiteStatus =>
 const renderer: Renderer<readonly SiteStatus[]> = {
   text: (sites) => {
     const questions = new Set<string>();
-    for (const [index, { site, areMany, status, holds }] of sites.entries()) {
+    for (const [index, { site, areMany, notice, status, holds }] of sites.entries()) {
       if (site !== undefined && areMany) printSiteHeading(site, index);
+      if (notice) printText(`${notice}\n`);
       // Both sides of a claim have its alarm.
       printStatus({ ...status, alarms: status.alarms.filter(({ id }) => !questions.has(id)) }, holds);
       if (status.alarms.some(({ id }) => questions.has(id))) printText("Resolve the site conflict described above.\n");
@@ -140,9 +149,15 @@ const renderer: Renderer<readonly SiteStatus[]> = {
     }
   },
   json: (sites, exitCode) => {
-    const { site, status, holds } = worstOf(sites);
+    const { site, notice, status, holds } = worstOf(sites);
+    const headline = notice ? [notice, ...status.headline] : status.headline;
     const all = sites.length > 1 ? sites.map((one) => ({ site: one.site ?? "", state: one.status.state })) : undefined;
-    printSummary("status", exitCode, { ...statusJson(status), holds: holds.map(holdJson), site, sites: all });
+    printSummary("status", exitCode, {
+      ...statusJson({ ...status, headline }),
+      holds: holds.map(holdJson),
+      site,
+      sites: all,
+    });
   },
 };
 

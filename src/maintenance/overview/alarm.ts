@@ -90,6 +90,8 @@ export interface Alarm {
   readonly stream: string | null;
   /** Of the cluster's alarms: the keys of the streams whose trouble it explains. They get no alarms of their own. */
   readonly streams?: readonly string[] | undefined;
+  /** Of a late shard or site: the keys of some late streams, whose backups will show that it has recovered. Not sent. */
+  readonly witnesses?: readonly string[] | undefined;
   /** What is wrong. Only the text of the kinds `cluster`, `damaged` and `history` changes while the alarm lasts. */
   readonly text: string;
   /** Why, if that is known. `text` ends with it. */
@@ -142,9 +144,11 @@ export function causedBy(wrong: string, { text, hint }: Failure): Words {
   return { text: `${wrong}. Cause: ${cause}`, cause, hint: alarmHint };
 }
 
+export const withoutCause = ({ text, cause }: Pick<Alarm, "text" | "cause">): string =>
+  cause === undefined ? text : text.replace(`. Cause: ${cause}`, "");
+
 /** Tells the end of an alarm. Its cause is left out, which would read like new trouble. */
-export const overText = ({ text, cause }: Pick<Alarm, "text" | "cause">): string =>
-  `Resolved: ${cause === undefined ? text : text.replace(`. Cause: ${cause}`, "")}`;
+export const overText = (alarm: Pick<Alarm, "text" | "cause">): string => `Resolved: ${withoutCause(alarm)}`;
 
 /** The words of an alarm about work that is overdue. `work`: set in the agent that does the work. */
 export function describeOverdueWork(
@@ -173,8 +177,8 @@ export interface RaisedAlarm extends Omit<Alarm, "actions"> {
   readonly since: string;
   /** The id of the one alarm that receivers get for this one and others with its cause. */
   readonly together?: string | undefined;
-  /** The one alarm that people get for the losses of an incident. Programs get each loss. */
-  readonly toldAs?: Pick<Alarm, "id" | "text"> | undefined;
+  /** The one alarm that people get for the streams of one accident. Programs get an alarm for each stream. */
+  readonly toldAs?: (Pick<Alarm, "id" | "text"> & Partial<Pick<Alarm, "hint">>) | undefined;
 }
 
 export interface AlarmChanges {

@@ -3,14 +3,16 @@ import { completeHint, nowhere, type Whereabouts } from "../../hints/suggested-c
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { ageOf } from "../../repository/snapshots/times.ts";
-import { type Alarm, type AlarmChanges, type DraftAlarm, isSeenByAgent, type RaisedAlarm } from "./alarm.ts";
+import type { Alarm, DraftAlarm, RaisedAlarm } from "./alarm.ts";
+import { evidenceOf } from "./alarm-evidence.ts";
+import { type AlarmObservation, nextAlarms } from "./alarm-life.ts";
 import { consumerAlarms } from "./consumer-alarms.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms } from "./history-alarms.ts";
 import { loadAlarms } from "./load-alarms.ts";
 import type { RepositoryOverview } from "./overview.ts";
 import { questionAlarm } from "./question-alarm.ts";
-import { replicaAlarms, withoutRepeats } from "./replica-alarms.ts";
+import { replicaAlarms } from "./replica-alarms.ts";
 import { sharedAlarms } from "./shared-alarms.ts";
 import { siteAlarms, siteFaults } from "./site-alarms.ts";
 import { causesOf, followingAlarms, stalledStreams } from "./stalled-streams.ts";
@@ -19,14 +21,38 @@ import { uncoveredAlarms } from "./uncovered-streams.ts";
 import { unfinishedAlarms } from "./unfinished-alarms.ts";
 import { upkeepAlarms } from "./upkeep-alarms.ts";
 
-/**
- * All that is wrong now, from what the repository says. Work that did not happen counts like work that failed.
- * `whereabouts` gives the flags for the commands in a hint. Pure.
- */
+const catchUpMs = 60_000;
+
+type WhereaboutsOf = (account: string | null) => Whereabouts;
+
+/** The alarms that are open now: those that the agent has stored, after one more step. Pure. */
 export function alarmsOf(
   facts: RepositoryFacts,
   overview: RepositoryOverview,
-  whereabouts: (account: string | null) => Whereabouts = () => nowhere,
+  whereabouts: WhereaboutsOf = () => nowhere,
+): readonly (Alarm & RaisedAlarm)[] {
+  const observation = observeAlarms(facts, overview, whereabouts);
+  const actions = new Map(observation.found.map(({ id, actions }) => [id, actions && { actions }]));
+  const { lasting } = nextAlarms(facts.newest.alarms?.content.lasting ?? [], observation);
+  return lasting.map((alarm) => ({ ...alarm, ...actions.get(alarm.id) }));
+}
+
+/** What the repository says for and against alarms. `whereabouts` gives the flags for the commands in a hint. Pure. */
+export const observeAlarms = (
+  facts: RepositoryFacts,
+  overview: RepositoryOverview,
+  whereabouts: WhereaboutsOf = () => nowhere,
+): AlarmObservation => ({
+  at: overview.at,
+  found: findAlarms(facts, overview, whereabouts),
+  isOver: evidenceOf(facts, overview),
+});
+
+/** Runs all rules. Work that did not happen counts like work that failed. */
+function findAlarms(
+  facts: RepositoryFacts,
+  overview: RepositoryOverview,
+  whereabouts: WhereaboutsOf,
 ): readonly Alarm[] {
   const { targets } = facts.newest;
   const questions = (facts.standing?.questions ?? []).map(questionAlarm).map((alarm) => {
@@ -43,8 +69,15 @@ export function alarmsOf(
   const stalled = stalledStreams(facts, overview);
   const causeOf = causesOf(facts, stalled);
   const shared = sharedAlarms(facts, overview, causeOf);
-  const ofSite = siteAlarms(facts, overview);
-  const unread = new Set(ofSite.flatMap(({ account }) => account ?? []));
+  const ofSite = siteAlarms(facts);
+  const open = facts.newest.alarms?.content.lasting ?? [];
+  const isOver = evidenceOf(facts, overview);
+  // When an account can be read again, its alarm also covers the time until the shards have backed it up.
+  const catchingUp = open.filter(
+    (alarm) =>
+      alarm.kind === "no-access" && ageOf(facts.newest["site-faults"]?.at ?? "", now) < catchUpMs && !isOver(alarm),
+  );
+  const unread = new Set([...ofSite, ...catchingUp].flatMap(({ account }) => account ?? []));
   const ofLoading = loadAlarms(facts, overview);
   const notLoaded = new Set(ofLoading.map(({ account, stream }) => `${account}/${stream}`));
   const byAccount = Map.groupBy(overview.streams, ({ account }): string | null => account);
@@ -68,7 +101,7 @@ export function alarmsOf(
   });
   // If a whole account is late, one alarm is enough.
   const late = new Set(ofAccounts.filter(({ kind }) => kind === "no-backup").map(({ account }) => account));
-  const told = new Set(facts.newest.alarms?.content.lasting.map(({ id }) => id));
+  const told = new Set(open.map(({ id }) => id));
   const alarms = [
     ...shared.alarms,
     ...ofSite,
@@ -84,7 +117,6 @@ export function alarmsOf(
     ...losses,
     ...consumerAlarms(facts, overview, losses),
     ...contentAlarms(facts, overview),
-    ...(facts.newest.alarms?.content.lasting ?? []).filter(isSeenByAgent),
   ];
   // `relight status` may know only the repository. The agent has left the flags that lead to the servers.
   const servers = new Map(facts.newest.alarms?.content.servers?.map(({ account, ...flags }) => [account, flags]));
@@ -92,7 +124,7 @@ export function alarmsOf(
     const own = whereabouts(account);
     return own.connection.length > 0 ? own : { ...own, ...servers.get(account) };
   };
-  const ofBackups = withoutExplained([...alarms, ...followingAlarms(facts, overview, stalled, alarms)], told)
+  const ofBackups = [...alarms, ...followingAlarms(facts, overview, stalled, alarms)]
     .map((alarm) => namedAlarm(alarm, facts.site?.names))
     .map((alarm) => completeAlarm(alarm, whereaboutsOf(alarm.account)));
   return [...questions, ...ofBackups];
@@ -102,18 +134,6 @@ function completeAlarm(alarm: DraftAlarm, whereabouts: Whereabouts): Alarm {
   const hint = completeHint(alarm.hint, whereabouts);
   const actions = actionsOf(hint);
   return { ...alarm, hint: hintText(hint), ...(actions.length > 0 && { actions }) };
-}
-
-/** Leaves out new alarms about a stream whose trouble an alarm of the cluster explains. `told`: ids of raised alarms. Pure. */
-export function withoutExplained<Given extends DraftAlarm>(
-  alarms: readonly Given[],
-  told: ReadonlySet<string>,
-): Given[] {
-  const explained = new Set(alarms.flatMap(({ streams = [] }) => streams));
-  const isExplained = ({ kind, account, stream }: Given): boolean =>
-    (kind === "history" || kind === "consumer" || kind === "stream-not-backed-up") &&
-    explained.has(`${account}/${stream}`);
-  return alarms.filter((alarm) => told.has(alarm.id) || !isExplained(alarm));
 }
 
 /** Puts names in the place of keys where people read them. Pure. */
@@ -129,37 +149,5 @@ export function namedAlarm<Given extends DraftAlarm>(alarm: Given, names: Accoun
     hint: typeof hint === "string" ? names.inText(hint) : hint.map(namedPart),
     ...(cause !== undefined && { cause: names.inText(cause) }),
     ...(accountName !== account && { accountName }),
-  };
-}
-
-/** Each alarm is raised once, and its end is told once. Pure. */
-export function alarmChanges(before: readonly RaisedAlarm[], found: readonly Alarm[], at: string): AlarmChanges {
-  const known = new Map(before.map((alarm) => [alarm.id, alarm]));
-  const now = withoutRepeats(found, new Set(known.keys()));
-  const began = ({ since = at }: Alarm): string => (since < at ? since : at);
-  const lasting = now.map(({ actions: _actions, ...alarm }): RaisedAlarm => {
-    const told = known.get(alarm.id);
-    if (told?.kind === "cluster") return { ...told, ...alarm, since: told.since };
-    // A repair changes what is left to do. And an alarm can be raised before its cause is known: a timeout may turn out
-    // to be an expired certificate.
-    const hasNewCause = told?.kind !== "history" && alarm.cause !== undefined && alarm.cause !== told?.cause;
-    if (told && (told.kind === "damaged" || hasNewCause))
-      return { ...told, text: alarm.text, hint: alarm.hint, ...(alarm.cause && { cause: alarm.cause }) };
-    if (told?.kind !== "history") return told ?? { ...alarm, since: began(alarm) };
-    // The advice for a loss depends on which others are still open, and its audit event may be stored late.
-    const { incident: _earlier, ...rest } = told;
-    return {
-      ...rest,
-      text: alarm.text,
-      hint: alarm.hint,
-      ...(alarm.audit && { audit: alarm.audit }),
-      ...(alarm.incident && { incident: alarm.incident }),
-    };
-  });
-  const ids = new Set(now.map(({ id }) => id));
-  return {
-    lasting,
-    began: lasting.filter(({ id }) => !known.has(id)),
-    ended: before.filter(({ id }) => !ids.has(id)),
   };
 }

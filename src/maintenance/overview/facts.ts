@@ -171,6 +171,8 @@ export interface RepositoryFacts extends FollowedFacts {
   readonly streams: readonly StreamEntry[];
   /** What the last runs did not expect. */
   readonly unexpected: readonly (Unexpected & { readonly at: string })[];
+  /** When the first of those runs began. */
+  readonly runsSince?: string | undefined;
   /** The restores that no backup has followed yet, and maybe some earlier ones. Oldest first. */
   readonly restores: readonly RestoreRecord[];
   /** Merges that have begun and not ended, and that no process works on. */
@@ -340,6 +342,7 @@ export class FactReader {
       blocked: newestCover(snapshots.filter(({ blocked }) => blocked)).items.flatMap(({ blocked = [], started }) =>
         blocked.map((one) => ({ ...one, at: started })),
       ),
+      runsSince: snapshots.map(({ started }) => started).sort()[0],
       unexpected: snapshots.flatMap(({ finished, unexpected }) => unexpected.map((one) => ({ ...one, at: finished }))),
     };
   }

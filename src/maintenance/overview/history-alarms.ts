@@ -33,6 +33,7 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
   const withMqtt = new Set(
     losses.filter(({ stream }) => isMqttStream(stream)).map((loss) => incidents.get(loss)?.id ?? loss),
   );
+  const requested = new Set(losses.flatMap((loss) => (loss.alarm.audit && incidents.get(loss)?.id) || []));
   return losses.map((loss) => {
     const { account, stream } = loss;
     const { incident: _earlier, tail, ...alarm } = loss.alarm;
@@ -43,7 +44,8 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
       scope,
     );
     const remark = withMqtt.has(incident?.id ?? loss) && remedy.recover.length > 0 ? ` ${mqttRemark}` : "";
-    const hint = hintWith`${incident ? incidentHint(remedy, incident) : lossHint(remedy, tail)}${remark}`;
+    const advice = incident ? incidentHint(remedy, incident, requested.has(incident.id)) : lossHint(remedy, tail);
+    const hint = hintWith`${advice}${remark}${routineRemarks[alarm.code] ?? ""}`;
     return { ...alarm, ...(incident && { incident: incident.id }), hint };
   });
 }
@@ -85,7 +87,10 @@ export function foundLosses(
 const isOfLoss = (alarm: RaisedAlarm): alarm is RaisedAlarm & LossAlarm =>
   alarm.kind === "history" && alarm.detectedAt !== undefined && alarm.code !== "tail";
 
-/** `raised`: the agent's open alarms. They keep their ids if a concurrent run has recorded the same loss again. */
+/**
+ * `raised`: the agent's open alarms. A loss keeps its id if it is recorded again: by a concurrent run, or because the
+ * deleted stream was recreated.
+ */
 function alarmsOfStream(
   loss: UnreleasedLoss,
   records: readonly LossRecord[],
@@ -97,20 +102,30 @@ function alarmsOfStream(
   const candidates = [...recorded, ...unrecorded.map((alarm) => ({ alarm, backupAt: undefined }))]
     .filter(({ alarm }) => isGone || alarm.code !== "vanished")
     .sort((a, b) => a.alarm.detectedAt.localeCompare(b.alarm.detectedAt));
+  const withRaisedId = (alarm: LossAlarm, backup: string): LossAlarm => {
+    const ids = recorded.filter(({ backupAt }) => backupAt === backup).map((record) => record.alarm.id);
+    const open = raised.find(({ id }) => ids.includes(id) || id === `vanished ${keyOf(loss)} ${backup}`);
+    return open ? { ...alarm, id: open.id } : alarm;
+  };
   const alarmAfter = (backup: string): LossAlarm | [] => {
     const later = candidates.flatMap(({ alarm, backupAt = backup }) =>
       backupAt === backup && alarm.detectedAt >= backup ? alarm : [],
     );
     const tail = tailOf(loss.tails, backup);
-    if (!tail) return later[0] ?? [];
+    if (!tail) return later[0] ? withRaisedId(later[0], backup) : [];
     // A run after the restore may have found that the tail is gone too.
     const lostAgain = backup === backups[0] && candidates.find(({ alarm }) => alarm.detectedAt > tail.at);
     return lostAgain ? lostAgain.alarm : tailAlarm(tail);
   };
-  const alarms = new Set(backups.toReversed().flatMap(alarmAfter));
-  if (alarms.size > 0) return [...alarms];
+  const alarms = new Map(
+    backups
+      .toReversed()
+      .flatMap(alarmAfter)
+      .map((alarm) => [alarm.id, alarm]),
+  );
+  if (alarms.size > 0) return [...alarms.values()];
   const text = `the stream ${isGone ? "disappeared" : "lost data"} after the backup at ${timeText(backups[0])}`;
-  return [alarmOf(loss, { code: isGone ? "vanished" : "loss", at: backups[0], text })];
+  return [withRaisedId(alarmOf(loss, { code: isGone ? "vanished" : "loss", at: backups[0], text }), backups[0])];
 }
 
 function recordedAlarm(loss: UnreleasedLoss, record: LossRecord): LossAlarm {
@@ -128,6 +143,13 @@ function recordedAlarm(loss: UnreleasedLoss, record: LossRecord): LossAlarm {
 const mqttRemark =
   "MQTT streams cannot be merged with newer messages, so the first command only prints manual steps for them.";
 
+const routineDeletions = " For routine deletions, set `expect_deletions` in the configuration file.";
+const routineRemarks: Partial<Record<AlarmCode, string>> = {
+  vanished: routineDeletions,
+  "created-anew": routineDeletions,
+  "messages-lost": " For routine purges, set `expect_purges` in the configuration file.",
+};
+
 const ifIntended = "If the change was intentional, clear the alarm with";
 const ifUnneeded = "If you do not need the older messages, clear the alarm with";
 
@@ -142,13 +164,12 @@ export function lossHint({ recover, accept }: LossRemedy, tail?: RestoredTail): 
   return hintWith`Restore the older messages with \`${recover}\`. The merge pauses the stream, so run it off-peak. ${ifUnneeded} \`${accept}\`.${expiry}`;
 }
 
-function incidentHint({ recover, accept }: LossRemedy, { kind, streams }: Incident): Hint {
+/** `isRequested`: an audit event shows that a client caused it. */
+function incidentHint({ recover, accept }: LossRemedy, { kind, streams }: Incident, isRequested: boolean): Hint {
   if (kind === "tail")
     return hintWith`Restore the older messages with \`${recover}\`. The merge pauses each stream, so run it off-peak. ${ifUnneeded} \`${accept}\`.`;
-  const what =
-    kind === "gone"
-      ? "were lost at the same time. A server may have restarted with an empty disk"
-      : "lost messages at the same time";
+  const guess = isRequested ? "" : ". A server may have restarted with an empty disk";
+  const what = kind === "gone" ? `were lost at the same time${guess}` : "lost messages at the same time";
   return hintWith`${countText(streams, "stream")} ${what}. Restore the lost messages with \`${recover}\`. Newer messages will be kept. ${ifIntended} \`${accept}\`.`;
 }
 

@@ -2,7 +2,8 @@ import { clientText } from "../../repository/snapshots/loss-record.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import type { Alarm } from "./alarm.ts";
 
-type IncidentAlarm = Pick<Alarm, "code" | "audit" | "account" | "accountName" | "stream">;
+type IncidentAlarm = Pick<Alarm, "code" | "audit" | "account" | "accountName" | "stream"> &
+  Partial<Pick<Alarm, "kind">>;
 
 /** "319 streams disappeared: A, B, C and 316 more". Pure, and it runs in the browser too. */
 export function incidentText(alarms: readonly IncidentAlarm[]): string {
@@ -15,6 +16,7 @@ export function incidentText(alarms: readonly IncidentAlarm[]): string {
 }
 
 function whatHappened(alarms: readonly IncidentAlarm[]): string {
+  if (alarms.every(({ kind }) => kind === "consumer")) return "have consumers that skip messages";
   const requests = new Set(
     alarms.map(
       ({ audit }) => audit && `were ${audit.kind === "purge" ? "purged" : "deleted"}${clientText(audit.client)}`,

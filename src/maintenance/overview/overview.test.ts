@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { stepAlarms } from "../../../test/support/sketch-overview.ts";
 import type { Targets } from "../../repository/reports/targets.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { alarmChanges, alarmsOf } from "./alarms.ts";
+import { alarmsOf } from "./alarms.ts";
 import { type CopyReport, copyReport, noFacts, type RepositoryFacts } from "./facts.ts";
 import { lateSince, untriedStreams } from "./late-streams.ts";
 import { overviewOf } from "./overview.ts";
@@ -295,7 +296,7 @@ describe("alarms", () => {
       raised.map(({ id, until }) => [id, until]),
       [[`vanished APP/GONE ${at("10:00")}`, null]],
     );
-    const { lasting } = alarmChanges([], raised, at("10:01"));
+    const { lasting } = stepAlarms([], raised, at("10:01"));
     // Actions are derived on each reading, and must not reach the repository or a receiver.
     assert.deepEqual(
       raised[0]?.actions?.map(({ role }) => role),
@@ -314,7 +315,7 @@ describe("alarms", () => {
       raised.map(({ kind, stream, until }) => [kind, stream, until]),
       [["history", "ORDERS", null]],
     );
-    const { lasting } = alarmChanges([], raised, at("10:01"));
+    const { lasting } = stepAlarms([], raised, at("10:01"));
     const newest = { ...lost.newest, alarms: { at: at("10:01"), content: { lasting, ended: [] } } };
     assert.equal(alarms({ ...lost, newest }, "10:02").length, 1);
     assert.deepEqual(alarms(facts([entry("ORDERS", "10:00")], { newest }), "10:02"), []);
@@ -329,11 +330,11 @@ describe("alarms", () => {
   it("are told once, and so is their end", () => {
     const late = facts([entry("ORDERS", "10:00")]);
     const now = alarmsOf(late, overviewOf(late, new Date(at("10:20"))));
-    const first = alarmChanges([], now, at("10:20"));
+    const first = stepAlarms([], now, at("10:20"));
     assert.deepEqual([first.began.length, first.ended.length], [1, 0]);
-    const second = alarmChanges(first.lasting, now, at("10:25"));
+    const second = stepAlarms(first.lasting, now, at("10:25"));
     assert.deepEqual([second.began, second.ended, second.lasting], [[], [], first.lasting]);
-    const third = alarmChanges(second.lasting, [], at("10:30"));
+    const third = stepAlarms(second.lasting, [], at("10:30"));
     assert.deepEqual([third.began, third.ended], [[], first.lasting]);
   });
 
@@ -343,8 +344,8 @@ describe("alarms", () => {
       const late = facts([entry("ORDERS", "10:00")], { unexpected });
       return alarmsOf(late, overviewOf(late, new Date(at("10:20"))));
     };
-    const first = alarmChanges([], failedWith("timed out"), at("10:20"));
-    const { began, ended, lasting } = alarmChanges(first.lasting, failedWith("certificate expired"), at("10:21"));
+    const first = stepAlarms([], failedWith("timed out"), at("10:20"));
+    const { began, ended, lasting } = stepAlarms(first.lasting, failedWith("certificate expired"), at("10:21"));
     assert.deepEqual([began, ended, lasting.length], [[], [], 1]);
     assert.match(lasting[0]?.text ?? "", /Cause: certificate expired$/);
     assert.equal(lasting[0]?.since, first.lasting[0]?.since);
@@ -359,7 +360,7 @@ describe("alarms about the content of backups", () => {
   it("RP-49: a repaired difference raises one that outlasts its snapshot, and ends after a day", () => {
     const id = `differed APP/ORDERS ${at("10:01")}`;
     const first = facts([entry("ORDERS", "10:00")], found("differed"));
-    const { lasting } = alarmChanges([], alarmsOf(first, overviewOf(first, new Date(at("10:02")))), at("10:02"));
+    const { lasting } = stepAlarms([], alarmsOf(first, overviewOf(first, new Date(at("10:02")))), at("10:02"));
     const newest = { ...first.newest, alarms: { at: at("10:02"), content: { lasting, ended: [] } } };
     const later = facts([entry("ORDERS", "23:00")], { newest });
     assert.deepEqual(alarms(later, "23:01"), [id]);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { stepAlarms } from "../../../test/support/sketch-overview.ts";
 import type { Alarm } from "./alarm.ts";
-import { alarmChanges, withoutExplained } from "./alarms.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { replicaAlarms } from "./replica-alarms.ts";
 
@@ -30,11 +30,11 @@ describe("the alarm for a damaged replica", () => {
     const alarms: readonly Alarm[] = [
       own,
       { ...own },
-      { ...plain, id: "cluster stream APP/ORDERS", kind: "cluster" },
-      { ...plain, id: "cluster stream APP/JOBS", kind: "cluster" },
+      { ...plain, id: "cluster stream APP/ORDERS", kind: "cluster", code: "stream-group", subject: "APP/ORDERS" },
+      { ...plain, id: "cluster stream APP/JOBS", kind: "cluster", code: "stream-group", subject: "APP/JOBS" },
       { ...plain, id: "late", kind: "stream-not-backed-up", account: "APP", stream: "ORDERS" },
     ];
-    const { began } = alarmChanges([], withoutExplained(alarms, new Set()), at);
+    const { began } = stepAlarms([], alarms, at);
     assert.deepEqual(
       began.map(({ id }) => id),
       [own.id, "cluster stream APP/JOBS"],

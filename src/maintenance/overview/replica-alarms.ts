@@ -1,7 +1,7 @@
 import { shellCommand } from "../../hints/shell-command.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { groupDigits, nameList } from "../../text/text.ts";
-import { type Alarm, isOfReplica } from "./alarm.ts";
+import type { Alarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { replicaChecks } from "./replica-checks.ts";
 import type { ReplicaDamage } from "./replicas-report.ts";
@@ -38,18 +38,4 @@ export function replicaDamageText({ servers, range: [first, last] }: ReplicaDama
       ? `at sequence ${groupDigits(first)}`
       : `between sequences ${groupDigits(first)} and ${groupDigits(last)}`;
   return `the ${who} damaged ${where}`;
-}
-
-/**
- * Leaves one alarm for a damaged replica. The watch of the cluster may keep a copy of it, and sees that the replica's
- * counters differ. `told`: ids of raised alarms. Pure.
- */
-export function withoutRepeats(alarms: readonly Alarm[], told: ReadonlySet<string>): readonly Alarm[] {
-  const ofReplicas = alarms.filter(isOfReplica);
-  const ofWatch = new Set(ofReplicas.map(({ account, stream }) => `cluster stream ${account}/${stream}`));
-  return alarms.filter((alarm) =>
-    isOfReplica(alarm)
-      ? ofReplicas.find(({ id }) => id === alarm.id) === alarm
-      : told.has(alarm.id) || !ofWatch.has(alarm.id),
-  );
 }

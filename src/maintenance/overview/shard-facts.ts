@@ -1,7 +1,7 @@
-import { LeaseObjects, lastsMs } from "../../repository/leases/lease-objects.ts";
+import { LeaseObjects } from "../../repository/leases/lease-objects.ts";
 import { shardLeaseStore, shardWord } from "../../repository/leases/shard-lease.ts";
 import type { Shard } from "../../repository/snapshots/shard.ts";
-import { isWithheld, type Store } from "../../repository/store/store.ts";
+import type { Store } from "../../repository/store/store.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import type { Failure } from "./alarm.ts";
@@ -72,23 +72,18 @@ export class ShardReader {
     const states: ShardState[] = [];
     await inParallel([...Array(count).keys()], 8, async (index) => {
       const report = reports.find((one) => one.index === index);
-      const last = await this.#lastLease({ index, count });
-      const seenAt = last?.modified.toISOString() ?? report?.startedAt ?? null;
+      const last = await this.#leasesOf({ index, count }).lastHeld(now);
+      const seenAt = last?.seenAt ?? report?.startedAt ?? null;
       // Without leases to look at, only late backups show that a shard has stopped.
-      const isRunning = last ? last.bytes > 0 && Math.abs(Number(now) - Number(last.modified)) < lastsMs : !!report;
+      const isRunning = last?.isRunning ?? !!report;
       states[index] = { index, count, isRunning, seenAt, missedSince: newestTime([began, seenAt ?? ""]), report };
     });
     return states;
   }
 
-  async #lastLease(shard: Shard): Promise<{ readonly bytes: number; readonly modified: Date } | undefined> {
+  #leasesOf(shard: Shard): LeaseObjects {
     const leases = this.#leases.get(shardWord(shard)) ?? new LeaseObjects(shardLeaseStore(this.#store, shard));
     this.#leases.set(shardWord(shard), leases);
-    try {
-      return (await leases.list()).leases.at(-1);
-    } catch (error) {
-      if (isWithheld(error)) return undefined;
-      throw error;
-    }
+    return leases;
   }
 }

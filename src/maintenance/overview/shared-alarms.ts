@@ -22,6 +22,7 @@ export interface SharedAlarms {
 
 type Shared = readonly [alarm: Alarm, streams: readonly LateStream[]];
 
+const maxWitnesses = 20;
 const general = { account: null, stream: null, until: null } as const;
 
 /** One alarm for a shard or a whole site that is not backed up, in place of one for each account and stream. Pure. */
@@ -62,7 +63,7 @@ export function sharedAlarms(
     ]);
   }
   return {
-    alarms: shared.map(([alarm]) => alarm),
+    alarms: shared.map(([alarm, late]) => ({ ...alarm, witnesses: late.slice(0, maxWitnesses).map(keyOf) })),
     streams: new Map(shared.flatMap(([alarm, streams]) => streams.map((one) => [keyOf(one), alarm]))),
   };
 }

@@ -1,12 +1,9 @@
 import { presentStreams } from "../../repository/losses/loss-status.ts";
 import { coverage } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { ageOf } from "../../repository/snapshots/times.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { type Alarm, causedBy } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
-import { streamsWithoutBackup } from "./new-streams.ts";
-import type { RepositoryOverview } from "./overview.ts";
 import type { SiteFault } from "./site-facts.ts";
 
 /** What the last backup of all accounts could not read or see. Pure. */
@@ -30,11 +27,8 @@ export function streamsLeftOut(facts: RepositoryFacts): readonly Record<"account
   return seen.filter(({ account }) => !own.has(account)).filter(coverage(targets));
 }
 
-/** When an account can be read again, the shards back it up a moment after each other. */
-const catchUpMs = 60_000;
-
 /** Alarms about the parts of a site that get no backups. Pure. */
-export function siteAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
+export function siteAlarms(facts: RepositoryFacts): readonly Alarm[] {
   const { newest } = facts;
   const told = newest.alarms?.content.lasting ?? [];
   const unread = siteFaults(facts)
@@ -56,19 +50,8 @@ export function siteAlarms(facts: RepositoryFacts, overview: RepositoryOverview)
         ...causedBy(wrong, failure),
       };
     });
-  const ending = told.filter(
-    ({ kind, id, account }) =>
-      kind === "no-access" &&
-      !unread.some((one) => one.id === id) &&
-      ageOf(newest["site-faults"]?.at ?? "", Date.parse(overview.at)) < catchUpMs &&
-      isBehind(account, facts, overview),
-  );
-  return [...unread, ...ending, ...leftOutAlarms(facts)];
+  return [...unread, ...leftOutAlarms(facts)];
 }
-
-const isBehind = (account: string | null, facts: RepositoryFacts, { streams }: RepositoryOverview): boolean =>
-  streams.some((one) => one.account === account && one.lossMs > one.target.loseAtMostMs) ||
-  streamsWithoutBackup(facts).some((one) => one.account === account);
 
 function leftOutAlarms(facts: RepositoryFacts): readonly Alarm[] {
   const streams = streamsLeftOut(facts);

@@ -47,6 +47,9 @@ export interface SiteFault extends Failure {
 /** Stands for the account in a snapshot of a run that could not even ask which accounts there are. */
 export const wholeSite = "all accounts";
 
+/** What a fault is `about` if the site cannot be surveyed. */
+export const systemAccountFault = "the system account";
+
 /** The accounts that have streams which are backed up, or may have. Pure. */
 export function coveredAccounts(
   { identities }: SiteFacts,

@@ -10,6 +10,8 @@ export interface AlarmsReport<One = RaisedAlarm> {
   readonly ended: readonly One[];
   /** The flags that lead to the accounts of those alarms. They hold no secret. */
   readonly servers?: readonly (Pick<Whereabouts, "connection" | "site"> & Pick<RaisedAlarm, "account">)[] | undefined;
+  /** `agent` is the same for all sites that the agent may serve. Receivers know the alarms by `installation`. */
+  readonly sentBy?: { readonly agent: string; readonly installation: string } | undefined;
   /** See `UnsentAlarms`. */
   readonly unsent?:
     | Readonly<Record<string, readonly { readonly began: readonly One[]; readonly ended: readonly One[] }[]>>

@@ -1,7 +1,7 @@
 import { claimName } from "../store/claims.ts";
 import { deleteSpare, withoutWithdrawn } from "../store/deletions.ts";
 import { listOwn } from "../store/object-names.ts";
-import type { Store, StoredObject } from "../store/store.ts";
+import { type Store, type StoredObject, unlessWithheld } from "../store/store.ts";
 
 export const leasePrefix = "leases/";
 /** Claims lie apart, because released agents take every object in `leases/` for a lease. */
@@ -32,6 +32,12 @@ export interface LeaseListing {
   readonly leases: readonly StoredObject[];
 }
 
+export interface HeldLease {
+  readonly isRunning: boolean;
+  /** When an agent last renewed or released it; RFC 3339. */
+  readonly seenAt: string;
+}
+
 /** Lists and tidies leases and their claims, at a cost that does not depend on how many leases there have been. */
 export class LeaseObjects {
   readonly #store: Pick<Store, "list" | "delete">;
@@ -60,6 +66,14 @@ export class LeaseObjects {
     if (number < this.#highest) this.#doomed.clear();
     this.#highest = number;
     return { number, leases };
+  }
+
+  /** Undefined if no agent has had the lease, or it may not be listed. `now`: by the store's clock. Throws like `list`. */
+  async lastHeld(now: Date): Promise<HeldLease | undefined> {
+    const last = (await this.list().catch(unlessWithheld))?.leases.at(-1);
+    if (last === undefined) return undefined;
+    const isRunning = last.bytes > 0 && Math.abs(Number(now) - Number(last.modified)) < lastsMs;
+    return { isRunning, seenAt: last.modified.toISOString() };
   }
 
   /** Lists the open claims that may lead to the lease `number` or a higher one. Throws the store's errors. */

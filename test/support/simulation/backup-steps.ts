@@ -6,6 +6,7 @@ import {
   isAboutLateBackups,
   isCritical,
   judgeAgreement,
+  judgeEnds,
   judgeMetrics,
   judgeRecoveryActions,
   replayNotifications,
@@ -167,7 +168,15 @@ async function judgeAlarms(installation: Installation, status: Status): Promise<
       installation.report([{ invariant: 7, code, text: `${alarm.kind}: ${alarm.text}` }], key);
     installation.explainedAlarms.add(alarm.id);
   }
-  if (agent) installation.report(await compareViews(installation, status));
+  if (agent) {
+    installation.report(await compareViews(installation, status));
+    installation.report(judgeEnds(agent.notifications, installation.standingLosses, "without a recovery or a release"));
+    const lasting = replayNotifications(agent.notifications).open.filter(({ kind, account, stream }) => {
+      const spec = installation.ledgers.get(installation.keyOf(account, stream) ?? "")?.spec;
+      return kind === "history" && spec && !spec.maxAgeSeconds;
+    });
+    installation.standingLosses = new Set(lasting.map(({ id }) => id));
+  }
   if (!status.alarms.some(isCritical)) installation.isDisturbed = false;
 }
 

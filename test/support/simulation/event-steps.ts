@@ -82,9 +82,11 @@ async function afterRestart(
   await installation.observe((spec) => !spec.isInMemory && isLost(spec));
   for (const [key, ledger] of installation.ledgers) {
     const { spec, view } = ledger;
-    // The application recreates an in-memory consumer by its deliver policy, which can really skip its backlog.
-    const dropsBacklog = ({ name, policy }: ConsumerSpec): boolean =>
-      /^(?:new|last)/.test(policy) && !view?.consumers[name] && before.get(key)?.consumers[name] !== undefined;
+    // The application or the cluster recreates an in-memory consumer by its deliver policy, which can skip its backlog.
+    const dropsBacklog = ({ name, policy }: ConsumerSpec): boolean => {
+      const [earlier, now] = [before.get(key)?.consumers[name]?.backlog, view?.consumers[name]?.backlog];
+      return /^(?:new|last)/.test(policy) && earlier !== undefined && (!now || earlier.some((id) => !now.includes(id)));
+    };
     if (spec.consumers.some((consumer) => consumer.isInMemory && dropsBacklog(consumer)))
       installation.isDisturbed = true;
     if (!spec.isInMemory) continue;

@@ -24,7 +24,6 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     codes: ["skipped-messages"],
     after: ["stuck-before-start"],
   },
-  { cause: "an account's alarm resolves those of its streams", codes: ["ended-early"], after: [] },
   { cause: "a limit removes an unprocessed backlog without a warning", codes: ["expired-silently"], after: [] },
   {
     cause: "a renamed account leaves the status, and no printed command restores into it",

@@ -1,13 +1,18 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { readStatus } from "./backup-steps.ts";
 import type { Installation } from "./installation.ts";
-import { isCritical } from "./oracle/alarms.ts";
+import { type Alarm, isAboutLateBackups, isCritical, judgeEnds } from "./oracle/alarms.ts";
 
 const minutesPerDay = 1_440;
+
+const isAboutServers = (alarm: Alarm): boolean => isAboutLateBackups(alarm) || alarm.kind === "consumer";
 
 /** Lets the RPO pass while the servers are down. No cause can be gone then, so no critical alarm may end. */
 export async function outlastRpo(installation: Installation, attempts: number): Promise<void> {
   const { agent, relight } = installation.parts;
   if (!agent) return;
+  await agent.stop();
+  const openEarlier = (await readStatus(installation)).alarms.filter(isCritical).filter(isAboutServers);
   const beganEarlier = agent.notifications.length;
   for (let attempt = 0; attempt < attempts; attempt++) {
     await agent.stop();
@@ -18,8 +23,6 @@ export async function outlastRpo(installation: Installation, attempts: number): 
   }
   const during = agent.notifications.slice(beganEarlier);
   const began = new Set(during.flatMap(({ began = [] }) => began.filter(isCritical).map(({ id }) => id)));
-  const ended = during.flatMap(({ ended = [] }) => ended.filter(({ id }) => began.has(id)));
-  installation.report(
-    ended.map(({ id }) => ({ invariant: 7, code: "ended-early", text: `"${id}" ended while the servers were down` })),
-  );
+  const standing = new Set([...began, ...openEarlier.map(({ id }) => id)]);
+  installation.report(judgeEnds(during, standing, "while the servers were down"));
 }

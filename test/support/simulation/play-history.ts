@@ -46,6 +46,7 @@ export async function playHistory(history: History, options: PlayOptions): Promi
     ({ violations } = installation);
     for (const step of history.steps) {
       transcript.push(`${++playedSteps}. ${describeStep(step)}`);
+      if (!closesNoLoss.includes(step.do)) installation.standingLosses.clear();
       await playStep(installation, step);
       await afterStep(installation);
       if (findFailure() || installation.isOver) break;
@@ -83,6 +84,19 @@ async function install(
   const agent = hooks && opened.use(new Agent(relight, hooks));
   return new Installation({ setup, servers, application, relight, agent, spareUrl: options.spareUrl, transcript });
 }
+
+const closesNoLoss: readonly Step["do"][] = [
+  "publish",
+  "work",
+  "start-application",
+  "backup",
+  "restart",
+  "outage",
+  "stop-agent",
+  "forget",
+  "delete",
+  "purge",
+];
 
 function playStep(installation: Installation, step: Step): Promise<void> {
   switch (step.do) {

@@ -1,7 +1,7 @@
 import type { RelightError } from "../../../errors.ts";
 import { withCure } from "../../../hints/released-field.ts";
 import type { Whereabouts } from "../../../hints/suggested-commands.ts";
-import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts";
+import { alarmsOf } from "../../../maintenance/overview/alarms.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { judgedFacts } from "../../../maintenance/overview/judged-facts.ts";
 import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.ts";
@@ -46,12 +46,9 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const facts = judgedFacts(source.facts);
   const overview = overviewOf(facts, now);
   const { at, total, verifiedAt } = overview;
-  const told = facts.newest.alarms?.content.lasting ?? [];
-  const found = alarmsOf(facts, overview, source.whereabouts);
-  const actions = new Map(found.map(({ id, actions }) => [id, actions && { actions }]));
-  const alarms = [...alarmChanges(told, found, at).lasting]
-    .sort((a, b) => alarmRank(a) - alarmRank(b))
-    .map((alarm): AlarmRow => ({ ...withCure(alarm), state: alarmSeverity(alarm), ...actions.get(alarm.id) }));
+  const alarms = alarmsOf(facts, overview, source.whereabouts)
+    .toSorted((a, b) => alarmRank(a) - alarmRank(b))
+    .map((alarm): AlarmRow => ({ ...withCure(alarm), state: alarmSeverity(alarm) }));
   const isUnreadable = trouble !== undefined;
   const streams = buildStreamRows({ facts, overview, alarms, isUnreadable }, histories, now);
   const shards = shardRows(facts, overview, alarms);

@@ -43,6 +43,16 @@ export function replayNotifications(notifications: readonly Notification[]): { o
   return { open: [...open.values()], findings };
 }
 
+/** None of the `standing` ids may end in these notifications, because their causes cannot be gone. Pure. */
+export function judgeEnds(
+  notifications: readonly Notification[],
+  standing: ReadonlySet<string>,
+  why: string,
+): Finding[] {
+  const ended = notifications.flatMap(({ ended = [] }) => ended).filter(({ id }) => standing.has(id));
+  return ended.map(({ id }) => ({ invariant: 7, code: "ended-early", text: `"${id}" ended ${why}` }));
+}
+
 /** Compares the critical alarms of each view with those of `status`. Pure. */
 export function judgeAgreement(
   status: readonly Alarm[],
@@ -63,8 +73,9 @@ export function judgeAgreement(
     }));
 }
 
-/** Compares the number of alarms in the metrics with the alarms of the web API. Pure. */
-export function judgeMetrics(web: readonly Alarm[], count: number): Finding[] {
+/** Compares the number of alarms in the metrics with the alarms of the web API. A stall counts only after the RPO. Pure. */
+export function judgeMetrics(shown: readonly Alarm[], count: number): Finding[] {
+  const web = shown.filter(({ kind }) => kind !== "not-followed");
   if (count === web.length) return [];
   const text = `the metrics count ${count} alarms, but the web API has [${web.map(({ id }) => id).join(", ")}]`;
   return [{ invariant: 7, code: "views-differ", text }];
