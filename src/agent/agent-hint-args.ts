@@ -25,11 +25,10 @@ export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts
   const { site, file } = settings;
   if (site?.allAccounts)
     return { file, repository, connection: firstWords(settings), site: [Flag.allAccounts, ...furtherWords(settings)] };
-  return {
-    file,
-    repository,
-    connection: wordsFor(settings, accountSettings(settings, facts, account)?.connection),
-  };
+  const { connection } = accountSettings(settings, facts, account) ?? {};
+  // An alarm may come before the names of the accounts are stored. With the file, a command finds the user by itself.
+  const isUserUnknown = account !== null && !connection && settings.accounts.length > 1;
+  return { file, repository, connection: isUserUnknown ? [Flag.agentConfig, file] : wordsFor(settings, connection) };
 }
 
 function placeWords(settings: AgentSettings): readonly string[] {

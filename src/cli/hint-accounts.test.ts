@@ -58,9 +58,22 @@ describe("data loss in the second of two accounts", () => {
     });
   }
 
-  it("hints have no placeholder if no connection was typed", async () => {
-    assert.equal(findHint(await paste("relight snapshots -r both"), "undo"), "relight undo BANK/ORDERS -r both");
+  it("without a connection, hints have a placeholder only if the repository has several accounts", async () => {
+    for (const command of ["snapshots", "status"]) {
+      const undo = findHint(await paste(`relight ${command} -r both`), "undo");
+      assert.equal(undo, `relight undo BANK/ORDERS -r both --context ${placeholder}`);
+    }
+    assert.equal(findHint(await paste("relight snapshots -r single"), "undo"), "relight undo BANK/ORDERS -r single");
   });
+
+  for (const command of ["backup", "snapshots", "status"]) {
+    it(`the undo that ${command} suggests keeps the configuration file`, async () => {
+      writeFileSync(join(home, "agent.yaml"), "repository: both\ncontext: [shop, bank]\n");
+      const undo = findHint(await paste(`relight ${command} --agent-config agent.yaml`), "undo");
+      assert.equal(undo.split("--agent-config").length, 2, undo);
+      assert.match(await paste(`${undo} --dry-run`), /Target: account BANK/);
+    });
+  }
 
   it("--lost merges into the other account only if the streams are named with their account", async () => {
     const merge = (rest: string) => paste(`relight restore latest ${rest} --lost --if-exists merge --dry-run -r both`);

@@ -55,6 +55,7 @@ it("after a run in several accounts, no command gets or passes on the connection
   assert.equal(complete("relight release SHOP/ORDERS --dry-run"), "--context shop");
   assert.equal(complete("relight restore latest 'SHOP/*' --lost --if-exists merge"), "--context shop");
   assert.equal(complete("relight undo BANK/ORDERS"), "--context <context of account BANK>");
+  assert.equal(complete("relight undo BANK/ORDERS --system-context sys --signing-keys keys"), "");
   assert.equal(complete("relight release BANK/ORDERS --dry-run"), "");
   assert.equal(complete("relight restore latest --lost 1a2b"), "--context <context of its account>");
   assert.equal(complete("relight restore latest --lost 1a2b --all-accounts"), "--context app");

@@ -24,6 +24,8 @@ export interface Whereabouts {
   readonly toSiteName?: string | undefined;
   /** The agent's file, for the commands that need it. */
   readonly file?: string | undefined;
+  /** `repository` omits what that file says, so a command needs the file whichever connection it gets. */
+  readonly reliesOnFile?: boolean | undefined;
   /** The value of `--as-of`. */
   readonly asOf?: string | undefined;
 }
@@ -167,9 +169,11 @@ function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): S
   let placeholder: readonly string[] = [];
   if (isOneOf(completed.connection) && lacks("-s", Flag.server, Flag.context, Flag.creds, Flag.agentConfig)) {
     const connection = connectionFor(command, whereabouts);
-    if (connection === undefined) placeholder = contextPlaceholder(account);
-    else typed.push(...connection);
+    if (connection !== undefined) typed.push(...connection);
+    else if (lacksSite) placeholder = contextPlaceholder(account);
   }
+  const lacksFile = whereabouts.reliesOnFile && lacks(Flag.agentConfig) && !typed.includes(Flag.agentConfig);
+  if (file && lacksFile && isOneOf(completed.repository)) typed.push(Flag.agentConfig, file);
   if (isOneOf(completed.site) && lacksSite) typed.push(...siteWordsFor(words, site));
   return { ...command, words: [...words, ...suggested`${{ typed }}`.words, ...placeholder] };
 }

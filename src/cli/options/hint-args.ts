@@ -20,6 +20,7 @@ export function whereaboutsOf(command: Command): Whereabouts {
       ...repositoryWords({ ...storeFlagsOf(typed), passwordFile, passwordCommand, identity }),
     ],
     file: command.optsWithGlobals<{ agentConfig?: string }>().agentConfig,
+    reliesOnFile: true,
     cluster: clusterCommandArgs(command),
     site: usesSite(command) ? siteWords(command) : [],
     siteName: typeof typed.site === "string" ? typed.site : undefined,
