@@ -125,6 +125,8 @@ export interface RestoredLoss {
   readonly isRefilled: boolean;
   /** If true, a report without a gap proves that nothing was lost. If false, the estimated gap still applies. */
   readonly knowsGap: boolean;
+  /** The gap that the restore infers only from finding the stream missing, which is the recovery's own doing. */
+  readonly gapOfRemoval?: DataGap | undefined;
 }
 
 /** Combines a restore's report with the estimate from {@link lossesBefore}. */
@@ -134,16 +136,19 @@ export function lossAfter(restored: RestoredLoss, estimate: DataGap): LossReport
   return inAccount({ ...restored.report, inNoBackup }, estimate.account ?? "");
 }
 
-function combineGaps({ report, knowsGap }: RestoredLoss, estimate: DataGap): readonly DataGap[] {
-  if (report.inNoBackup.length > 0) return report.inNoBackup.map((gap) => narrowGap(gap, estimate));
+function combineGaps({ report, knowsGap, gapOfRemoval }: RestoredLoss, estimate: DataGap): readonly DataGap[] {
+  // The estimate is from before the removal. If it ends before that gap begins, the stream has lost nothing since.
+  const gaps = report.inNoBackup.filter((gap) => gap !== gapOfRemoval || !isOfLaterLoss(gap, estimate));
+  if (gaps.length > 0) return gaps.map((gap) => narrowGap(gap, estimate));
   const probesSawLoss = (estimate.atLeast ?? 0) > 0;
   return knowsGap && !probesSawLoss ? [] : [estimate];
 }
 
+const isOfLaterLoss = ({ from }: DataGap, estimate: DataGap): boolean => from !== null && isAfter(from, estimate.until);
+
 /** Uses the earlier end time, and the estimated count unless the restore has an exact one that agrees with it. */
 function narrowGap(gap: DataGap, estimate: DataGap): DataGap {
-  const isOfLaterLoss = gap.from !== null && isAfter(gap.from, estimate.until);
-  if (isOfLaterLoss) return gap;
+  if (isOfLaterLoss(gap, estimate)) return gap;
   const { atLeast } = estimate;
   const until = isAfter(estimate.until, gap.until) ? gap.until : estimate.until;
   const hasPlausibleCount = gap.messages !== null && gap.messages >= (atLeast ?? 0);

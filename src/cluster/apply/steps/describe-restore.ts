@@ -9,6 +9,7 @@ import { addressLines } from "../../../restore/plan/stream-address.ts";
 import type { RestoreEvent } from "../../../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
+import { repositoryStates } from "../../../source/repository-source.ts";
 import type { EventContext } from "../../../system/context.ts";
 import { countText, formatBytes } from "../../../text/text.ts";
 import type { ManualCheck } from "../../state/ledger.ts";
@@ -48,12 +49,19 @@ export function describeRestoredLoss(
   if (!result?.lossReport || !result.plan) return undefined;
   const { config, merge } = result.plan;
   // If the stream was rolled back, as by a power cut, its later backups have none of the lost messages.
-  const wasRolledBack = context.view.memory.get(stepStreamKey(context))?.loss !== undefined;
+  const { loss: rollback, owed } = context.view.memory.get(stepStreamKey(context)) ?? {};
+  const wasRolledBack = rollback !== undefined;
   const usedLaterBackups = sources.length > 1 && !wasRolledBack;
   const isRefilled = configuredOrigins(config).length > 0 || Boolean(merge?.fromCopies.length) || usedLaterBackups;
   // If the live stream continued its sequence numbers, they show how many messages came after the backup.
   const isCounted = merge?.found === "continued" && merge.returning.messages > 0;
-  return { report: result.lossReport, isRefilled, knowsGap: Boolean(config.mirror || config.sealed) || isCounted };
+  const knowsGap = Boolean(config.mirror || config.sealed) || isCounted;
+  // A recovery skips the backups of an empty stub. If a later backup had messages, the stream was really lost again.
+  const backupTimes = repositoryStates(sources).map(({ entry }) => entry.takenAt);
+  const gapOfRemoval = result.lossReport.inNoBackup.find(
+    ({ from, until }) => owed && from && from <= owed.since && owed.since <= until && !backupTimes.includes(from),
+  );
+  return { report: result.lossReport, isRefilled, knowsGap, ...(gapOfRemoval && { gapOfRemoval }) };
 }
 
 /** Throws the error of a restore that has failed. */

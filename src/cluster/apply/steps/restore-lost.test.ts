@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { describe, it } from "node:test";
-import { failWith, scriptStep, streamStep } from "../../../../test/support/scripted-steps.ts";
-import { backup, mirrorOf, type Situation, whole } from "../../../../test/support/sketch-situation.ts";
+import { failWith, pendingOne, scriptStep, streamStep } from "../../../../test/support/scripted-steps.ts";
+import { backup, mirrorOf, remembered, type Situation, whole } from "../../../../test/support/sketch-situation.ts";
 import { type ErrorCode, RelightError } from "../../../errors.ts";
 import { unverifiedNote } from "../../../restore/merge/consumers/unverified-consumers.ts";
 import { withMoveDuplicates } from "../../../restore/merge/merge-summary.ts";
@@ -11,7 +11,9 @@ import type { MergePlan } from "../../../restore/plan/restore-plan.ts";
 import type { SourcesRequest } from "../../../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
+import { RepositorySource } from "../../../source/repository-source.ts";
 import type { Ledger } from "../../state/ledger.ts";
+import { lossAfter } from "../recovery-losses.ts";
 import { warningMark } from "../recovery-request.ts";
 import { describeRestoredLoss, restoreEvidenceOrThrow } from "./describe-restore.ts";
 import { restoreLost } from "./restore-lost.ts";
@@ -45,6 +47,26 @@ function scriptRestore(results: StreamRestoreResult[], stepArguments = {}, situa
 }
 
 describe("the restore of a lost stream", () => {
+  it("does not report the deletion of an empty stub as a second loss", () => {
+    const at = (second: number): string => `2027-01-01T00:00:${second}.000Z`;
+    const gap = (from: number, until: number) => ({ stream: "ONE", from: at(from), until: at(until), messages: null });
+    // The disk is lost at 20, the stub is backed up at 30 and deleted at 40.
+    const gapStarts = (later: ReturnType<typeof gap>, lostAt = 20, backups = [source]) => {
+      const lossReport = { ...emptyReport, inNoBackup: [later, gap(10, 30)] };
+      const memory = [remembered("ONE", ["n1"], { owed: { ...pendingOne, since: at(40) } })];
+      const { context } = scriptRestore([], {}, { memory });
+      const loss = describeRestoredLoss(context, { ...success(), lossReport }, backups) ?? assert.fail();
+      return lossAfter(loss, gap(10, lostAt)).inNoBackup.map(({ from }) => from);
+    };
+    assert.deepEqual(gapStarts(gap(30, 41)), [at(10)]);
+    assert.deepEqual(gapStarts(gap(30, 35)), [at(30), at(10)], "a backup has seen a second loss");
+    assert.deepEqual(gapStarts(gap(30, 41), 35), [at(30), at(10)], "the ledger has seen one");
+    const withMessages = Object.create(RepositorySource.prototype, {
+      state: { value: { entry: { takenAt: at(30) } } },
+    });
+    assert.deepEqual(gapStarts(gap(30, 41), 20, [withMessages]), [at(30), at(10)]);
+  });
+
   it("never replaces a stream, whatever options it inherits", async () => {
     const { run, modes, server } = scriptRestore([success()]);
     await run({ choices: { ifExists: "replace" } });
