@@ -17,6 +17,8 @@ export interface FallbackStep {
   readonly command: SuggestedCommand | undefined;
   readonly firstCommand: SuggestedCommand | undefined;
   readonly releases: readonly SuggestedCommand[];
+  /** A merge reads several backups of a stream. These are its undamaged ones, and no substitute for the damaged one. */
+  readonly isRemainder: boolean;
 }
 
 export interface WithFallback {
@@ -41,7 +43,12 @@ const maxNames = 5;
 /** Groups the streams by the snapshot to restore, oldest first. Pure. */
 export function fallbackSteps(fallbacks: readonly Fallback[], words: FallbackWords): readonly FallbackStep[] {
   const { flags, site } = words;
-  const groups = Map.groupBy(fallbacks, ({ account, usable }) => `${usable?.snapshot.id ?? "none"} ${account}`);
+  const damaged = new Set(namesOf(fallbacks.filter(({ isDamaged }) => isDamaged)));
+  const isRemainder = (fallback: Fallback): boolean => !fallback.isDamaged && damaged.has(keyOf(fallback));
+  const groups = Map.groupBy(
+    fallbacks,
+    (one) => `${one.usable?.snapshot.id ?? "none"} ${one.account} ${isRemainder(one)}`,
+  );
   return [...groups.keys()].sort().map((groupKey) => {
     const members = groups.get(groupKey) as Fallback[];
     const { usable: first, account } = members[0] as Fallback;
@@ -58,7 +65,8 @@ export function fallbackSteps(fallbacks: readonly Fallback[], words: FallbackWor
     const releases = withOpenLoss.map((name) =>
       action("accept", account, suggested`relight release ${name} --site ${site}`),
     );
-    return { fallbacks: members, usable, command, firstCommand: usable && words.firstCommand, releases };
+    const firstCommand = usable && words.firstCommand;
+    return { fallbacks: members, usable, command, firstCommand, releases, isRemainder: members.every(isRemainder) };
   });
 }
 
@@ -85,18 +93,20 @@ export function fallbackHint(steps: readonly FallbackStep[]): Hint {
   return [...steps.flatMap(stepHint), ...(releases.length > 0 ? releaseHint : [])];
 }
 
-function stepHint({ fallbacks, usable, command, firstCommand }: FallbackStep): Hint {
+function stepHint({ fallbacks, usable, command, firstCommand, isRemainder }: FallbackStep): Hint {
   const names = shortNameList(namesOf(fallbacks));
   if (!usable || !command) {
     return hintWith`No intact backup of ${names} can replace the damaged one. Restore from a copy of the repository, or with ${Flag.salvage} if you have not tried that.\n`;
   }
-  const title = usable.isVerified
-    ? `Newest intact backup of ${names}`
-    : `Newest backup of ${names} without known damage (messages not verified)`;
+  const backup = usable.isVerified
+    ? `intact backup of ${names}`
+    : `backup of ${names} without known damage (messages not verified)`;
+  const title = `${isRemainder ? "Another" : "Newest"} ${backup}`;
   const time = timeText(usable.entry.takenAt);
   const isEarlier = fallbacks.some(({ takenAt, usable }) => (usable?.entry.takenAt ?? "") < takenAt);
   const isLater = fallbacks.some(({ takenAt, usable }) => (usable?.entry.takenAt ?? "") > takenAt);
-  const lacking = isEarlier ? " It lacks all later changes." : "";
+  const remark = isRemainder ? " It does not replace the damaged one." : "";
+  const lacking = isEarlier ? " It lacks all later changes." : remark;
   const caveat = isLater ? " It is newer than the requested backup." : lacking;
   const first = firstCommand ? hintWith`  ${firstCommand}\n` : [];
   return hintWith`${title}: snapshot ${usable.snapshot.id} (${time}).${caveat} To restore it:\n${first}  ${command}\n`;
