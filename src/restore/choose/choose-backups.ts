@@ -169,12 +169,14 @@ export async function selectBackups(repository: Repository, request: BackupReque
   }
   gone = gone.filter((entry) => entry.account === matches[0]?.entry.account);
   const includesDeletedStreams = withGone && matches.some(({ entry }) => wasMissing(entry));
-  if (!includesDeletedStreams) return { states: await warnOfMixedRuns(repository, matches), gone, expired, latestAt };
+  const mode = { isMerge: purpose === "merge" };
+  if (!includesDeletedStreams)
+    return { states: await warnOfMixedRuns(repository, matches, mode), gone, expired, latestAt };
   // Another stream may have taken over the subjects of a deleted one, and both cannot be restored.
   const isDeleted = (entry: StreamEntry): boolean => wasMissing(entry) && streams.length === 0;
   const { states, superseded } = await settleSubjects(repository, matches, isDeleted);
   return {
-    states: await warnOfMixedRuns(repository, states),
+    states: await warnOfMixedRuns(repository, states, mode),
     gone: superseded.map(({ entry }) => entry),
     expired,
     latestAt,

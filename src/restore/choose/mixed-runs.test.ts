@@ -30,6 +30,17 @@ it("RP-99: a restore warns of streams whose backups are from an earlier run than
   assert.deepEqual(await warnedAfterBackup(["LOGS"]), [], "a later backup of a stream without consumers is harmless");
   assert.deepEqual(await warnedAfterBackup(["IN", "LOGS"]), ["OUT"]);
   assert.deepEqual(await warnedAfterBackup(), []);
+
+  await story.server.session.api.deleteStream("OUT");
+  await story.publish("IN", 1);
+  await story.backUp();
+  const warnedBy = async (purpose: "merge" | "restore"): Promise<string[]> => {
+    const { states } = await selectBackups(story.repository, { purpose, snapshot: "latest", streams: ["IN", "OUT"] });
+    return states
+      .filter(({ warnings }) => warnings?.some((text) => text.includes("older than")))
+      .map(({ entry }) => entry.stream);
+  };
+  assert.deepEqual([await warnedBy("merge"), await warnedBy("restore")], [[], ["OUT"]]);
 });
 
 it("endsBefore compares a stream of another shard with the end of the run, and accepts a cut of the next backup", () => {

@@ -3,7 +3,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { hasExpiredFrom } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf, newestRuns, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
-import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { observedAt, type Snapshot, type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { timeText } from "../../text/text.ts";
@@ -14,21 +14,23 @@ type Run = Pick<Snapshot, "started" | "finished" | "shard">;
 
 /**
  * Only the streams of one run are consistent with each other: see `readOrder`. Adds a warning to each stream that ends
- * before the newest consumer positions of the restore were read. Throws the store's errors.
+ * before the newest consumer positions of the restore were read. A merge adds the streams that were already deleted by
+ * then: no later snapshot can contain them, and the loss report has their gap. Throws the store's errors.
  */
 export async function warnOfMixedRuns(
   repository: Repository,
   states: readonly StreamState[],
+  { isMerge }: { readonly isMerge: boolean },
 ): Promise<readonly StreamState[]> {
   // A merge keeps the live consumers of a stream that has a safety snapshot.
   const backups = states.filter(({ entry }) => !entry.isSafety);
   if (new Set(backups.map(({ entry }) => entry.takenAt)).size <= 1) return states;
   const newest = newestOf(backups);
-  if (newest === undefined || (await findOlder(repository, backups, newest)).length === 0) return states;
+  if (newest === undefined || (await findOlder(repository, backups, newest, isMerge)).length === 0) return states;
   const recordsWork = await readRecords(repository, backups, recordsAcknowledgements);
   const input = newestOf(backups.filter((state) => recordsWork.get(state)));
   if (input === undefined) return states;
-  const older = new Set(await findOlder(repository, backups, input));
+  const older = new Set(await findOlder(repository, backups, input, isMerge));
   const warning =
     `this backup is older than the backup of ${input.entry.stream} (${timeText(input.entry.takenAt)}). ` +
     `This stream may be missing the results of work that consumers of ${input.entry.stream} have already acknowledged. ` +
@@ -51,9 +53,12 @@ async function findOlder(
   repository: Repository,
   states: readonly StreamState[],
   input: StreamState,
+  isMerge: boolean,
 ): Promise<readonly StreamState[]> {
   const run = input.entry.record.followed ? undefined : await findRun(repository, input);
-  return states.filter((state) => state !== input && endsBefore(state, input.entry, run));
+  const isDeletedEarlier = ({ entry }: StreamState): boolean =>
+    isMerge && wasMissing(entry) && observedAt(entry) <= (run?.finished ?? input.entry.takenAt);
+  return states.filter((state) => state !== input && !isDeletedEarlier(state) && endsBefore(state, input.entry, run));
 }
 
 /** Whether a stream may end before the consumers of `input` were read. `run`: the one that has stored `input`. Pure. */

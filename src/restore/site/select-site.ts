@@ -93,7 +93,7 @@ export async function selectSite(repository: Repository, given: SiteSelection): 
   const others = all.filter(({ entry }) => !chosen.has(keyOf(entry)));
   return {
     record,
-    states: await warnOfMixedRuns(repository, states),
+    states: await warnOfMixedRuns(repository, states, { isMerge: withGone }),
     superseded,
     deleted: states.flatMap(({ entry }) => (isDeleted(entry) ? keyOf(entry) : [])),
     others: others.filter(isThere),
