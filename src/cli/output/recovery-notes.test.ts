@@ -19,7 +19,7 @@ describe("a note that several streams share", () => {
       state: "done",
       target: { server: null, account: "APP", stream, consumer: null },
       arguments: { takenAt: "2027-01-01T00:00:00Z", lastSeq: 7 },
-      evidence: ["Target: account APP", `${warningMark}shared`],
+      evidence: ["Source: account APP, cluster west", "Target: account APP, cluster east", `${warningMark}shared`],
     }));
     const outcome = { status: "recovered", summary: "", steps, failed: [], left: [], plan: null };
     const text = renderRecovery(outcome as unknown as RecoveryOutcome, false);

@@ -24,6 +24,12 @@ describe("the result of a recovery as text", () => {
     );
   });
 
+  it("names no target for a stream that was restored where it had been", () => {
+    const step = { kind: "restore", state: "done", target: { account: "APP", stream: "W" } };
+    const details = { arguments: { takenAt: "2027-01-01T00:00:00Z" }, evidence: ["Target: account APP"] };
+    assert.doesNotMatch(rendered({ ...step, ...details } as unknown as StepRecord), /Target/);
+  });
+
   it("names the backups that it made, as nothing else may be left", () => {
     const place = /^New backups: \/state\/prod\.backups$/m;
     assert.match(rendered({ kind: "salvage", state: "done" }), place);

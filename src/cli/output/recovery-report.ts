@@ -46,10 +46,13 @@ export function renderRecovery(outcome: RecoveryOutcome, color: boolean): string
   return `${lines.join("\n")}\n`;
 }
 
-/** One line for each restored stream. Streams with the same source and target share the lines that name them. */
+/** One line for each restored stream. Streams that were restored to another location share the lines that name both. */
 function restoredLines(done: readonly StepRecord[]): readonly string[] {
   const restores = done.filter(({ kind }) => kind === "restore");
-  const addressLines = ({ evidence }: StepRecord): readonly string[] => evidence.filter(isAddressLine);
+  const addressLines = ({ evidence }: StepRecord): readonly string[] => {
+    const [source, target] = evidence.filter(isAddressLine);
+    return source && target ? [source, target] : [];
+  };
   const groups = Map.groupBy(restores.slice(0, shownStreams), (step) => addressLines(step).join("\n"));
   const lines = [...groups.values()].flatMap((group) => [
     ...group.map(restoredLine),

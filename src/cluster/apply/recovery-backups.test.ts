@@ -50,7 +50,11 @@ async function removal() {
   });
   const first = await situation();
   const request = sketchRequest(first);
-  const { damaged } = await available.verifyBefore(stepOf(first, "peer-remove:n3"), planCluster(request), request, {});
+  const progress: string[] = [];
+  const { damaged } = await available.verifyBefore(stepOf(first, "peer-remove:n3"), planCluster(request), request, {
+    onEvent: (event) => event.kind === "progress" && progress.push(event.text),
+  });
+  assert.deepEqual(progress, ["verifying the recovery's backups (1 of 1)"]);
   return { available, damaged, step: stepOf(await situation(), "peer-remove:n3") };
 }
 

@@ -114,9 +114,11 @@ export class RecoveryBackups {
     options: RecoveryOptions,
   ): Promise<VerificationFailure[]> {
     const failures: VerificationFailure[] = [];
-    for (const stored of backups) {
+    for (const [index, stored] of backups.entries()) {
       const { backup } = stored;
-      options.onEvent?.({ kind: "progress", step, text: `verifying ${backup.path}`, seconds: 0 });
+      // These are the backups of the whole plan, and not only that of the step's stream.
+      const text = `verifying the recovery's backups (${index + 1} of ${backups.length})`;
+      options.onEvent?.({ kind: "progress", step, text, seconds: 0 });
       try {
         await verifyInRepository(options, stored, probe);
         this.#verified.add(backup);
