@@ -48,7 +48,7 @@ export const checkBackups: Check = {
       ...finding("D2", "critical", {
         title: "Some streams are behind their backups. They lost messages or were recreated.",
         evidence: ahead,
-        hint: "Keep the existing backups. To see the recovery options, run: relight cluster plan --backups <dir>.",
+        hint: "Keep the existing backups. To see the recovery options, run: relight cluster plan.",
       }),
       ...finding("D2", "warning", {
         title: "Some streams have no verified backup.",
@@ -94,15 +94,13 @@ export const checkRegressions: Check = {
       ...finding("D10", "critical", {
         title: "Some existing streams have lost messages.",
         evidence: texts("emptied", "went-back"),
-        hint:
-          "Stop publishing to the affected streams. " +
-          "To see the recovery options, run: relight cluster plan --backups <dir>.",
+        hint: "Stop publishing to the affected streams. " + "To see the recovery options, run: relight cluster plan.",
       }),
       ...finding("D10", "warning", {
         title: "Some streams are missing or were recreated, either manually or after losing all replicas.",
         evidence: texts("created-anew", "vanished"),
         hint:
-          "If the change was unintended, run: relight cluster plan --backups <dir> --restore ACCOUNT/STREAM. To " +
+          "If the change was unintended, run: relight cluster plan --restore ACCOUNT/STREAM. To " +
           "accept the change, run: relight cluster plan --accept ACCOUNT/STREAM.",
       }),
       ...finding("D10", "warning", {

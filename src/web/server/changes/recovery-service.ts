@@ -97,7 +97,7 @@ export class RecoveryService {
       typeof one.cluster === "string" ? [one.cluster] : [],
     );
     const document: ClusterDocument = {
-      ...clusterDocument({ clusterState, ledger, known: file.before, plan: recovery.plan }),
+      ...clusterDocument({ clusterState, ledger, known: file.before, plan: recovery.plan }, this.#flags),
       ...(advice && { advice: adviceDocument(advice, (command) => this.#complete(command)) }),
       command: this.#complete(recoveryCommand("apply", recovery)),
       plan: advice?.recovery ? randomBytes(8).toString("hex") : null,
@@ -167,9 +167,12 @@ export class RecoveryService {
     return summary;
   }
 
+  get #flags(): readonly string[] {
+    return [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions("cluster")];
+  }
+
   #complete(command: SuggestedCommand): string {
-    const typed = [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions("cluster")];
-    return commandText(withFlags(command, typed));
+    return commandText(withFlags(command, this.#flags));
   }
 }
 

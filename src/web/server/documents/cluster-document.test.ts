@@ -17,10 +17,16 @@ import { adviceDocument, clusterDocument } from "./cluster-document.ts";
 const documentOf = (situation: Situation): ReturnType<typeof clusterDocument> => {
   const request = sketchRequest(situation);
   const { clusterState, ledger } = request;
-  return clusterDocument({ clusterState, ledger, known: ledger, plan: planCluster(request) });
+  return clusterDocument({ clusterState, ledger, known: ledger, plan: planCluster(request) }, ["--repository", "repo"]);
 };
 
 describe("the cluster's document", () => {
+  it("gives the plan in a finding the repository, and asks for no directory", () => {
+    const streams = [replicated("AUDIT", ["+n3"], "n3", { lastSeq: 0 })];
+    const { findings } = documentOf({ servers: ["n1", "n2", "n3"], streams, memory: [remembered("AUDIT", ["n3"])] });
+    assert.match(findings.map(({ cure }) => cure).join("\n"), /run: relight cluster plan --repository repo\./);
+  });
+
   it("gives the next step without flags, commands and raw times", () => {
     const lost = {
       streams: [whole(), unanswered("AUDIT")],

@@ -7,6 +7,7 @@ import { stepObject } from "../../../cluster/plan/step-label.ts";
 import type { ClusterState } from "../../../cluster/state/cluster-state.ts";
 import type { Ledger } from "../../../cluster/state/ledger.ts";
 import type { SuggestedCommand } from "../../../hints/shell-command.ts";
+import { nowhere, withWhereabouts } from "../../../hints/suggested-commands.ts";
 import { readableTimes, shortNameList, timeText } from "../../../text/text.ts";
 import type { ClusterAdvice, ClusterDocument, ClusterPicture, ClusterStep, PageState } from "../api.ts";
 import { clusterPicture } from "./cluster-picture.ts";
@@ -24,9 +25,10 @@ const severities: Readonly<Record<Severity, PageState>> = { critical: "wrong", w
 /** Evidence that is shown; the command line has all. */
 const shownLines = 3;
 
-/** Pure. */
+/** `flags` lead a recovery to the repository and the servers. Pure. */
 export function clusterDocument(
   source: ClusterSource,
+  flags: readonly string[],
 ): ClusterPicture & Pick<ClusterDocument, "findings" | "steps" | "summary"> {
   const { clusterState, ledger, known, plan } = source;
   const { findings } = examine(clusterState, { now: plan.plannedAt, ledger: known });
@@ -36,7 +38,8 @@ export function clusterDocument(
     findings: findings.map(({ severity, title, evidence, hint }) => {
       const more = evidence.length - shownLines;
       const seen = [...evidence.slice(0, shownLines), ...(more > 0 ? [`and ${more} more`] : [])].join("; ");
-      return { severity: severities[severity], text: title, evidence: readableTimes(seen), cure: hint };
+      const completed = withWhereabouts(hint, { ...nowhere, cluster: { plan: flags, apply: flags } });
+      return { severity: severities[severity], text: title, evidence: readableTimes(seen), cure: completed };
     }),
     steps: plan.steps.map(stepDocument),
   };

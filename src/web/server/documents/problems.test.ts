@@ -55,3 +55,9 @@ it("tells the history of a tail from a loss that the same stream has too", () =>
   assert.equal(problemsOf([lost("tail")])[0]?.isTail, true);
   assert.equal(problemsOf([lost("tail"), lost("vanished")])[0]?.isTail, undefined);
 });
+
+it("describes the newest loss of a stream, which its Undo restores", () => {
+  const lost = (since: string): AlarmRow => ({ ...late("A", since), kind: "history", text: `purged at ${since}` });
+  const [problem] = problemsOf([lost("09:00"), lost("09:02"), lost("09:01")]);
+  assert.deepEqual([problem?.details, problem?.since], [["purged at 09:02"], "09:02"]);
+});

@@ -18,7 +18,7 @@ export interface Problem {
   readonly cause: string | undefined;
   readonly hint: string;
   readonly actions?: AlarmRow["actions"];
-  /** When the first alarm began. */
+  /** When the first alarm began, or that of the newest loss of one stream. */
   readonly since: string | undefined;
   /** What is affected: "APP/ORDERS", "3 streams" or "Account APP". Missing if it is about the whole site. */
   readonly scope?: string | undefined;
@@ -137,11 +137,15 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
   const isOne = group.every((one) => one.account === account && one.stream === stream);
   const streams = new Set(group.map(streamOf)).size;
   const incident = worst.incident && !isOne ? { id: worst.incident, streams } : undefined;
-  const goneFirst = group.toSorted((a, b) => Number(isGone(b)) - Number(isGone(a)));
+  // Of several losses of a stream, Undo restores the newest. So the summary, the time and the user are those of that one.
+  const isOfOneLoss = kind === "history" && isOne;
+  const byTime = isOfOneLoss ? group.toSorted((a, b) => b.since.localeCompare(a.since)) : group;
+  const goneFirst = byTime.toSorted((a, b) => Number(isGone(b)) - Number(isGone(a)));
+  const described = isOfOneLoss ? goneFirst.slice(0, 1) : group;
   const details = incident ? [incidentText(group)] : [...new Set(goneFirst.map(detailOf))];
   // A fold takes as much room as one detail.
   const shown = details.length > 2 ? 1 : 2;
-  const audits = group.flatMap(({ audit }) => audit ?? []);
+  const audits = described.flatMap(({ audit }) => audit ?? []);
   return {
     id,
     incident,
@@ -154,7 +158,7 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
     title: titleOf(worst, group),
     details: details.slice(0, shown),
     folded: details.slice(shown),
-    since: group.map(({ since }) => since).sort()[0],
+    since: described.map(({ since }) => since).sort()[0],
     scope: describeScope(group),
     requestedAt: audits.map(({ at }) => at).sort()[0],
     actors: [
