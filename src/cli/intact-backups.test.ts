@@ -136,6 +136,19 @@ describe("a damaged backup", { concurrency: 2 }, () => {
     assert.doesNotMatch((await site.run("status", ...site.repository)).output, /relight (?:undo|release)/);
   });
 
+  it("undo lists the other streams, and names those that it cannot check", async () => {
+    await using site = await start();
+    await site.backUp();
+    await site.losePack(entryOf(await site.backUp("A"), "A").record.pack);
+    await site.story.server.nc.request("$JS.API.STREAM.PURGE.B");
+    const { code, output } = await site.run("undo", ...site.locations);
+    assert.equal(code, 3, output);
+    assert.match(output, /^ +relight undo B /m);
+    assert.match(output, /failed to check \S+\/A: /);
+    await site.api.deleteStream("A");
+    assert.match((await site.run("undo", ...site.locations)).output, /^A was deleted[\s\S]*^B lost messages/m);
+  });
+
   it("an undo of keys keeps its keys", async () => {
     await using site = await start();
     const { nc } = site.story.server;

@@ -62,6 +62,7 @@ export async function listAccidents(
       streams: found,
       consumers,
       unchecked,
+      damaged,
       unverifiedQueues,
     } = await (await Accidents.open(repository, session)).all();
     const streams = [...Map.groupBy(found, ({ stream }) => stream)].map(([stream, own]) => ({
@@ -73,10 +74,12 @@ export async function listAccidents(
       accident: { ...one, account },
     }));
     const uncheckedNames = unchecked.map((stream) => nameToType(session, { account, stream }));
-    return { account, streams, consumers: named, unchecked: uncheckedNames, unverifiedQueues, present: [] };
+    const unreadable = damaged.map(({ stream, error }) => ({ name: keyOf({ account, stream }), error }));
+    return { account, streams, consumers: named, unchecked: uncheckedNames, unreadable, unverifiedQueues, present: [] };
   };
   const { done, failedAccounts } = await ofRun.visit(known, {}, checkAccount, { includeVanished: true });
-  const exitCode = failedAccounts.length > 0 ? ExitCode.incomplete : ExitCode.ok;
+  const damaged = done.flatMap((one) => one.unreadable);
+  const exitCode = failedAccounts.length + damaged.length > 0 ? ExitCode.incomplete : ExitCode.ok;
   const streams = done.flatMap((one) => one.streams);
   const consumers = done.flatMap((one) => one.consumers);
   const unchecked = done.flatMap((one) => one.unchecked);
@@ -91,6 +94,7 @@ export async function listAccidents(
     consumers,
     failedAccounts,
     unchecked,
+    damaged,
     unverifiedQueues,
     lostElsewhere,
     salvaged,

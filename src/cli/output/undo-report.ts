@@ -43,6 +43,8 @@ export interface ListedAccidents {
   readonly failedAccounts: readonly FailedAccount[];
   /** The streams that do not respond. */
   readonly unchecked: readonly string[];
+  /** The streams whose backups cannot be read, as "ACCOUNT/STREAM". */
+  readonly damaged: readonly { readonly name: string; readonly error: RelightError }[];
   /** The streams with open losses in accounts that were not checked. */
   readonly lostElsewhere: readonly string[];
   /** The streams that lack only unreadable messages, as "ACCOUNT/STREAM". An undo would fail for them. */
@@ -108,8 +110,12 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
     if (result.kind === "undone" && result.refusal) reportError(result.refusal);
   },
   remarks: (result) => {
-    for (const { account, error } of result.kind === "listed" ? result.failedAccounts : [])
+    if (result.kind !== "listed") return;
+    for (const { account, error } of result.failedAccounts)
       printMessage(`relight: failed to check account ${account}: ${error.context.reason ?? error.message}\n`);
+    for (const { name, error } of result.damaged) printMessage(`relight: failed to check ${name}: ${error.message}\n`);
+    if (result.damaged.length > 0)
+      printMessage(suggest(hintWith`To list the damage and the intact backups, run: ${suggested`relight verify`}\n`));
   },
 };
 
@@ -149,7 +155,7 @@ function printCancelled({ stream, wasBegun, dryRun, ...findings }: CancelledStre
 
 function printListed(result: ListedAccidents): void {
   const { streams: listed, consumers, failedAccounts, unchecked, unverifiedQueues, lostElsewhere } = result;
-  const isComplete = failedAccounts.length + unchecked.length === 0;
+  const isComplete = failedAccounts.length + unchecked.length + result.damaged.length === 0;
   if (!isComplete) printText("The check is incomplete. Streams that were not checked may have lost data.\n");
   else if (listed.length + consumers.length + lostElsewhere.length === 0)
     printText(unverifiedQueues > 0 ? "No data loss detected.\n" : "Nothing to undo: no backed-up data is missing.\n");

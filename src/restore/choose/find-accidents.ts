@@ -1,6 +1,6 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { possibleLoadFailures } from "../../backup/loss/possible-load-failures.ts";
-import { ignoring } from "../../errors.ts";
+import { ignoring, type RelightError } from "../../errors.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import { findLoadFailures } from "../../jetstream/accounts/load-failures.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -21,7 +21,7 @@ import {
   unfinishedMerges,
 } from "../../repository/restores/merge-notes.ts";
 import { type RestoreRecord, readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
-import { exactEntries, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { exactEntries, isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { asPresent, type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
@@ -127,6 +127,8 @@ export class Accidents {
     readonly consumers: readonly ConsumerAccident[];
     /** The streams that do not respond, and so could not be checked. */
     readonly unchecked: readonly string[];
+    /** The streams that could not be checked because their backups are damaged. */
+    readonly damaged: readonly { readonly stream: string; readonly error: RelightError }[];
     /** How many queues without an accident lack messages that may have been finished or purged. */
     readonly unverifiedQueues: number;
   }> {
@@ -141,9 +143,15 @@ export class Accidents {
       (entry) => entry.account === account && isSelected(entry.stream) && !unresponsive.includes(entry.stream),
     );
     const continuousBackups = await followedBeforeLosses(this.#search.repository, lastBackups);
-    const inspect = (entry: StreamEntry) => this.#inspectForListing(entry, infos.get(entry.stream), continuousBackups);
-    const findings = await Array.fromAsync(readAhead(lastBackups, 8, inspect));
-    const absent = lastBackups.filter(({ stream }) => !infos.has(stream));
+    const damages = new Map<string, RelightError>();
+    const inspect = (entry: StreamEntry) =>
+      this.#inspectForListing(entry, infos.get(entry.stream), continuousBackups).catch((error: unknown) => {
+        if (!isDamage(error)) throw error;
+        damages.set(entry.stream, error);
+        return [];
+      });
+    const findings = (await Array.fromAsync(readAhead(lastBackups, 8, inspect))).flat();
+    const absent = lastBackups.filter(({ stream }) => !infos.has(stream) && !damages.has(stream));
     const accidents = await this.#withLoadFailures(
       findings.flatMap(({ ofStream }) => ofStream),
       absent,
@@ -152,6 +160,7 @@ export class Accidents {
       streams: accidents,
       consumers: findings.flatMap(({ ofConsumers }) => ofConsumers),
       unchecked: unresponsive.filter(isSelected),
+      damaged: Array.from(damages, ([stream, error]) => ({ stream, error })),
       unverifiedQueues: findings.filter(({ isUnverified }) => isUnverified).length,
     };
   }
