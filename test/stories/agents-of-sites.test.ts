@@ -101,6 +101,29 @@ describe("agents of two sites in one repository", () => {
     ]);
   });
 
+  it("AL-5: the alarm of a site that its agent has left stays open until that site is removed", widens, async () => {
+    await using shared = await SharedRepository.start();
+    const old = await shared.place("prod");
+    const fresh = await shared.place("rescue");
+    await write(old.url, ["order"]);
+    await write(fresh.url, ["payment"], "PAYMENTS");
+    await shared.backUp(fresh);
+    await shared.backUp(old);
+    await old.api("STREAM.DELETE.ORDERS");
+    const start = (place: Place): AgentProcess =>
+      new AgentProcess(shared.directory, fileOf(shared, "prod"), settingsOf(shared, place, "alarms: { name: eu }"));
+    await using first = start(old);
+    await first.says("alarm", /ORDERS/);
+    await first.stop();
+    await using second = start(fresh);
+    await second.says("following");
+    assert.ok(!second.lines.some(({ type }) => type === "alarm-ended"));
+    await shared.ends(0, undefined, "site remove prod --yes");
+    // This makes the agent read the repository before its next minute is over.
+    await fresh.api("STREAM.DELETE.PAYMENTS");
+    await second.says("alarm-ended", /ORDERS/);
+  });
+
   it("ST-33: the agent of an old host backs it up apart, and both agents have the one alarm", widens, async () => {
     await using shared = await SharedRepository.start();
     const east = await shared.place("east");

@@ -22,7 +22,7 @@ import { RestoreLogger } from "../restore-logger.ts";
 import { AlarmService, resolvedMs } from "./alarm-service.ts";
 import { channelsOf, publishOnce } from "./channels.ts";
 import { foldChanges, foldIncidents, gatheringFinder, markTogether } from "./fold-alarms.ts";
-import { resolveLeftSites } from "./left-sites.ts";
+import { LeftSites } from "./left-sites.ts";
 import { alarmSender } from "./messages.ts";
 import { publishAlarms } from "./request.ts";
 
@@ -67,7 +67,7 @@ export class AlarmRound {
 
   /** Sends and records alarms until the scheduler ends. Never throws. */
   async run(): Promise<void> {
-    const resolving = resolveLeftSites(this.#context, (installation) => this.#serviceOf(installation));
+    const resolving = new LeftSites(this.#context, (installation) => this.#serviceOf(installation)).run();
     while (!this.#context.signal.aborted) {
       await this.tell();
       // Most messages arrive at once, and then one report is enough.

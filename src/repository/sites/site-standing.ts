@@ -1,4 +1,4 @@
-import { isUnseen, type KnownSite } from "../known-site.ts";
+import type { KnownSite } from "../known-site.ts";
 import type { Repository } from "../repository.ts";
 import { listOwn } from "../store/object-names.ts";
 import { siteListPrefix } from "../store/site-folder.ts";
@@ -11,11 +11,8 @@ export interface SiteStanding {
   readonly questions: readonly OpenQuestion[];
   /** Set if a person's decision has ended its backups, so that none is due. */
   readonly retired: KnownSite | undefined;
-  /** The other sites that are retired, or whose servers were never reached. */
-  readonly abandoned?: readonly KnownSite[];
+  readonly others?: readonly KnownSite[];
 }
-
-const isRetired = ({ ended, isDormant }: KnownSite): boolean => ended !== undefined || isDormant === true;
 
 /** Reads a site's standing again and again. While no note changes, that takes one listing. */
 export class StandingReader {
@@ -35,8 +32,8 @@ export class StandingReader {
     const site = this.#last.sites.find(({ number }) => number === opened?.number);
     return {
       questions: site ? openQuestions(this.#last.sites, site) : [],
-      retired: site && isRetired(site) ? site : undefined,
-      abandoned: this.#last.sites.filter((other) => other !== site && (isRetired(other) || isUnseen(other))),
+      retired: site?.ended || site?.isDormant ? site : undefined,
+      others: this.#last.sites.filter((other) => other !== site),
     };
   }
 }

@@ -16,7 +16,7 @@ function judge(lease: { isRunning: boolean; seenAt: string }, backupAt: string, 
 it("a stopped agent is the cause of late backups, unless a command has tried since", () => {
   const stopped = { isRunning: false, seenAt: ago(10) };
   const notice = "The agent is not running. It was last seen at 2026-12-18 11:50:00 UTC.";
-  assert.deepEqual(judge(stopped, ago(11)), [notice]);
+  assert.deepEqual(judge(stopped, ago(10, -5_000)), [notice]);
   assert.deepEqual(judge(stopped, ago(50)), [notice, "the agent is not running"]);
   assert.deepEqual(judge(stopped, ago(50), ago(5)), [notice, "no server"]);
   assert.equal(judge(stopped, ago(5)), undefined);

@@ -1,7 +1,7 @@
 import { shellCommand } from "../../../hints/shell-command.ts";
 import { type AlarmKind, withoutCause } from "../../../maintenance/overview/alarm.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
-import type { HeldLease } from "../../../repository/leases/lease-objects.ts";
+import { type HeldLease, lastsMs } from "../../../repository/leases/lease-objects.ts";
 import { timeText } from "../../../text/text.ts";
 import type { AlarmRow } from "../api.ts";
 
@@ -19,11 +19,13 @@ export function stoppedAgent(
 ): { readonly notice: string; readonly alarms: readonly AlarmRow[] } | undefined {
   if (lease === undefined || lease.isRunning || newest.targets === undefined) return undefined;
   const { seenAt } = lease;
-  const isBackedUpSince = streams.some(({ takenAt }) => takenAt > seenAt);
+  // A killed agent may have worked for a moment after it last renewed its lease.
+  const isLater = (time: string): boolean => Date.parse(time) > Date.parse(seenAt) + lastsMs;
+  const isBackedUpSince = streams.some(({ takenAt }) => isLater(takenAt));
   if (isBackedUpSince && !alarms.some(({ kind }) => ofBackups.includes(kind))) return undefined;
   const notice = `The agent is not running. It was last seen at ${timeText(seenAt)}.`;
   // The errors of later commands are still news.
-  if (isBackedUpSince || unexpected.some(({ at }) => at > seenAt)) return { notice, alarms };
+  if (isBackedUpSince || unexpected.some(({ at }) => isLater(at))) return { notice, alarms };
   const cause = "the agent is not running";
   const cure = `Start the agent's service or pod, or run: ${shellCommand`relight agent`}`;
   const blamed = (alarm: AlarmRow): AlarmRow =>
