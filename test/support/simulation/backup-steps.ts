@@ -168,8 +168,8 @@ async function judgeAlarms(installation: Installation, status: Status): Promise<
       installation.report([{ invariant: 7, code, text: `${alarm.kind}: ${alarm.text}` }], key);
     installation.explainedAlarms.add(alarm.id);
   }
-  if (agent) {
-    installation.report(await compareViews(installation, status));
+  if (agent) installation.report(await compareViews(installation, status));
+  if (agent && installation.standingLosses) {
     installation.report(judgeEnds(agent.notifications, installation.standingLosses, "without a recovery or a release"));
     const lasting = replayNotifications(agent.notifications).open.filter(({ kind, account, stream }) => {
       const spec = installation.ledgers.get(installation.keyOf(account, stream) ?? "")?.spec;

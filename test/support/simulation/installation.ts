@@ -47,8 +47,8 @@ export class Installation {
   policy: Policy;
   /** Something has happened that may raise a critical alarm, and no green status has followed yet. */
   isDisturbed = false;
-  /** The ids of the loss alarms that the webhook had open at the last backup, unless a step may have closed a loss since. */
-  standingLosses = new Set<string>();
+  /** The ids of the loss alarms that the webhook had open at the last backup. Undefined in a step that may close a loss. */
+  standingLosses: ReadonlySet<string> | undefined;
   /** The site has been moved, after which the oracle no longer knows the repository's snapshots. */
   isOver = false;
   /** By stream key, or "" for all streams. */

@@ -46,7 +46,9 @@ export async function playHistory(history: History, options: PlayOptions): Promi
     ({ violations } = installation);
     for (const step of history.steps) {
       transcript.push(`${++playedSteps}. ${describeStep(step)}`);
-      if (!closesNoLoss.includes(step.do)) installation.standingLosses.clear();
+      installation.standingLosses = closesNoLoss.includes(step.do)
+        ? (installation.standingLosses ?? new Set())
+        : undefined;
       await playStep(installation, step);
       await afterStep(installation);
       if (findFailure() || installation.isOver) break;
