@@ -2,6 +2,7 @@ import { Flag } from "../hints/flag.ts";
 import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../hints/suggested-commands.ts";
 import type { ConnectionFlags } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
+import { successorOf } from "../repository/losses/unreachable-accounts.ts";
 import { storeFlagsOf } from "../repository/store/store-kinds.ts";
 import type { AccountSettings } from "./configuration/accounts.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
@@ -25,7 +26,10 @@ export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts
   const { site, file } = settings;
   if (site?.allAccounts)
     return { file, repository, connection: firstWords(settings), site: [Flag.allAccounts, ...furtherWords(settings)] };
-  const { connection } = accountSettings(settings, facts, account) ?? {};
+  // The streams of an unreachable account are restored into its successor.
+  const successor = successorOf(facts.streams, account);
+  const ofSuccessor = successor === undefined ? undefined : accountSettings(settings, facts, successor);
+  const { connection } = ofSuccessor ?? accountSettings(settings, facts, account) ?? {};
   // An alarm may come before the names of the accounts are stored. With the file, a command finds the user by itself.
   const isUserUnknown = account !== null && !connection && settings.accounts.length > 1;
   return { file, repository, connection: isUserUnknown ? [Flag.agentConfig, file] : wordsFor(settings, connection) };

@@ -12,6 +12,8 @@ import { asRelightError, RelightError } from "../errors.ts";
 import { inEachAccount } from "../jetstream/accounts/in-each-account.ts";
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
 import { streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
+import { storedAccounts } from "../maintenance/overview/site-facts.ts";
+import type { AgentScope } from "../repository/losses/unreachable-accounts.ts";
 import { coverage, type Targets } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
@@ -116,6 +118,7 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
     expectDeletions,
     compareWithinMs,
     parallel: round.parallel,
+    agent: agentScope(round),
     confirmSite,
     onKept,
   };
@@ -157,6 +160,13 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
     });
     return { ...result, backup };
   }
+}
+
+/** Undefined while an account has never answered, because it may be any of those that have backups. */
+function agentScope({ accounts, site, facts, clock }: BackupRound): AgentScope | undefined {
+  const names = accounts.all.flatMap(({ name }) => name ?? []);
+  if (names.length < accounts.all.length) return undefined;
+  return { accounts: site ? [...names, ...storedAccounts(facts.site, facts.streams)] : names, nowMs: clock.now() };
 }
 
 /** The streams of each account that the agent or the system account has seen, with or without a backup. Pure. */

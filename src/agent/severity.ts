@@ -3,6 +3,7 @@ import { type Alarm, type AlarmKind, isTailRestore } from "../maintenance/overvi
 /** These can wait until the morning. The rules in deploy/prometheus use the same list. */
 export const warningKinds: readonly AlarmKind[] = [
   "not-covered",
+  "set-aside",
   "slow-restore",
   "no-drill",
   "no-verification",

@@ -6,7 +6,7 @@ import { stayWithSite } from "../backup/site/stay-with-site.ts";
 import type { RelightError } from "../errors.ts";
 import type { OfSite, Repository } from "../repository/repository.ts";
 import { sitesWithBackups } from "../repository/sites/pick-sites.ts";
-import { doubtAbout, openQuestions } from "../repository/sites/site-questions.ts";
+import { doubtAbout, openQuestions, withContents } from "../repository/sites/site-questions.ts";
 import { untilMoved } from "../repository/sites/until-moved.ts";
 import type { ChosenSites } from "../restore/choose/choose-sites.ts";
 import type { Context } from "../system/context.ts";
@@ -31,7 +31,7 @@ export async function siteOfServers(
   const news = await newSiteOf(whole, found);
   const notices = {
     news,
-    questions: openQuestions(sites, site),
+    questions: await withContents(whole, openQuestions(sites, site)),
     isInDoubt: doubtAbout(sites, site) !== undefined,
     moved: movedText(found),
   };

@@ -65,7 +65,7 @@ describe("a stream that failed to load on a leaf node without the system account
       assert.match(await relight(3, "backup", ...allAccounts), /--exclude '\*@edge\/\*'/);
       const list = await relight(3, "undo", ...allAccounts);
       assert.match(list, /The check is incomplete/);
-      assert.doesNotMatch(list, /Nothing to undo|No data loss detected/);
+      assert.doesNotMatch(list, /Nothing to undo|No loss is recorded/);
 
       await writeFile(join(leaf.storeDirectory, "jetstream/APP/streams/ORDERS/meta.inf"), "");
       await leaf.launch();

@@ -30,7 +30,7 @@ async function followSteps(site: MqttSite, steps: string): Promise<void> {
   assert.match(await site.relight(0, "undo"), /Nothing to undo/);
   await site.assertWorks();
   // The devices have acknowledged messages since the backup, so undo may be unable to rule out a purge of their queue.
-  assert.match(await site.relight(0, "undo"), /^(?:Nothing to undo|No data loss detected)/m);
+  assert.match(await site.relight(0, "undo"), /^(?:Nothing to undo|No loss is recorded)/m);
   await site.relight(0, "backup");
   await site.relight(0, "status");
 }

@@ -4,6 +4,7 @@ import { Flag } from "../hints/flag.ts";
 import { shellCommand } from "../hints/shell-command.ts";
 import { splitIdentity } from "../jetstream/accounts/site.ts";
 import type { Session } from "../jetstream/session.ts";
+import { successorOf } from "../repository/losses/unreachable-accounts.ts";
 import type { Repository } from "../repository/repository.ts";
 import { readSiteRecord } from "../repository/sites/site-records.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
@@ -57,7 +58,12 @@ export async function openAccountOf(
   const known =
     pairs && ((await readSiteRecord(repository))?.accounts ?? [{ id: splitIdentity(account).account, name: "" }]);
   const target =
-    pairs && known ? new AccountMap(pairs, known, await site.survey(signal)).placeOf(account).account : account;
+    pairs && known
+      ? new AccountMap(pairs, known, await site.survey(signal)).placeOf(account).account
+      : (successorOf(
+          states.map(({ entry }) => entry),
+          account,
+        ) ?? account);
   suggestAccount(target);
   const open = (jwt?: string): Promise<Session> => site.open(target, { purpose: "restore", signal, jwt });
   // Only the JWT names the signing keys, and a server that has not loaded the account may not give it out.

@@ -8,12 +8,13 @@ import { suggested } from "../hints/shell-command.ts";
 import { removesAcknowledged } from "../jetstream/limit-of.ts";
 import type { Session } from "../jetstream/session.ts";
 import { newestEntries } from "../repository/log/latest-followed.ts";
-import { type UnreleasedLoss, unreleasedLosses } from "../repository/losses/unreleased-losses.ts";
+import { readSetAsideBackups } from "../repository/losses/set-aside-backups.ts";
+import { unreleasedLosses } from "../repository/losses/unreleased-losses.ts";
 import type { Repository } from "../repository/repository.ts";
 import { readRestores } from "../repository/restores/restore-records.ts";
 import { withAccountKeys } from "../repository/sites/site-records.ts";
 import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { observedAt, type StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { type Accident, accidentText, toldAccident } from "../restore/choose/accident.ts";
 import { limitsWithoutRoom } from "../restore/choose/choose-backups.ts";
 import { consumerAccidents, consumerAccidentText } from "../restore/choose/consumer-accident.ts";
@@ -56,7 +57,7 @@ export async function listAccidents(
   repository: Repository,
 ): Promise<ListedAccidents> {
   const [ofRun] = await accountsOfRun(repository, source, { signal });
-  const known = "survey" in source ? await latestEntries(repository) : new Map();
+  const known = await latestEntries(repository);
   const checkAccount = async ({ session, account }: NamedSession) => {
     const {
       streams: found,
@@ -77,16 +78,19 @@ export async function listAccidents(
     const unreadable = damaged.map(({ stream, error }) => ({ name: keyOf({ account, stream }), error }));
     return { account, streams, consumers: named, unchecked: uncheckedNames, unreadable, unverifiedQueues, present: [] };
   };
-  const { done, failedAccounts } = await ofRun.visit(known, {}, checkAccount, { includeVanished: true });
+  const { done, failedAccounts, vanished } = await ofRun.visit(known, {}, checkAccount, { includeVanished: true });
   const damaged = done.flatMap((one) => one.unreadable);
   const exitCode = failedAccounts.length + damaged.length > 0 ? ExitCode.incomplete : ExitCode.ok;
   const streams = done.flatMap((one) => one.streams);
   const consumers = done.flatMap((one) => one.consumers);
   const unchecked = done.flatMap((one) => one.unchecked);
   const unverifiedQueues = done.reduce((sum, account) => sum + account.unverifiedQueues, 0);
-  const openLosses = await readOpenLosses(repository);
+  // No backup may have seen yet that an account has become unreachable.
+  const newlyVanished = vanished.map((entry) => ({ ...entry, vanishedAt: observedAt(entry) }));
+  const entries = [...new Map([...known.values(), ...newlyVanished].map((entry) => [keyOf(entry), entry])).values()];
+  const openLosses = unreleasedLosses(entries, await readRestores(repository, { after: entries }));
   const checkedAccounts = new Set(done.map(({ account }) => account));
-  const lostElsewhere = openLosses.filter(({ account }) => !checkedAccounts.has(account)).map(keyOf);
+  const elsewhere = openLosses.filter(({ account }) => !checkedAccounts.has(account));
   const salvaged = openLosses.filter(({ isSalvaged }) => isSalvaged).map(keyOf);
   return {
     kind: "listed",
@@ -96,16 +100,11 @@ export async function listAccidents(
     unchecked,
     damaged,
     unverifiedQueues,
-    lostElsewhere,
+    lostElsewhere: elsewhere,
+    setAside: await readSetAsideBackups(repository),
     salvaged,
     exitCode,
   };
-}
-
-/** The open losses that the repository records, in all accounts. */
-async function readOpenLosses(repository: Repository): Promise<readonly UnreleasedLoss[]> {
-  const entries = [...(await latestEntries(repository)).values()];
-  return unreleasedLosses(entries, await readRestores(repository, { after: entries }));
 }
 
 /** The flags of a site lead to every account, so a command has to name it. */

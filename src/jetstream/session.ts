@@ -11,6 +11,8 @@ import type { Wire } from "./wire/wire.ts";
 export interface Session extends AsyncDisposable {
   readonly api: JetStreamApi;
   readonly apiOptions: JetStreamApiOptions;
+  /** See `loginIds`. Undefined if the session was not opened from connection settings. */
+  readonly logins?: readonly string[] | undefined;
   /** Opens a connection for one snapshot or restore that does not reconnect. The caller closes it. */
   dedicate(): Promise<Wire>;
   /** Set if a user of the system account is configured. The caller disposes of the result. Throws what `connect` throws. */
@@ -24,11 +26,12 @@ export interface BorrowedConnection extends AsyncDisposable {
 export interface SessionOptions extends JetStreamApiOptions {
   readonly connect: () => Promise<NatsConnection>;
   readonly dedicate: () => Promise<Wire>;
+  readonly logins?: Session["logins"];
 }
 
 /** Connects. Throws the errors of `connect`: CONNECT_FAILED, AUTH_FAILED. */
 export async function openSession(options: SessionOptions): Promise<Session> {
-  const { connect, dedicate, ...apiOptions } = options;
+  const { connect, dedicate, logins, ...apiOptions } = options;
   const connection = await connect();
   const api = new JetStreamApi(connection, apiOptions);
   await watchClustering(api);
@@ -36,6 +39,7 @@ export async function openSession(options: SessionOptions): Promise<Session> {
     api,
     apiOptions,
     dedicate,
+    logins,
     [Symbol.asyncDispose]: () => connection.close(),
   };
 }

@@ -7,7 +7,7 @@ import type { HoldsJson } from "./holds-json.ts";
 export type Status = Omit<OverviewDocument, keyof SessionDocument> & { readonly replicas?: readonly ReplicaCheck[] };
 
 export interface StatusJson extends HoldsJson {
-  /** "late": something is due, and nothing is lost. "wrong": something is lost, or more may be than was promised. */
+  /** "late": something is due, and no loss is recorded. "wrong": something is lost, or more may be than was promised. */
   readonly state: PageState;
   /** By the clock of the repository's store; RFC 3339. */
   readonly at: string;

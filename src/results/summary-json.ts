@@ -177,7 +177,7 @@ interface Summaries {
     })[];
   };
   "site move": DryRun &
-    Omit<MovedSite, "setAside" | "stillAside"> & {
+    Omit<MovedSite, "setAside" | "stillAside" | "unmerged"> & {
       readonly site: string;
       /** How many snapshots of other servers it has taken out of the site's history. */
       readonly set_aside?: number | undefined;

@@ -299,7 +299,7 @@ describe("a site stays the same", () => {
     assert.equal(await shared.backUp(prod), "prod-2 claims prod");
     await shared.ends(0, prod, "site move prod");
     assert.equal(await shared.backUp(prod), "prod");
-    assert.match(await shared.ends(0, prod, "undo"), /no backed-up data is missing/);
+    assert.match(await shared.ends(0, prod, "undo"), /No loss is recorded/);
     assert.equal(await shared.backUp(staging), "new staging");
   });
 

@@ -244,7 +244,7 @@ describe("a move of a site", () => {
     }
     assert.ok(allowed > 2);
     assert.equal(await shared.backUp(prod, named), "prod");
-    await shared.ends(0, undefined, "status");
+    assert.match(await shared.ends(3, undefined, "status"), /Set-aside snapshots/);
   });
 
   it("ST-25: the new servers of a site may take the address of those that it has left", widens, async () => {

@@ -37,7 +37,7 @@ describe("two sites in one repository", () => {
     assert.equal(await shared.backUp(prod), "prod");
     assert.equal(await shared.backUp(staging), "staging");
     assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "staging", "prod", "staging"]);
-    assert.match(await shared.ends(0, prod, "undo"), /no backed-up data is missing/);
+    assert.match(await shared.ends(0, prod, "undo"), /No loss is recorded/);
 
     await prod.api("STREAM.DELETE.ORDERS");
     assert.equal(await shared.backUp(prod), "prod: vanished");

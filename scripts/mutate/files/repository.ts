@@ -20,6 +20,7 @@ export const repositoryFiles: readonly string[] = [
   "src/maintenance/sites/change-site.ts",
   "src/repository/verify/verify-repository.ts",
   "src/repository/losses/loss-status.ts",
+  "src/repository/losses/unreachable-accounts.ts",
   "src/repository/restores/undone-by.ts",
   "src/repository/restores/restored-tails.ts",
   "src/repository/snapshots/carried-state.ts",

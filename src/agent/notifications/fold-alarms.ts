@@ -37,6 +37,7 @@ export function markTogether({ lasting, began, ended }: AlarmChanges): AlarmChan
   const rollback = began.find(({ code }) => code === "went-back");
   const causeOf = ({ id, incident, kind, account, since, hint }: RaisedAlarm): string => {
     if (kind === "consumer") return rollback ? causeOf(rollback) : kind;
+    if (kind === "set-aside") return hint;
     return incident ?? (kind === "no-access" && account !== null ? `${since} ${hint}` : id);
   };
   const marks = new Map(

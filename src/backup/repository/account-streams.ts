@@ -11,6 +11,7 @@ import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type UnfinishedRestore, unfinishedRestores } from "../../jetstream/unfinished-restore.ts";
 import { isUnusedName } from "../../jetstream/unused-name.ts";
+import { type AgentScope, findUnreachableAccounts } from "../../repository/losses/unreachable-accounts.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/losses/unreleased-losses.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
@@ -35,6 +36,8 @@ export interface BackupSelection {
   /** Streams that are deleted on purpose. A confirmed deletion is not a loss, and the backups expire. */
   readonly expectDeletions?: readonly string[] | undefined;
   readonly allowEmpty?: boolean | undefined;
+  /** Set in the agent's runs, once it knows all its accounts. */
+  readonly agent?: AgentScope | undefined;
   /** For a safety backup: only these streams. The account is not listed, so no other stream counts as gone. */
   readonly listed?: readonly StreamInfo[] | undefined;
   /** Streams that are known from another source than the backups. They are requested by name if listing fails. */
@@ -91,7 +94,9 @@ export function selectedLosses(
   { restores, ...selection }: BackupSelection & { readonly restores: readonly RestoreRecord[] },
 ): readonly UnreleasedLoss[] {
   const names = new Set(accounts.map(({ account }) => account));
-  return unreleasedLosses(entries, restores).filter((loss) => names.has(loss.account) && isSelected(loss, selection));
+  const isOfRun = ({ account, unreachable }: UnreleasedLoss): boolean =>
+    names.has(account) || names.has(unreachable?.successor ?? account);
+  return unreleasedLosses(entries, restores).filter((loss) => isOfRun(loss) && isSelected(loss, selection));
 }
 
 interface ListContext extends Context {
@@ -124,7 +129,7 @@ export async function accountStreams(
   const orphanedNames = await findOrphanedNames(context, notFoundEntries);
   const unresponsive = list.missing.filter((stream) => !orphanedNames.has(stream));
   const isEmpty = streams.length + unresponsive.length + inOtherShards.length === 0;
-  if (isEmpty && !mayBeEmpty(accountEntries, selection)) throw await noStreams(session.api);
+  if (isEmpty && !mayBeEmpty(context, [...lastEntries.values()], selection)) throw await noStreams(session.api);
 
   const present = new Set([...streams.map(({ config }) => config.name), ...unresponsive, ...inOtherShards]);
   const isAbsent = (entry: StreamEntry): boolean =>
@@ -172,8 +177,12 @@ async function listStreams(
 }
 
 /** An empty account is normally an error, because it suggests the wrong credentials. */
-function mayBeEmpty(entries: readonly StreamEntry[], { allowEmpty = false, shard }: BackupSelection): boolean {
-  const hasLossToReport = entries.some(wasPresent);
+function mayBeEmpty({ account, session }: ListContext, entries: readonly StreamEntry[], selection: BackupSelection) {
+  const { allowEmpty = false, shard, agent } = selection;
+  const unreachable = findUnreachableAccounts(entries, new Map([[account, session.logins ?? []]]), agent);
+  const hasLossToReport = entries.some(
+    (entry) => wasPresent(entry) && (entry.account === account || unreachable.has(entry.account)),
+  );
   const isLeftToFirstShard = shard !== undefined && shard.index > 0;
   return allowEmpty || hasLossToReport || isLeftToFirstShard;
 }

@@ -6,7 +6,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { readAccountNames } from "../../repository/sites/site-records.ts";
 import type { Context } from "../../system/context.ts";
 import type { BackupSelection } from "./account-streams.ts";
-import { type AccountsOfRun, type FailedAccount, nameAccounts } from "./named-accounts.ts";
+import { type AccountsOfRun, type FailedAccount, nameAccounts, unreachableStreams } from "./named-accounts.ts";
 import { SiteAccounts, type SiteSource } from "./site-accounts.ts";
 
 /** What a backup reads: the accounts of these sessions, or all accounts of a site. */
@@ -41,7 +41,8 @@ export async function accountsOfRun<RunOptions extends Options>(
     connection: api?.connection,
     serverTime: async () => api && (await serverTime(api)),
     record: async () => undefined,
-    async visit(_known, _selection, work) {
+    async visit(known, selection, work) {
+      const reached = new Map(accounts.map(({ account, session }) => [account, session.logins ?? []]));
       const { done, failed } = await inEachAccount(options, { accounts, concurrency: 1 }, work);
       const failedAccounts = [
         ...(options.unreachable ?? []),
@@ -54,7 +55,8 @@ export async function accountsOfRun<RunOptions extends Options>(
         failedAccounts,
         accounts,
         present: done.flatMap((result) => result.present),
-        vanished: [],
+        vanished: unreachableStreams(known, reached, selection, options.unreachable),
+        reached,
         failed: [],
       };
     },

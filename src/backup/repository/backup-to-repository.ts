@@ -4,6 +4,7 @@
 import { tmpdir } from "node:os";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
+import { withLogins } from "../../repository/losses/unreachable-accounts.ts";
 import type { UnreleasedLoss } from "../../repository/losses/unreleased-losses.ts";
 import { readAuditEvents } from "../../repository/reports/audit-events.ts";
 import { readSuspects } from "../../repository/reports/differences.ts";
@@ -164,7 +165,7 @@ async function storeAndCommit(
   if (visited.done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
   const postponed = [...restores.postponed.values()];
   const notFound = reportStreamsNotFound(context, visited, options);
-  await releaseDeletedStreams(context);
+  await releaseDeletedStreams(context, missing);
 
   const resultsBeforeRepack = [...visited.done.flatMap((account) => account.results), ...notFound];
   const {
@@ -182,7 +183,10 @@ async function storeAndCommit(
   });
   await progress.settled();
 
-  const streams = buildSnapshotEntries(lastEntries, results, missing, started);
+  // A safety backup keeps the logins of the regular ones.
+  const reached = new Map([...visited.reached].map(([account, used]) => [account, isForRestore(options) ? [] : used]));
+  const entries = buildSnapshotEntries(lastEntries, results, missing, started);
+  const streams = withLogins(entries, run.known.values(), { reached, isAgent: options.agent !== undefined });
   const { blocked, restoring } = splitBlockedStreams(visited, restores);
   const raftGroups = visited.done.flatMap((account) => account.raftGroups).slice(0, maxRaftGroups);
   const coveredAccounts = fullyCoveredAccounts(visited, streams, { shard: run.shard, isSite: Boolean(siteRecord) });

@@ -1,11 +1,18 @@
 // Decides what becomes of streams that have a backup but are no longer on the server.
 //
 // By default such a stream has vanished: that is a data loss, and retention keeps its last backup. Only a confirmed
-// expected deletion or a deleted spare copy is released, which lets retention delete its backups.
+// expected deletion, a deleted spare copy or a confirmed move is released, which lets retention delete its backups.
 
+import { lossStatusFinder } from "../../repository/losses/loss-status.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { writeRelease } from "../../repository/snapshots/releases.ts";
-import { type StreamEntry, type Unexpected, wasPresent } from "../../repository/snapshots/snapshot.ts";
+import {
+  isLoss,
+  type StreamEntry,
+  type Unexpected,
+  wasMissing,
+  wasPresent,
+} from "../../repository/snapshots/snapshot.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { possibleLoadFailures } from "../loss/possible-load-failures.ts";
 import type { AccountInRun } from "./account-backup.ts";
@@ -18,8 +25,10 @@ import { markRestarts } from "./vanished-at-restart.ts";
 export interface MissingStreams {
   /** The last backups of the lost streams, including those that earlier runs have reported. */
   readonly vanished: readonly StreamEntry[];
-  /** The last backups of the streams that were deleted on purpose. */
+  /** The last backups of the streams that were deleted or moved on purpose. */
   readonly released: readonly StreamEntry[];
+  /** Those among them that now live in another account. */
+  readonly moved: readonly StreamEntry[];
   readonly newLosses: readonly Unexpected[];
   /** For memory streams that ended with their server process. */
   readonly restartWarnings: readonly Unexpected[];
@@ -40,7 +49,11 @@ export async function classifyMissingStreams(
   { visited, servers, followed, connection }: RunObservations,
 ): Promise<MissingStreams> {
   const { repository, restores, deletions, now } = context;
-  const missing = [...visited.done.flatMap((account) => account.vanished), ...visited.vanished];
+  const { moved, reopened } = confirmMoves(context, visited);
+  const settledKeys = new Set(moved.map(keyOf));
+  const missing = [...visited.done.flatMap((account) => account.vanished), ...visited.vanished].filter(
+    (entry) => !settledKeys.has(keyOf(entry)),
+  );
   // A server that has kept running can confirm a deletion, but only in an account that was listed: it can also drop a
   // whole account without any stream being deleted.
   const observations = new Map(
@@ -50,7 +63,10 @@ export async function classifyMissingStreams(
     deletions.confirm(entry, observations.get(entry.account) ?? {});
   const lost = await restores.findLostStreams(missing, isExpectedDeletion);
 
-  const lastBackups = await Array.fromAsync(lost, (entry) => followed.lastBackupOfVanished(context, entry));
+  const lastBackups = await Array.fromAsync(lost, async (entry) => ({
+    ...(await followed.lastBackupOfVanished(context, entry)),
+    ...(entry.unreachable && { unreachable: entry.unreachable }),
+  }));
   const { vanished, warnings: restartWarnings } = await markRestarts(repository, lastBackups, {
     serverId: connection?.info?.server_id,
     now: now(),
@@ -61,24 +77,53 @@ export async function classifyMissingStreams(
   // A stream that was deleted and recreated is confirmed too, but stays in the snapshot with a new entry.
   const missingKeys = new Set(missing.map(keyOf));
   const deletedAsExpected = deletions.confirmed.filter((entry) => missingKeys.has(keyOf(entry)));
-  return { vanished, newLosses, restartWarnings, released: [...restores.deletedCopies, ...deletedAsExpected] };
+  const released = [...restores.deletedCopies, ...deletedAsExpected, ...moved];
+  return { vanished: [...vanished, ...reopened], newLosses, restartWarnings, released, moved };
+}
+
+/**
+ * Checks the streams that a restore has brought from an unreachable account into another. `moved`: this run has backed
+ * them up there, so their old entries can go. `reopened`: they are lost again, and a new `vanishedAt` voids the restore.
+ */
+function confirmMoves({ run, restores, started }: RunContext, { done, vanished }: Visited<AccountInRun>) {
+  const statusOf = lossStatusFinder(restores.records);
+  const moved: StreamEntry[] = [];
+  const reopened: StreamEntry[] = [];
+  const candidates = new Map([...run.known.values(), ...vanished].map((entry) => [keyOf(entry), entry]));
+  for (const entry of candidates.values()) {
+    const restore = entry.unreachable && statusOf(entry, { exists: false }).movedBy;
+    const target = restore && done.find(({ account, unlisted }) => account === restore.account && !unlisted);
+    if (!restore || !target || restores.isBusy(restore) || done.some(({ account }) => account === entry.account))
+      continue;
+    const result = target.results.find(({ stream }) => stream === entry.stream);
+    if (result?.status === "stored") {
+      const isIntact = !result.unexpected.some(isLoss) && result.entry.lastSequence >= restore.after.lastSequence;
+      if (isIntact) moved.push(entry);
+      else if (wasMissing(entry)) reopened.push({ ...entry, vanishedAt: started });
+    } else if (wasMissing(entry) && !target.present.some(({ stream }) => stream === entry.stream))
+      reopened.push({ ...entry, vanishedAt: started });
+  }
+  return { moved, reopened };
 }
 
 /** The newly missing streams for which no health check has ruled out that the server merely failed to load them. */
 function withoutHealthCheck({ done, vanished }: Visited<AccountInRun>): readonly StreamEntry[] {
   const unchecked = done.filter(({ isLoadChecked }) => !isLoadChecked).flatMap((account) => account.vanished);
-  return [...unchecked, ...vanished].filter(wasPresent);
+  return [...unchecked, ...vanished].filter((entry) => wasPresent(entry) && !entry.unreachable);
 }
 
 /**
  * Each release ends at the stream's last backup, so it never covers a later stream of that name. A recreated stream gets
  * one too, by which retention knows where a lifetime has ended.
  */
-export async function releaseDeletedStreams({ repository, restores, deletions }: RunContext): Promise<void> {
-  const released = [...new Set([...restores.deletedCopies, ...deletions.confirmed])];
+export async function releaseDeletedStreams(
+  { repository, restores, deletions }: RunContext,
+  { moved }: MissingStreams,
+): Promise<void> {
+  const released = [...new Set([...restores.deletedCopies, ...deletions.confirmed, ...moved])];
   await inParallel(released, releaseConcurrency, (entry) => {
     const { account, stream, takenAt: until } = entry;
-    const isExpectedDeletion = restores.deletedCopies.includes(entry) ? undefined : true;
+    const isExpectedDeletion = restores.deletedCopies.includes(entry) || moved.includes(entry) ? undefined : true;
     return writeRelease(repository, { account, stream, until, isExpectedDeletion });
   });
 }

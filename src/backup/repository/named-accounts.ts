@@ -3,8 +3,15 @@ import { RelightError } from "../../errors.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import type { FailedAccount } from "../../jetstream/accounts/in-each-account.ts";
+import { accountIdentity, splitIdentity } from "../../jetstream/accounts/site.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { needsOtherAccount } from "../../repository/losses/loss-remedy.ts";
+import {
+  findUnreachableAccounts,
+  type ReachedAccounts,
+  unreachableText,
+} from "../../repository/losses/unreachable-accounts.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
@@ -13,7 +20,7 @@ import { matchesStreamName } from "../../source/select-streams.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 import { loadFailureWarning } from "../loss/possible-load-failures.ts";
-import type { AccountStreams, BackupSelection, FailedStream } from "./account-streams.ts";
+import { type AccountStreams, type BackupSelection, type FailedStream, isSelected } from "./account-streams.ts";
 
 export interface NamedSession {
   readonly session: Session;
@@ -62,10 +69,35 @@ export interface Visited<Result> extends Pick<AccountStreams, "present"> {
   readonly failedAccounts: readonly FailedAccount[];
   /** Streams that only the system account sees. */
   readonly failed: readonly FailedStream[];
-  /** The last backups of accounts that have no streams any more, and reject logins. */
+  /** The last backups of accounts that are unreachable, or have no streams any more and reject logins. */
   readonly vanished: readonly StreamEntry[];
   /** The accounts among them that no longer exist on the servers. */
   readonly goneAccounts?: readonly string[] | undefined;
+  readonly reached: ReachedAccounts;
+}
+
+/**
+ * The last backups of the accounts that nothing leads to any more, each with the reason. `failed`: a running process
+ * refuses a login that has changed its account, which is evidence too. Pure.
+ */
+export function unreachableStreams(
+  lastEntries: ReadonlyMap<string, StreamEntry>,
+  reached: ReachedAccounts,
+  { agent, listed, exclude, shard, isCovered = () => true }: BackupSelection,
+  failed: readonly FailedAccount[] = [],
+): StreamEntry[] {
+  if (listed) return [];
+  const entries = [...lastEntries.values()];
+  const accounts = new Map(findUnreachableAccounts(entries, reached, agent));
+  for (const { account, error } of failed) {
+    const landed = error.context.reached;
+    if (typeof landed !== "string" || reached.has(account)) continue;
+    accounts.set(account, { cause: "redirected", successor: accountIdentity(landed, splitIdentity(account).domain) });
+  }
+  return entries.flatMap((entry) => {
+    const unreachable = accounts.get(entry.account);
+    return unreachable && isCovered(entry) && isSelected(entry, { exclude, shard }) ? { ...entry, unreachable } : [];
+  });
 }
 
 /** Throws USAGE if two sessions are of the same account. */
@@ -125,7 +157,10 @@ export const vanishedSince = (
 ): readonly Unexpected[] =>
   vanished
     .filter((entry) => wasPresent(entry) && !entry.isRestart)
-    .map(({ account, stream }) => {
+    .map((entry) => {
+      const { account, stream } = entry;
+      if (needsOtherAccount(entry))
+        return { account, stream, code: "vanished", text: unreachableText(account, entry.unreachable) };
       const warning = maybeNotLoaded?.has(keyOf({ account, stream })) ? `. ${loadFailureWarning}` : "";
       const text = `the stream no longer exists on the server. Its last backup was kept${warning}`;
       return { account, stream, code: "vanished", text };

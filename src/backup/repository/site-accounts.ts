@@ -12,16 +12,17 @@ import { isDeletedAccount } from "../../repository/sites/continue-site.ts";
 import { nextSite, type RecordedSite, writeSiteRecord } from "../../repository/sites/site-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
-import { type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
+import { type StreamEntry, type UnreachableAccount, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { type BackupSelection, isSelected } from "./account-streams.ts";
-import type {
-  AccountsOfRun,
-  AccountWork,
-  FailedAccount,
-  NamedSession,
-  Visited,
-  VisitOptions,
+import {
+  type AccountsOfRun,
+  type AccountWork,
+  type FailedAccount,
+  type NamedSession,
+  unreachableStreams,
+  type Visited,
+  type VisitOptions,
 } from "./named-accounts.ts";
 
 /** What a backup needs of a `SiteAccess`. */
@@ -128,7 +129,9 @@ export class SiteAccounts implements AccountsOfRun {
     const vanished: StreamEntry[] = [];
     for (const { account, error } of accountErrors) {
       if (!includeVanished && this.#hasLostAllStreams(account, error)) {
-        vanished.push(...(backupsByAccount.get(account) ?? []).filter((stream) => isInShard(stream, selection.shard)));
+        const backups = (backupsByAccount.get(account) ?? []).filter((stream) => isInShard(stream, selection.shard));
+        const removal = !this.#exists(account) && { unreachable: this.#describeRemoval(account, backupsByAccount) };
+        vanished.push(...backups.map((entry) => ({ ...entry, ...removal })));
       } else {
         failedAccounts.push({
           account,
@@ -139,6 +142,7 @@ export class SiteAccounts implements AccountsOfRun {
     failedAccounts.sort((a, b) => (this.names.nameOf(a.account) < this.names.nameOf(b.account) ? -1 : 1));
     const emptiedAccounts = [...new Set(vanished.map(({ account }) => account))];
 
+    const reached = new Map([...listedAccounts].map((account) => [account, []]));
     const listedStreams = done.flatMap((result) => result.present);
     const hiddenStreams = await this.#findHiddenStreams(listedAccounts, listedStreams, selection);
     const streamsOfOtherAccounts = streamsIn(this.#recordedStreams).filter(
@@ -147,7 +151,8 @@ export class SiteAccounts implements AccountsOfRun {
     return {
       done,
       failedAccounts,
-      vanished,
+      vanished: [...vanished, ...unreachableStreams(lastEntries, reached, selection)],
+      reached,
       accounts: [...accounts, ...backupsByAccount.keys()].map((account) => ({ account })),
       goneAccounts: emptiedAccounts.filter((identity) => !this.#exists(identity)),
       present: [...listedStreams, ...hiddenStreams, ...streamsOfOtherAccounts],
@@ -176,6 +181,29 @@ export class SiteAccounts implements AccountsOfRun {
 
   #exists(identity: string): boolean {
     return this.#existingIds.has(splitIdentity(identity).account);
+  }
+
+  /**
+   * In operator mode, its successor is the account with the same name. Otherwise it is the only account without
+   * backups, or the only one of those that has a stream of the same name.
+   */
+  #describeRemoval(
+    identity: string,
+    backupsByAccount: ReadonlyMap<string, readonly StreamEntry[]>,
+  ): UnreachableAccount {
+    const { account: removedId, domain } = splitIdentity(identity);
+    const backups = backupsByAccount.get(identity) ?? [];
+    const { accounts, systemAccount } = this.#recordedSite;
+    const removed = accounts.find(({ id }) => id === removedId);
+    const candidates = accounts
+      .filter(({ id }) => this.#existingIds.has(id) && id !== systemAccount && id !== "$G")
+      .map(({ id, name }) => ({ name, account: accountIdentity(id, domain) }))
+      .filter(({ name, account }) => (removed?.jwt ? name === removed.name : !backupsByAccount.has(account)));
+    const withSameStream = candidates.filter(({ account }) =>
+      backups.some(({ stream }) => this.streamsOf(account).includes(stream)),
+    );
+    const successor = [candidates, withSameStream].find(({ length }) => length === 1)?.[0]?.account;
+    return backups.find(({ unreachable }) => unreachable)?.unreachable ?? { cause: "removed", successor };
   }
 
   /** The parts of the site that the survey could not see, such as a server that did not respond. */

@@ -72,7 +72,7 @@ export function registerRelease(parent: Command): void {
           "For a snapshot, removes the hold placed by `relight hold`. For a stream (ORDERS or APP/ORDERS), accepts the data\n" +
           "loss, so that retention can delete the backups from before the stream was deleted, recreated, rolled back or lost\n" +
           "messages. It also releases the last backup of an excluded stream, and the saved positions of deleted or recreated\n" +
-          "consumers. No other command releases these backups.",
+          "consumers. No other command releases these backups. For a snapshot that `relight site move` set aside, clears the warning.",
       ),
   )
     .addOption(flagOption("lostIn"))
@@ -95,7 +95,7 @@ export function registerRelease(parent: Command): void {
             },
             renderer: {
               text: (released) =>
-                "ids" in released ? printReleasedHolds(released.ids, dryRun) : printReleasedStream(released, dryRun),
+                "ids" in released ? printReleasedSnapshots(released, dryRun) : printReleasedStream(released, dryRun),
               json: (released, exitCode) => {
                 const what = "ids" in released ? { snapshot: released.ids.at(-1) ?? "" } : releaseJson(released);
                 printSummary("release", exitCode, { dry_run: dryRun, ...what });
@@ -105,15 +105,23 @@ export function registerRelease(parent: Command): void {
   );
 }
 
+interface ReleasedSnapshots {
+  readonly ids: readonly string[];
+  readonly isSetAside?: true;
+}
+
 async function release(
   repository: Repository,
   wanted: string,
   dryRun: boolean,
-): Promise<{ readonly ids: readonly string[] } | ReleasePlan> {
+): Promise<ReleasedSnapshots | ReleasePlan> {
   const { namesSnapshot, releaseSnapshots } = await import("../../maintenance/release/hold-snapshots.ts");
   if (await namesSnapshot(repository, wanted)) {
     const snapshot = snapshotName(wanted);
     printMoments();
+    const { releaseSetAside } = await import("../../maintenance/release/release-set-aside.ts");
+    const setAside = await releaseSetAside(repository, snapshot, { dryRun });
+    if (setAside !== undefined) return { ids: [setAside], isSetAside: true };
     return { ids: await releaseSnapshots(repository, snapshot, { dryRun }) };
   }
   const { planRelease, releaseStream } = await import("../../maintenance/release/release-stream.ts");
@@ -155,8 +163,11 @@ function printClearedAlarms(streams: string, dryRun: boolean): void {
   printText(`${dryRun ? "Would clear" : "Cleared"} any data loss alarms for ${streams}.\n`);
 }
 
-function printReleasedHolds(ids: readonly string[], dryRun: boolean): void {
-  for (const id of ids) printText(`${dryRun ? "Would release" : "Released"} the hold on snapshot ${id}.\n`);
+function printReleasedSnapshots({ ids, isSetAside }: ReleasedSnapshots, dryRun: boolean): void {
+  const outcome = isSetAside
+    ? `${dryRun ? "Would clear" : "Cleared"} the warning about the backups that were set aside with`
+    : `${dryRun ? "Would release" : "Released"} the hold on`;
+  for (const id of ids) printText(`${outcome} snapshot ${id}.\n`);
 }
 
 function printReleasedStream({ entry, kept, isGone, consumers }: ReleasePlan, dryRun: boolean): void {

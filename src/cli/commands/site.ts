@@ -14,6 +14,7 @@ import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from 
 import { dryRunOption, jsonOption, yesOption } from "../options/shared-options.ts";
 import { addSiteOptions, checkSiteFlags, usesSite } from "../options/site-options.ts";
 import { parseSiteName } from "../options/values.ts";
+import { printSetAside } from "../output/losses.ts";
 import { printSummary, printText, warnOnce } from "../output/print-text.ts";
 import { printQuestions, questionsJson } from "../output/site-notices.ts";
 import { suggest } from "../output/suggest.ts";
@@ -130,7 +131,7 @@ function registerMove(parent: Command): void {
         validate: () => checkSiteFlags(command),
         call: (context) => move(context, site, { ...flags, dryRun }),
         renderer: {
-          text: ({ servers, replaced, setAside, stillAside }) => {
+          text: ({ servers, replaced, setAside, stillAside, unmerged }) => {
             printText(`${dryRun ? "Would move" : "Moved"} site ${site} to ${servers}.\n`);
             if (replaced.length > 0) printText(`The snapshots of ${nameList(replaced)} remain in the repository.\n`);
             if (setAside > 0) {
@@ -138,13 +139,14 @@ function registerMove(parent: Command): void {
                 `${dryRun ? "Would set" : "Set"} aside ${countText(setAside, "snapshot")} of ${site} taken from other servers. Undo ignores set-aside snapshots, but you can still list them and restore them by ID.\n`,
               );
             }
+            printSetAside(unmerged);
             if (stillAside) warnOnce(stillAsideText(site, stillAside));
             if (!dryRun && (stillAside || replaced.length + setAside > 0))
               printText(
                 `Run a backup now so that \`latest\` refers to the newest backup of site ${site} on its new servers.\n`,
               );
           },
-          json: ({ setAside, stillAside, ...moved }, exitCode) =>
+          json: ({ setAside, stillAside, unmerged: _unmerged, ...moved }, exitCode) =>
             printSummary("site move", exitCode, {
               dry_run: dryRun,
               site,

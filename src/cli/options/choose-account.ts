@@ -15,6 +15,7 @@ interface Asked {
   readonly account: AccountSettings;
   /** Undefined if it cannot be reached; empty if the server does not tell. */
   readonly name?: string;
+  readonly logins?: readonly string[] | undefined;
   readonly hasStream?: boolean;
   readonly error?: RelightError;
 }
@@ -51,6 +52,11 @@ export async function chooseAccount(command: Command, accounts: readonly Account
   if (found) return found.account;
   const failure = asked.find(({ error }) => error)?.error;
   if (failure) throw failure;
+  const successor = ["restore", "undo"].includes(command.name())
+    ? await findSuccessor(command, owner, asked)
+    : undefined;
+  const replacement = successor === undefined ? undefined : asked.find(({ name }) => name === successor);
+  if (replacement) return replacement.account;
   const reached = nameList(asked.map(({ name }) => name ?? ""));
   throw new RelightError(
     "USAGE",
@@ -59,6 +65,18 @@ export async function chooseAccount(command: Command, accounts: readonly Account
       hint: `Specify the target connection with ${Flag.context}, or with ${Flag.server} and credentials.`,
     },
   );
+}
+
+async function findSuccessor(
+  command: Command,
+  account: string | undefined,
+  asked: readonly Asked[],
+): Promise<string | undefined> {
+  const { latestEntries } = await import("../../repository/snapshots/latest-entries.ts");
+  const { successorOf } = await import("../../repository/losses/unreachable-accounts.ts");
+  const entries = await latestEntries(await openRepositoryFromFlags(command.optsWithGlobals()));
+  const reached = new Map(asked.map(({ name = "", logins = [] }) => [name, logins]));
+  return successorOf([...entries.values()], account ?? null, reached);
 }
 
 /** The streams that `--lost` selects, as ACCOUNT/STREAM. Throws NO_STREAMS. */
@@ -111,7 +129,7 @@ async function ask(command: Command, account: AccountSettings, stream?: string):
       new AbortController().signal,
     );
     const hasStream = stream !== undefined && (await session.api.streamNames()).includes(stream);
-    return { account, name: await accountName(session.api), hasStream };
+    return { account, name: await accountName(session.api), logins: session.logins, hasStream };
   } catch (error) {
     return { account, error: asRelightError(error) };
   }

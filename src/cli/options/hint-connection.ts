@@ -21,7 +21,10 @@ export async function withholdAmbiguousConnection(
   if (opensAccountsByName || (hasConfiguredUsers && accountChoiceOf(command) !== "flag")) return false;
   const { latestEntries } = await import("../../repository/snapshots/latest-entries.ts");
   const accounts = new Set(extraAccounts);
-  for (const site of sites) for (const { account } of (await latestEntries(site)).values()) accounts.add(account);
+  for (const site of sites) {
+    const entries = (await latestEntries(site)).values();
+    for (const { account, unreachable } of entries) accounts.add(unreachable?.successor ?? account);
+  }
   if (accounts.size <= 1) return false;
   suggestConnections(new Map());
   return true;

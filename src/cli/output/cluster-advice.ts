@@ -18,7 +18,7 @@ export function adviceLines(advice: Advice, { isCompact = false } = {}): readonl
 }
 
 function lossLines({ losses, servers }: Advice, isCompact: boolean): readonly string[] {
-  if (losses.length === 0) return ["No data loss detected."];
+  if (losses.length === 0) return ["No loss is recorded."];
   const heading = servers.length > 0 ? "Data lost or at risk:" : "Data loss:";
   if (isCompact && losses.length === 1) return [`${heading} ${losses[0]}`];
   return [heading, ...losses.map((text) => `  ${text}`)];

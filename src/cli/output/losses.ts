@@ -1,13 +1,15 @@
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
-import { type LostStream, lossRemedy } from "../../repository/losses/loss-remedy.ts";
+import { type LostStream, lossRemedy, needsOtherAccount, setAsideRemedy } from "../../repository/losses/loss-remedy.ts";
+import type { SetAsideBackup } from "../../repository/losses/set-aside-backups.ts";
+import { unreachableText } from "../../repository/losses/unreachable-accounts.ts";
 import type { UnreleasedLoss } from "../../repository/losses/unreleased-losses.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { restoreText, tailText } from "../../repository/restores/restore-text.ts";
 import { tailOf } from "../../repository/restores/restored-tails.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
-import { countText, shortNameList, timeText } from "../../text/text.ts";
+import { capitalized, countText, shortNameList, timeText } from "../../text/text.ts";
 import { printText } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
 
@@ -33,7 +35,9 @@ export function printUnexpected(unexpected: readonly Unexpected[], nameOf: (one:
 }
 
 /** Prints the commands that bring back what these streams have lost. */
-export function printUndoCommands(lost: readonly LostStream[], goneAccounts: readonly string[] = []): void {
+export function printUndoCommands(streams: readonly LostStream[], goneAccounts: readonly string[] = []): void {
+  printUnreachable(streams);
+  const lost = streams.filter((stream) => !needsOtherAccount(stream));
   const [gone] = lost.filter(({ account }) => goneAccounts.includes(account));
   if (gone) {
     const command = suggest(lossRemedy([gone], { goneAccounts }).recover);
@@ -43,6 +47,38 @@ export function printUndoCommands(lost: readonly LostStream[], goneAccounts: rea
   }
   const left = lost.filter(({ account }) => !goneAccounts.includes(account));
   printRecovery("To restore the lost data and keep newer messages", left);
+}
+
+/** Prints each unreachable account among these streams, with the command that restores it into another. */
+export function printUnreachable(lost: readonly LostStream[]): void {
+  for (const streams of Map.groupBy(lost.filter(needsOtherAccount), ({ account }) => account).values()) {
+    const [first] = streams;
+    if (!first) continue;
+    const { account, unreachable } = first;
+    const names = shortNameList(streams.map(({ stream }) => stream));
+    const successor = unreachable.successor === undefined ? "another account" : `account ${unreachable.successor}`;
+    printText(`${capitalized(unreachableText(account, unreachable))}. Its backups have ${names}.\n`);
+    printText(
+      suggest(
+        hintWith`If ${successor} replaces ${account}, restore the streams into it:\n  ${lossRemedy([first]).recover}\n`,
+      ),
+    );
+  }
+}
+
+/** Prints the set-aside snapshots that may have messages which the site lacks, with their remedies. */
+export function printSetAside(backups: readonly SetAsideBackup[]): void {
+  for (const together of Map.groupBy(backups, ({ snapshot, account }) => `${snapshot} ${account}`).values()) {
+    const [first] = together;
+    if (!first) continue;
+    const { recover, accept } = setAsideRemedy(first, together);
+    const names = shortNameList(together.map(keyOf));
+    printText(
+      suggest(
+        hintWith`Set-aside snapshot ${first.snapshot} may have acknowledged messages that are missing from ${names}. To merge them:\n  ${recover}\nIf they do not belong to the site, clear this warning:\n  ${accept}\n`,
+      ),
+    );
+  }
 }
 
 function printRecovery(lead: string, lost: readonly LostStream[]): void {

@@ -102,7 +102,11 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
   note(blocked, "clients are blocked by an unfinished restore");
   const lost = [...unexpected.filter(needsUndo), ...blocked];
   const found = new Set(lost.map(keyOf));
-  printUndoCommands(lost, backup.goneAccounts);
+  const unreachable = new Map(snapshot.streams.map((entry) => [keyOf(entry), entry.unreachable]));
+  printUndoCommands(
+    lost.map((stream) => ({ ...stream, unreachable: unreachable.get(keyOf(stream)) })),
+    backup.goneAccounts,
+  );
   note(backup.deletedCopies, "restored copy was deleted (not counted as data loss)");
   note(backup.expectedDeletions, "deleted as expected (expect_deletions), so the backups will expire");
   printUnreleasedLosses(losses.filter((one) => !found.has(keyOf(one))));

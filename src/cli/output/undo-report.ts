@@ -5,7 +5,9 @@ import { type Hint, hintWith } from "../../hints/hint.ts";
 import { loadFailureHint } from "../../hints/load-failure-hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { lossHint } from "../../maintenance/overview/history-alarms.ts";
-import { lossRemedy } from "../../repository/losses/loss-remedy.ts";
+import { lossRemedy, needsOtherAccount } from "../../repository/losses/loss-remedy.ts";
+import type { SetAsideBackup } from "../../repository/losses/set-aside-backups.ts";
+import type { UnreleasedLoss } from "../../repository/losses/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { type Accident, accidentText, isLaterLimit, locateFiles } from "../../restore/choose/accident.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
@@ -21,6 +23,7 @@ import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { fallbackJson, printFallback, type WithFallback } from "./fallback-report.ts";
 import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
+import { printSetAside, printUnreachable } from "./losses.ts";
 import { printMessage, printSummary, printText, reportError } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { restoreEvents } from "./restore-events.ts";
@@ -46,7 +49,8 @@ export interface ListedAccidents {
   /** The streams whose backups cannot be read, as "ACCOUNT/STREAM". */
   readonly damaged: readonly { readonly name: string; readonly error: RelightError }[];
   /** The streams with open losses in accounts that were not checked. */
-  readonly lostElsewhere: readonly string[];
+  readonly lostElsewhere: readonly UnreleasedLoss[];
+  readonly setAside: readonly SetAsideBackup[];
   /** The streams that lack only unreadable messages, as "ACCOUNT/STREAM". An undo would fail for them. */
   readonly salvaged: readonly string[];
   /** How many queues lack messages that may have been finished or purged. */
@@ -154,13 +158,16 @@ function printCancelled({ stream, wasBegun, dryRun, ...findings }: CancelledStre
 }
 
 function printListed(result: ListedAccidents): void {
-  const { streams: listed, consumers, failedAccounts, unchecked, unverifiedQueues, lostElsewhere } = result;
+  const { streams: listed, consumers, failedAccounts, unchecked, lostElsewhere, setAside } = result;
   const isComplete = failedAccounts.length + unchecked.length + result.damaged.length === 0;
   if (!isComplete) printText("The check is incomplete. Streams that were not checked may have lost data.\n");
-  else if (listed.length + consumers.length + lostElsewhere.length === 0)
-    printText(unverifiedQueues > 0 ? "No data loss detected.\n" : "Nothing to undo: no backed-up data is missing.\n");
-  if (lostElsewhere.length > 0) {
-    const names = shortNameList(lostElsewhere);
+  else if (listed.length + consumers.length + lostElsewhere.length + setAside.length === 0)
+    printText(result.unverifiedQueues > 0 ? "No loss is recorded.\n" : "Nothing to undo. No loss is recorded.\n");
+  printUnreachable(lostElsewhere);
+  printSetAside(setAside);
+  const inOtherAccounts = lostElsewhere.filter((loss) => !needsOtherAccount(loss));
+  if (inOtherAccounts.length > 0) {
+    const names = shortNameList(inOtherAccounts.map(keyOf));
     printText(
       suggest(
         hintWith`Unresolved data loss in other accounts: ${names}. For recovery commands, run:\n  ${suggested`relight status`}\n`,

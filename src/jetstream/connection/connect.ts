@@ -6,6 +6,7 @@ import { AccountGuard } from "../account-guard.ts";
 import type { Witness } from "../landing.ts";
 import { openSession, type Session } from "../session.ts";
 import { withSpareSlots } from "../spare-connections.ts";
+import { userName } from "../used-tokens.ts";
 import type { Wire } from "../wire/wire.ts";
 import { announcedServers } from "./announced-servers.ts";
 import { connectError, type DialFailure } from "./connect-error.ts";
@@ -17,6 +18,7 @@ import type { Environment } from "./file-reference.ts";
 import { type LoadedCredentials, loadCredentials } from "./load-credentials.ts";
 import { loadTls, reloadTls } from "./load-tls.ts";
 import { loggingRequests } from "./log-requests.ts";
+import { loginIds } from "./login-ids.ts";
 import { renewingCredentials } from "./renew-credentials.ts";
 import type { ServerAddress } from "./server-url.ts";
 import { orAnnouncedServers } from "./with-announced-servers.ts";
@@ -179,6 +181,7 @@ export async function openSettingsSession(settings: ConnectionSettings, options:
   return await openSession({
     ...jetStreamApiOptions(isAtHome ? { ...settings, jsDomain: undefined } : settings),
     connect: async () => connection,
+    logins: loginIds(settings, userName(guard.landing.told?.user)),
     // The given servers may be down, but the session's own connection knows others.
     dedicate: () =>
       orAnnouncedServers(

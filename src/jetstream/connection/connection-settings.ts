@@ -44,6 +44,8 @@ export interface ConnectionSettings {
   readonly account?: string | undefined;
   /** The context that was used, if any. */
   readonly contextName?: string | undefined;
+  /** The context supplies the servers, the credentials and the domain, and nothing overrides them. */
+  readonly isOnlyContext?: true | undefined;
   /** Warnings for stderr: settings that have no effect, and why. */
   readonly warnings: readonly string[];
 }

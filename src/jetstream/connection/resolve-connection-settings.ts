@@ -40,6 +40,8 @@ export interface ConnectionFlags {
 const defaultServer = "nats://127.0.0.1:4222";
 const defaultTimeout = "5s";
 const defaultName = "relight";
+/** The flags that can lead to another account or domain. */
+const loginFlags = ["server", "user", "token", "creds", "nkey", "jwt", "tlscert", "jsDomain", "jsApiPrefix"] as const;
 
 /**
  * Resolves the settings as the nats CLI does. Each comes from its flag, else the environment variable, else the context
@@ -109,6 +111,7 @@ export function resolveConnectionSettings(
     jsDomain: jsDomain?.value,
     jsApiPrefix: jsApiPrefix?.value,
     contextName: context?.name,
+    ...(context && !loginFlags.some(given) && { isOnlyContext: true }),
     warnings,
   };
 }

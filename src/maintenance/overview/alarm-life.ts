@@ -56,12 +56,20 @@ function explainedBy(alarms: readonly Alarm[]): (alarm: Alarm) => boolean {
 }
 
 function updated(raised: RaisedAlarm, alarm: Alarm): RaisedAlarm {
-  const { text, hint, cause, code, audit, incident } = alarm;
+  const { text, hint, cause, code, audit, incident, unreachableAccount } = alarm;
   if (raised.kind === "cluster") return { ...raised, ...alarm, since: raised.since };
   if (raised.kind === "history") {
     // A deleted stream may be recreated, the advice depends on the other losses, and an audit event may be stored late.
-    const { incident: _earlier, ...rest } = raised;
-    return { ...rest, text, hint, ...(code && { code }), ...(audit && { audit }), ...(incident && { incident }) };
+    const { incident: _earlier, unreachableAccount: _was, ...rest } = raised;
+    return {
+      ...rest,
+      text,
+      hint,
+      ...(unreachableAccount && { unreachableAccount }),
+      ...(code && { code }),
+      ...(audit && { audit }),
+      ...(incident && { incident }),
+    };
   }
   // A repair changes what is left to do. And a timeout may turn out to be an expired certificate.
   const hasNewWords = raised.kind === "damaged" || (cause !== undefined && cause !== raised.cause);

@@ -19,6 +19,8 @@ export type AlarmKind =
   | "site"
   /** The agent's environment gives a key, and a repository is not encrypted. */
   | "unencrypted"
+  /** Snapshots that `site move` has set aside may have messages that the site lacks. */
+  | "set-aside"
   | "slow-restore"
   | "damaged"
   /** Backups need objects that the store has moved to an archive tier. */
@@ -84,6 +86,8 @@ export interface Alarm {
   readonly detectedAt?: string | undefined;
   /** Of a loss: the request that caused it, if its audit event was recorded. */
   readonly audit?: AuditEvidence | undefined;
+  /** Of a loss: the stream has vanished with its account, so an undo cannot restore it. */
+  readonly unreachableAccount?: true | undefined;
   readonly account: string | null;
   /** Its name for people, if `account` is a key. */
   readonly accountName?: string | undefined;

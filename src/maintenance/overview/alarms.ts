@@ -13,8 +13,9 @@ import { loadAlarms } from "./load-alarms.ts";
 import type { RepositoryOverview } from "./overview.ts";
 import { questionAlarm } from "./question-alarm.ts";
 import { replicaAlarms } from "./replica-alarms.ts";
+import { setAsideAlarms } from "./set-aside-alarms.ts";
 import { sharedAlarms } from "./shared-alarms.ts";
-import { siteAlarms, siteFaults } from "./site-alarms.ts";
+import { redirectedAlarms, siteAlarms, siteFaults } from "./site-alarms.ts";
 import { causesOf, followingAlarms, stalledStreams } from "./stalled-streams.ts";
 import { accountAlarms, neverBackedUp } from "./target-alarms.ts";
 import { uncoveredAlarms } from "./uncovered-streams.ts";
@@ -88,7 +89,7 @@ function findAlarms(
       (one) => one.isPresent && !shared.streams.has(keyOf(one)) && !notLoaded.has(keyOf(one)),
     );
     // All that was backed up is gone, so nothing more can be lost.
-    if (known.length > 0 && streams.length === 0) return [];
+    if (known.length > 0 && streams.length === 0) return redirectedAlarms(facts, name);
     const reason = facts.unexpected.findLast(({ account, stream }) => {
       return stream === "*" && (account === label || account === name);
     });
@@ -115,6 +116,7 @@ function findAlarms(
     ...replicaAlarms(facts),
     ...unfinishedAlarms(facts),
     ...losses,
+    ...setAsideAlarms(facts),
     ...consumerAlarms(facts, overview, losses),
     ...contentAlarms(facts, overview),
   ];

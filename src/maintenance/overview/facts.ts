@@ -1,4 +1,5 @@
 import { LossReader } from "../../repository/losses/read-losses.ts";
+import { readSetAsideBackups, type SetAsideBackup } from "../../repository/losses/set-aside-backups.ts";
 import { readDamageLog } from "../../repository/reports/damage-log.ts";
 import {
   listReports,
@@ -10,7 +11,7 @@ import {
 import { type CopyTarget, coverage, type FileTargets, type Targets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/restores/merge-notes.ts";
-import { type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
+import { type RestoreRecord, readRestores, restoreKind } from "../../repository/restores/restore-records.ts";
 import { readUnderWay } from "../../repository/restores/restores-under-way.ts";
 import { type LateShard, lateShards } from "../../repository/runs/late-shards.ts";
 import { listSiteRecords } from "../../repository/sites/site-records.ts";
@@ -196,6 +197,7 @@ export interface RepositoryFacts extends FollowedFacts {
   /** Undefined if no backup and no agent has asked the system account. */
   readonly site?: SiteFacts | undefined;
   readonly standing?: SiteStanding | undefined;
+  readonly setAside?: readonly SetAsideBackup[] | undefined;
   /** Of the repository's bucket. */
   readonly lifecycle?: Lifecycle | undefined;
   /** What commands have left undone, in a repository that no agent has worked on. */
@@ -323,6 +325,13 @@ export class FactReader {
     const failedPacks = await once<string[]>(`damage ${reports.at(-1)?.name}`, () =>
       readDamageLog(repository, reports),
     );
+    const standing = await this.#standing.read();
+    const spans = standing.site?.setAside?.filter(({ isReleased }) => !isReleased) ?? [];
+    const setAside = await once<readonly SetAsideBackup[]>(
+      // A merge or a `forget` can end them.
+      JSON.stringify([spans, reports.findLast(({ kind }) => kind === restoreKind)?.id, snapshots.at(-1)?.id]),
+      () => readSetAsideBackups(repository, standing.site),
+    );
     this.#known = needed;
     return {
       failedPacks,
@@ -330,7 +339,8 @@ export class FactReader {
       drills,
       newest,
       site,
-      standing: await this.#standing.read(),
+      standing,
+      setAside,
       lifecycle: await this.#lifecycle.read(newest.verification, now),
       withoutAgent: targets
         ? undefined

@@ -1,6 +1,11 @@
 import { type Hint, hintWith } from "../../hints/hint.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
-import { type LossRemedy, lossRemedy } from "../../repository/losses/loss-remedy.ts";
+import {
+  type LossRemedy,
+  type LostStream,
+  lossRemedy,
+  needsOtherAccount,
+} from "../../repository/losses/loss-remedy.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/losses/unreleased-losses.ts";
 import { tailText } from "../../repository/restores/restore-text.ts";
 import { type RestoredTail, tailOf } from "../../repository/restores/restored-tails.ts";
@@ -13,7 +18,7 @@ import type { RepositoryFacts } from "./facts.ts";
 import { type FoundLoss, type Incident, incidentsOf } from "./incidents.ts";
 import type { RepositoryOverview } from "./overview.ts";
 
-/** The losses of the streams that the agent backs up. Pure. */
+/** The losses of the streams that are not excluded. Pure. */
 export function coveredLosses(facts: RepositoryFacts, { streams }: RepositoryOverview): readonly UnreleasedLoss[] {
   const covered = new Set(streams.map(keyOf));
   return unreleasedLosses(facts.streams, facts.restores).filter((one) => covered.has(keyOf(one)));
@@ -34,15 +39,18 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
     losses.filter(({ stream }) => isMqttStream(stream)).map((loss) => incidents.get(loss)?.id ?? loss),
   );
   const requested = new Set(losses.flatMap((loss) => (loss.alarm.audit && incidents.get(loss)?.id) || []));
+  const unreachable = new Map(open.map((loss) => [keyOf(loss), loss.unreachable]));
   return losses.map((loss) => {
     const { account, stream } = loss;
     const { incident: _earlier, tail, ...alarm } = loss.alarm;
     const incident = incidents.get(loss);
     const scope = incident && { incident: { id: incident.id, isGone: incident.kind === "gone", isWholeSite } };
-    const remedy = lossRemedy(
-      [{ account, stream, tail, ...(salvaged.has(keyOf(loss)) && { isSalvaged: true }) }],
-      scope,
-    );
+    const lost = { account, stream, tail, unreachable: unreachable.get(keyOf(loss)) };
+    const remedy = lossRemedy([{ ...lost, ...(salvaged.has(keyOf(loss)) && { isSalvaged: true }) }], scope);
+    if (needsOtherAccount(lost)) {
+      const hint = unreachableHint(lost, remedy);
+      return { ...alarm, ...(incident && { incident: incident.id }), unreachableAccount: true, hint };
+    }
     const remark = withMqtt.has(incident?.id ?? loss) && remedy.recover.length > 0 ? ` ${mqttRemark}` : "";
     const advice = incident ? incidentHint(remedy, incident, requested.has(incident.id)) : lossHint(remedy, tail);
     const hint = hintWith`${advice}${remark}${routineRemarks[alarm.code] ?? ""}`;
@@ -162,6 +170,12 @@ export function lossHint({ recover, accept }: LossRemedy, tail?: RestoredTail): 
     ? ` The alarm clears automatically after ${timeText(tail.expiresAt)}, when the older messages exceed max_age.`
     : "";
   return hintWith`Restore the older messages with \`${recover}\`. The merge pauses the stream, so run it off-peak. ${ifUnneeded} \`${accept}\`.${expiry}`;
+}
+
+/** Describes the remedy for the streams of an unreachable account. Pure. */
+function unreachableHint({ account, unreachable }: LostStream, { recover, accept }: LossRemedy): Hint {
+  const successor = unreachable?.successor === undefined ? "another account" : `account ${unreachable.successor}`;
+  return hintWith`If ${successor} replaces ${account}, restore the streams into it with \`${recover}\`. Newer messages will be kept. If ${account} is still in use, back it up with its own credentials. If its backups are no longer needed, clear the alarm with \`${accept}\`.`;
 }
 
 /** `isRequested`: an audit event shows that a client caused it. */

@@ -2,7 +2,7 @@ import { clientText } from "../../repository/snapshots/loss-record.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import type { Alarm } from "./alarm.ts";
 
-type IncidentAlarm = Pick<Alarm, "code" | "audit" | "account" | "accountName" | "stream"> &
+type IncidentAlarm = Pick<Alarm, "code" | "audit" | "account" | "accountName" | "stream" | "unreachableAccount"> &
   Partial<Pick<Alarm, "kind">>;
 
 /** "319 streams disappeared: A, B, C and 316 more". Pure, and it runs in the browser too. */
@@ -17,6 +17,8 @@ export function incidentText(alarms: readonly IncidentAlarm[]): string {
 
 function whatHappened(alarms: readonly IncidentAlarm[]): string {
   if (alarms.every(({ kind }) => kind === "consumer")) return "have consumers that skip messages";
+  if (alarms.every(({ kind }) => kind === "set-aside")) return "may lack the messages of set-aside snapshots";
+  if (alarms.every(({ unreachableAccount }) => unreachableAccount)) return "can no longer be reached";
   const requests = new Set(
     alarms.map(
       ({ audit }) => audit && `were ${audit.kind === "purge" ? "purged" : "deleted"}${clientText(audit.client)}`,

@@ -50,11 +50,11 @@ describe("loss records", () => {
     await createStream(server.nc, { name: "A", subjects: ["A.>"] });
     const { streams, finished } = (await story.backUp()).snapshot;
     await using run = await Run.begin(repository);
-    const gone = streams.map((entry) => ({ ...entry, account: "SHOP", vanishedAt: finished }));
+    const gone = streams.map((entry) => ({ ...entry, account: "SHOP", logins: undefined, vanishedAt: finished }));
     await run.commit({ tool: "test", server: "", unexpected: [], streams: [...streams, ...gone] });
     const { stdout } = await runRelight(server.directory, ["undo", "-r", store.address, "-s", server.server.url]);
     assert.match(stdout, /data loss in other accounts: SHOP\/A/);
-    assert.doesNotMatch(stdout, /Nothing to undo|No data loss/);
+    assert.doesNotMatch(stdout, /Nothing to undo|No loss is recorded/);
   });
 
   it("name the client of an incident only if it has caused all of its losses", () => {

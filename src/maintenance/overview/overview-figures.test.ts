@@ -20,7 +20,7 @@ describe("the streams of an overview", () => {
 
   it("are those that the targets cover, by account and name", () => {
     assert.equal(listed(["OTHER", "APP"]), "APP/A APP/B APP/C OTHER/A");
-    assert.equal(listed(["APP"], ["B"]), "APP/A APP/C");
+    assert.equal(listed(["APP"], ["B"]), "APP/A APP/C OTHER/A");
     assert.deepEqual(overviewOf({ ...noFacts, streams }, now), {
       at: ago(0),
       streams: [],
@@ -29,9 +29,9 @@ describe("the streams of an overview", () => {
     });
   });
 
-  it("are of all accounts only while none has a name", () => {
+  it("do not depend on the accounts that the agent reaches", () => {
     assert.equal(listed([null, null], ["B"]), "APP/A APP/C OTHER/A");
-    assert.equal(listed([null, "OTHER"]), "OTHER/A");
+    assert.equal(listed([null, "OTHER"]), "APP/A APP/B APP/C OTHER/A");
   });
 });
 

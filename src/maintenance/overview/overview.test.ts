@@ -106,8 +106,9 @@ describe("the overview of a repository", () => {
     assert.equal(overviewOf(known, new Date(at("10:04"))).total?.streams, 1);
   });
 
-  it("of accounts that the agent does not back up says nothing", () => {
-    assert.equal(overviewOf(facts([entry("X", "10:00", { account: "OTHER" })]), new Date(at("10:04"))).total, null);
+  it("of accounts that the agent does not back up expects only a daily backup", () => {
+    const { streams } = overviewOf(facts([entry("X", "10:00", { account: "OTHER" })]), new Date(at("10:04")));
+    assert.equal(streams[0]?.target.loseAtMostMs, 25 * 3_600_000);
   });
 });
 

@@ -1,4 +1,5 @@
 import { type LossStatus, lossStatusFinder } from "../../repository/losses/loss-status.ts";
+import { usualLossMs, withoutUnnamedDuplicates } from "../../repository/losses/unreachable-accounts.ts";
 import { coverage, type StreamTarget, targetFinder } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -34,7 +35,7 @@ export interface StreamOverview {
   readonly vanishedAt: string | null;
 }
 
-/** The same for everything that the agent backs up. */
+/** The same for every backed-up stream that is neither released nor excluded. */
 export interface RepositoryOverview {
   /** RFC 3339. */
   readonly at: string;
@@ -66,14 +67,16 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
   const isCovered = targets && coverage(targets);
   const accounts = new Set(targets?.accounts.map(({ name }) => name));
   const targetOf = targets && targetFinder(targets);
-  // An agent that has reached no account yet does not know their names. The backups are there all the same.
-  const isUnnamed = accounts.size === 1 && accounts.has(null);
-  const covered = facts.streams.filter((entry) => (isUnnamed || accounts.has(entry.account)) && isCovered?.(entry));
+  // Invariant: only an exclusion hides a backed-up stream. Which accounts the agent reaches today must not.
+  const covered = withoutUnnamedDuplicates(facts.streams).filter((entry) => isCovered?.(entry));
   const statusOf = lossStatusFinder(facts.restores);
   const streams = covered
     .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
     .map((entry) => {
-      const target = (targetOf as NonNullable<typeof targetOf>)(entry);
+      const promised = (targetOf as NonNullable<typeof targetOf>)(entry);
+      // An account that was never reached has no name, so it may be this one.
+      const isOfAgent = accounts.has(entry.account) || accounts.has(null);
+      const target = isOfAgent ? promised : { ...promised, loseAtMostMs: Math.max(promised.loseAtMostMs, usualLossMs) };
       const followed = facts.followed?.streams.get(keyOf(entry));
       const stored = followed && followed.takenAt > entry.takenAt ? followed : entry;
       const confirmed = facts.confirmed?.get(keyOf(entry)) ?? "";

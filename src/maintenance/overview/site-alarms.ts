@@ -1,4 +1,5 @@
 import { presentStreams } from "../../repository/losses/loss-status.ts";
+import { successorOf } from "../../repository/losses/unreachable-accounts.ts";
 import { coverage } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { countText, shortNameList } from "../../text/text.ts";
@@ -51,6 +52,24 @@ export function siteAlarms(facts: RepositoryFacts): readonly Alarm[] {
       };
     });
   return [...unread, ...leftOutAlarms(facts)];
+}
+
+/** A running agent refuses to follow its user into another account, so that account gets no backups. Pure. */
+export function redirectedAlarms({ streams, newest }: RepositoryFacts, account: string | null): readonly Alarm[] {
+  const successor = successorOf(streams, account);
+  const { accounts = [], allAccounts } = newest.targets?.content ?? {};
+  if (successor === undefined || allAccounts || accounts.some(({ name }) => name === successor)) return [];
+  return [
+    {
+      id: `no-backup account ${successor}`,
+      kind: "no-backup",
+      account: successor,
+      stream: null,
+      until: null,
+      text: `account ${successor} is not being backed up, because the agent was started for account ${account}`,
+      hint: "If the change is intended, restart the agent. If the servers use auth callout, check which account it assigns to this user.",
+    },
+  ];
 }
 
 function leftOutAlarms(facts: RepositoryFacts): readonly Alarm[] {

@@ -2,7 +2,7 @@ import type { SeenServer } from "../../jetstream/seen-server.ts";
 import { isUnseen } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readSites } from "../../repository/sites/site-list.ts";
-import { type OpenQuestion, openQuestions } from "../../repository/sites/site-questions.ts";
+import { type OpenQuestion, openQuestions, withContents } from "../../repository/sites/site-questions.ts";
 import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { siteFolder } from "../../repository/store/site-folder.ts";
@@ -38,5 +38,5 @@ export async function listSites(
       lastBackup: isUnseen(site) ? null : (snapshots.at(-1)?.time.toISOString() ?? null),
     };
   });
-  return { sites: await Array.fromAsync(rows), questions: openQuestions(known) };
+  return { sites: await Array.fromAsync(rows), questions: await withContents(repository, openQuestions(known)) };
 }

@@ -10,6 +10,7 @@ import { Flag } from "../../hints/flag.ts";
 import { type SeenServer, serversText } from "../../jetstream/seen-server.ts";
 import { currentServers, isStillThere, type KnownSite, type Stay } from "../../repository/known-site.ts";
 import { listLog } from "../../repository/log/log-names.ts";
+import { readSetAsideBackups, type SetAsideBackup } from "../../repository/losses/set-aside-backups.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { siteNamed } from "../../repository/sites/pick-sites.ts";
 import { hasBackups, noteGuessedSites, readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
@@ -39,6 +40,8 @@ export interface MovedSite {
   readonly setAside: number;
   /** The id of the newest snapshot of these servers that an earlier move has set aside. This move does not undo that. */
   readonly stillAside: string | undefined;
+  /** The set-aside backups that may have messages which the site lacks. Empty in a dry run. */
+  readonly unmerged: readonly SetAsideBackup[];
 }
 
 interface MovePlan {
@@ -71,11 +74,11 @@ export async function moveSite(context: Context, repository: Repository, request
     setAside: (await repository.ofSite(site).snapshots()).filter(({ time }) => time.toISOString() >= asideFrom).length,
     stillAside: await newestSetAside(repository.ofSite(site), plan.servers),
   };
-  if (dryRun) return moved;
+  if (dryRun) return { ...moved, unmerged: [] };
   const doubt = await doubtOf(repository, plan);
   if (doubt) await agree(doubt);
   await withSites(repository, async (sites) => move(context, repository, sites, await planOf(sites)));
-  return moved;
+  return { ...moved, unmerged: await readSetAsideBackups(repository, siteNamed(await readSites(repository), name)) };
 }
 
 async function planMove(

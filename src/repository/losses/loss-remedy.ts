@@ -1,11 +1,14 @@
 import { Flag } from "../../hints/flag.ts";
 import { type Action, action } from "../../hints/hint.ts";
-import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
+import { type SuggestedCommand, suggested, withFlags } from "../../hints/shell-command.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { RestoredTail } from "../restores/restored-tails.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
+import type { UnreachableAccount } from "../snapshots/snapshot.ts";
+import type { SetAsideBackup } from "./set-aside-backups.ts";
 import type { UnreleasedLoss } from "./unreleased-losses.ts";
 
-export interface LostStream extends Pick<UnreleasedLoss, "account" | "stream" | "isSalvaged"> {
+export interface LostStream extends Pick<UnreleasedLoss, "account" | "stream" | "isSalvaged" | "unreachable"> {
   /** Set if only the history that this restore has left out is missing. */
   readonly tail?: Pick<RestoredTail, "chosenAt"> | undefined;
 }
@@ -37,14 +40,46 @@ export function lossRemedy(streams: readonly [LostStream, ...LostStream[]], scop
   const keys = [...new Set(streams.filter(({ isSalvaged }) => !isSalvaged).map(keyOf))];
   const commands = keys.length > 0 ? recoveryCommands(keys, first, scope) : [];
   return {
-    recover: commands.map((command) => action("recover", account, command)),
+    recover: needsOtherAccount(first)
+      ? [restoreIntoSuccessor(first.account, first.unreachable)]
+      : commands.map((command) => action("recover", account, command)),
     accept: action("accept", account, suggested`relight release ${selection}`),
     inspect: action("inspect", account, suggested`relight release ${selection} --dry-run`),
   };
 }
 
-function recoveryCommands(keys: string[], { account, tail }: LostStream, scope: LossScope): SuggestedCommand[] {
-  const { incident, goneAccounts } = scope;
+/** `together`: the streams of its snapshot and account that one merge restores. Pure. */
+export function setAsideRemedy({ account, snapshot }: SetAsideBackup, together: readonly SetAsideBackup[]): LossRemedy {
+  const streams = together.length > maxNamed ? [`${account}/*`] : together.map(keyOf);
+  return {
+    recover: [action("recover", account, suggested`relight restore ${snapshot} ${streams} --if-exists merge`)],
+    accept: action("accept", account, suggested`relight release ${snapshot}`),
+    inspect: action("inspect", account, suggested`relight show ${snapshot}`),
+  };
+}
+
+/** A removed account without a successor is restored with its streams. Pure. */
+export const needsOtherAccount = <Stream extends Pick<LostStream, "unreachable">>(
+  stream: Stream,
+): stream is Stream & { readonly unreachable: UnreachableAccount } =>
+  stream.unreachable !== undefined &&
+  (stream.unreachable.cause !== "removed" || stream.unreachable.successor !== undefined);
+
+function restoreIntoSuccessor(account: string, { cause, successor }: UnreachableAccount): Action {
+  const merge = suggested`relight restore latest ${account}/* --if-exists merge`;
+  if (successor === undefined)
+    return action("recover", account, {
+      ...merge,
+      words: [...merge.words, Flag.context, "<context of the new account>"],
+    });
+  if (cause !== "removed") return action("recover", successor, merge);
+  const mapping = [account, successor].map((identity) => splitIdentity(identity).account).join("=");
+  return action("recover", undefined, withFlags(merge, [Flag.allAccounts, Flag.mapAccount, mapping]));
+}
+
+function recoveryCommands(keys: string[], first: LostStream, scope: LossScope): SuggestedCommand[] {
+  const { account, tail, unreachable } = first;
+  const { incident, goneAccounts = unreachable && [account] } = scope;
   if (incident) {
     // A purge is often intentional, so the operator has to see that plan.
     const typed = [...(incident.isGone ? [Flag.yes] : []), ...(incident.isWholeSite ? [Flag.allAccounts] : [])];

@@ -11,7 +11,7 @@ import { isSalvagedLoss } from "./salvaged-loss.ts";
 /** A stream's last backup. Released losses were removed when it was read. */
 export type LastBackup = Pick<
   StreamEntry,
-  "account" | "stream" | "takenAt" | "vanishedAt" | "isRestart" | "beforeLosses" | "losses"
+  "account" | "stream" | "takenAt" | "vanishedAt" | "isRestart" | "beforeLosses" | "losses" | "unreachable"
 > &
   Partial<Pick<StreamEntry, "record">>;
 
@@ -37,6 +37,8 @@ export interface LossStatus {
   readonly losses: readonly OpenLoss[];
   /** Only unreadable messages are missing, so an undo would fail. */
   readonly isSalvaged: boolean;
+  /** Set if its account is unreachable, and this restore has brought everything into another account. */
+  readonly movedBy?: RestoreRecord | undefined;
 }
 
 /** Evidence that only some callers have. */
@@ -58,6 +60,9 @@ export function lossStatusFinder(restores: readonly RestoreRecord[]): LossStatus
   const since = restoresSince(restores);
   const tails = restoredTails(restores);
   const restoresByStream = Map.groupBy(restores, keyOf);
+  const restoresByOrigin = Map.groupBy(restores.filter(isMove), ({ fromAccount = "", stream }) =>
+    keyOf({ account: fromAccount, stream }),
+  );
   return (last, { exists, restartPin } = {}) => {
     const ofStream = restoresByStream.get(keyOf(last)) ?? [];
     const returnedAt = wasMissing(last) ? since(last).find(isLocal)?.at : undefined;
@@ -66,6 +71,11 @@ export function lossStatusFinder(restores: readonly RestoreRecord[]): LossStatus
     const isNewlyMissing = !isPresent && missingSince === null;
     const times = new Set(openLossTimes(last, since(last)));
     if (isNewlyMissing) times.add(last.takenAt);
+    const moves = last.unreachable && !isPresent ? (restoresByOrigin.get(keyOf(last)) ?? []) : [];
+    const movesSince = moves.filter(({ at }) => at > (last.vanishedAt ?? last.takenAt));
+    for (const backupAt of movesSince.flatMap(({ fromAccountBackups = [] }) => fromAccountBackups))
+      times.delete(backupAt);
+    const movedBy = times.size === 0 ? movesSince.at(-1) : undefined;
 
     const describe = (backupAt: string): OpenLoss => {
       const isAfterLastBackup = backupAt === last.takenAt;
@@ -84,7 +94,7 @@ export function lossStatusFinder(restores: readonly RestoreRecord[]): LossStatus
     const backups = losses.filter(isAlarming).map(({ backupAt }) => backupAt);
     const isSalvaged =
       backups.length > 0 && isSalvagedLoss({ isGone: !isPresent, backups }, last.losses ?? [], ofStream);
-    return { isPresent, missingSince, returnedAt, losses, isSalvaged };
+    return { isPresent, missingSince, returnedAt, losses, isSalvaged, ...(movedBy && { movedBy }) };
   };
 }
 
@@ -126,6 +136,10 @@ function openLossTimes(last: LastBackup, restoresSinceBackup: readonly RestoreRe
 }
 
 const isLocal = ({ isElsewhere }: RestoreRecord): boolean => !isElsewhere;
+
+/** Whether the restore has brought another account's stream to this site under its own name. */
+const isMove = (restore: RestoreRecord): boolean =>
+  restore.fromAccount !== undefined && !restore.copyOf && !restore.fromSite && isLocal(restore);
 
 const isRestartOf = ({ isRestart, takenAt, beforeLosses = [] }: LastBackup, backupAt: string): boolean =>
   isRestart === true && backupAt === takenAt && !beforeLosses.includes(backupAt);

@@ -1,5 +1,6 @@
 import type { RestoreRecord } from "../restores/restore-records.ts";
 import type { RestoredTail } from "../restores/restored-tails.ts";
+import type { UnreachableAccount } from "../snapshots/snapshot.ts";
 import { isAlarming, type LastBackup, lossStatusFinder } from "./loss-status.ts";
 
 /** A stream vanished, began again or lost messages. That is neither undone nor released. */
@@ -14,6 +15,8 @@ export interface UnreleasedLoss {
   readonly tails?: readonly RestoredTail[] | undefined;
   /** Only unreadable messages are missing, so an undo would fail. */
   readonly isSalvaged?: true | undefined;
+  /** Set if the stream has vanished with its account. */
+  readonly unreachable?: UnreachableAccount | undefined;
 }
 
 /** The streams with alarming losses, which the operator has to undo or release. Pure. */
@@ -35,6 +38,7 @@ export function unreleasedLosses(
       backups: [newest, ...older] as const,
       ...(tails.length > 0 && { tails }),
       ...(status.isSalvaged && { isSalvaged: true as const }),
+      ...(entry.unreachable && !status.isPresent && { unreachable: entry.unreachable }),
     };
   });
 }

@@ -83,6 +83,8 @@ export interface RestoredStream {
   readonly isOfLatest?: true | undefined;
   /** Set if its backups were those of another account, as with `--map-account`. */
   readonly fromAccount?: string | undefined;
+  /** What `backups` would be in that account. */
+  readonly fromAccountBackups?: readonly string[] | undefined;
   /** Set if its backups were those of another site: that site's id, and what `backups` and `compared` would be there. */
   readonly fromSite?: ({ readonly id: string } & Pick<RestoredStream, "backups" | "compared">) | undefined;
   /** The stream that it was restored from, if that has another name. */

@@ -3,8 +3,12 @@ import { Flag } from "../../hints/flag.ts";
 import { type Hint, hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { serversText } from "../../jetstream/seen-server.ts";
-import { capitalized, nameList, timeText } from "../../text/text.ts";
+import { capitalized, countText, nameList, timeText } from "../../text/text.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import { currentServers, type KnownSite, type Question } from "../known-site.ts";
+import type { Repository } from "../repository.ts";
+import { latestEntries, unlessUnreadable } from "../snapshots/latest-entries.ts";
+import { observedAt, wasMissing } from "../snapshots/snapshot.ts";
 
 /** A question with the sites that it is about. */
 export interface OpenQuestion extends Question {
@@ -14,6 +18,38 @@ export interface OpenQuestion extends Question {
   readonly other: KnownSite | undefined;
   /** The names of further sites that claim to be `other`. One answer ends all those claims. */
   readonly rivals: readonly string[];
+  /** What the last backups of each set of servers have, by site id: see {@link withContents}. */
+  readonly contents?: Readonly<Record<string, string>> | undefined;
+}
+
+/** Whether names and addresses cannot tell the two sets of servers of a claim apart. Pure. */
+const lookAlike = ({ kind, asker, other }: OpenQuestion): boolean =>
+  kind === "claim" && other !== undefined && serversText(currentServers(asker)) === serversText(currentServers(other));
+
+/** Adds what servers that look alike hold, so that a person can tell them apart. Throws the store's errors. */
+export async function withContents(
+  repository: Repository,
+  questions: readonly OpenQuestion[],
+): Promise<readonly OpenQuestion[]> {
+  const contentsOf = async (site: KnownSite): Promise<readonly (readonly [string, string])[]> => {
+    const entries = await latestEntries(repository.ofSite(site)).catch(unlessUnreadable);
+    if (!entries?.size) return [];
+    const present = [...entries.values()].filter((entry) => !wasMissing(entry));
+    const messages = present.reduce((sum, entry) => sum + entry.messages, 0);
+    const lastBackup = timeText(newestTime([...entries.values()].map(observedAt)));
+    return [[site.id, `${countText(messages, "message")} in ${countText(present.length, "stream")} at ${lastBackup}`]];
+  };
+  return await Array.fromAsync(questions, async (question) => {
+    if (!question.other || !lookAlike(question)) return question;
+    const contents = await Promise.all([question.asker, question.other].map(contentsOf));
+    return { ...question, contents: Object.fromEntries(contents.flat()) };
+  });
+}
+
+/** "first seen 2026-12-18 09:00:00 UTC, with 5 messages in 1 stream at 2026-12-18 10:00:00 UTC". */
+function runText({ id, stays }: KnownSite, { contents, since }: OpenQuestion): string {
+  const running = `first seen ${timeText(stays.at(-1)?.since ?? since)}`;
+  return contents?.[id] ? `${running}, with ${contents[id]}` : running;
 }
 
 /** The questions that wait for a person. With `about`, its own and the claims to it. Pure. */
@@ -45,7 +81,8 @@ export const doubtAbout = (sites: readonly KnownSite[], site: KnownSite): OpenQu
   );
 
 /** A sentence without its full stop. Pure. */
-export function questionText({ kind, asker, other, displacedAt, name, rivals }: OpenQuestion): string {
+export function questionText(question: OpenQuestion): string {
+  const { kind, asker, other, displacedAt, name, rivals } = question;
   const servers = serversText(currentServers(asker));
   if (kind === "name")
     return `an agent is configured with "site: ${name}", but ${servers} belongs to site ${asker.name}`;
@@ -53,7 +90,9 @@ export function questionText({ kind, asker, other, displacedAt, name, rivals }: 
     const instead = other ? ` instead of ${other.name}` : ", which is new to this repository";
     return `an agent is backing up ${servers} as site ${asker.name}${instead}`;
   }
-  const holder = serversText(currentServers(other));
+  const [holder, claimant, remark] = lookAlike(question)
+    ? [runText(other, question), runText(asker, question), ` Both appear as ${servers}.`]
+    : [serversText(currentServers(other)), servers, ""];
   const [first, second] = displacedAt
     ? [
         `has been backed up as ${other.name} since ${timeText(displacedAt)}`,
@@ -61,8 +100,8 @@ export function questionText({ kind, asker, other, displacedAt, name, rivals }: 
       ]
     : [`has been backed up as ${other.name} so far`, "is new"];
   return (
-    `two sets of servers claim to be site ${other.name}. The first set (${holder}) ${first}. ` +
-    `The second set (${servers}) ${second}. Its backups are stored separately as site ${asker.name}` +
+    `two sets of servers claim to be site ${other.name}.${remark} The first set (${holder}) ${first}. ` +
+    `The second set (${claimant}) ${second}. Its backups are stored separately as site ${asker.name}` +
     (rivals.length > 0 ? `. The servers of ${nameList(rivals)} also claim to be ${other.name}` : "")
   );
 }
@@ -74,7 +113,8 @@ export function questionHint(question: OpenQuestion): Hint {
   return hintWith`${answers}. Either command also resolves the other conflicts for this site, so review them first: ${suggested`relight site ls`}`;
 }
 
-function answersTo({ kind, asker, other, displacedAt, name = "" }: OpenQuestion): Hint {
+function answersTo(question: OpenQuestion): Hint {
+  const { kind, asker, other, displacedAt, name = "" } = question;
   const keep = suggested`relight site keep ${kind === "claim" ? other?.name : asker.name}`;
   if (kind === "name") {
     return hintWith`Set "site: ${asker.name}" or correct the server URL in the agent's configuration file, then restart the agent. If ${name} no longer needs the agent, stop the agent and run: ${keep}`;
@@ -84,7 +124,7 @@ function answersTo({ kind, asker, other, displacedAt, name = "" }: OpenQuestion)
   }
   const move = suggested`relight site move ${other.name} --to ${asker.name}`;
   const effect = displacedAt ? " (the first set's snapshots will be set aside)" : "";
-  if (kind === "claim" && serversText(currentServers(asker)) === serversText(currentServers(other)) && !displacedAt)
+  if (lookAlike(question) && !displacedAt)
     return hintWith`Both sets of servers have the same name and address. If the servers were just restarted, or the second set is ${other.name}, run: ${move}. Only if they are separate installations and the first set is ${other.name}, run: ${keep}`;
   return kind === "claim"
     ? hintWith`To keep the first set of servers as ${other.name}, run: ${keep}. To switch to the second set${effect}, run: ${move}`

@@ -4,10 +4,12 @@ import { listOwn } from "../store/object-names.ts";
 import { siteListPrefix } from "../store/site-folder.ts";
 import { unlessWithheld } from "../store/store.ts";
 import { readSites } from "./site-list.ts";
-import { type OpenQuestion, openQuestions } from "./site-questions.ts";
+import { type OpenQuestion, openQuestions, withContents } from "./site-questions.ts";
 
 /** What the list of sites says about one of them. */
 export interface SiteStanding {
+  /** As its newest note has it. */
+  readonly site?: KnownSite | undefined;
   readonly questions: readonly OpenQuestion[];
   /** Set if a person's decision has ended its backups, so that none is due. */
   readonly retired: KnownSite | undefined;
@@ -31,7 +33,8 @@ export class StandingReader {
     if (notes !== this.#last.notes) this.#last = { notes, sites: await readSites(this.#repository) };
     const site = this.#last.sites.find(({ number }) => number === opened?.number);
     return {
-      questions: site ? openQuestions(this.#last.sites, site) : [],
+      site,
+      questions: site ? await withContents(this.#repository, openQuestions(this.#last.sites, site)) : [],
       retired: site?.ended || site?.isDormant ? site : undefined,
       others: this.#last.sites.filter((other) => other !== site),
     };

@@ -27,6 +27,20 @@ export interface StreamEntry {
   readonly compared?: Compared | undefined;
   /** A restore saved this state before it changed the stream. The next backup continues it, but it is never `latest`. */
   readonly isSafety?: true | undefined;
+  /** How its account was last reached: see `withLogins`. */
+  readonly logins?: readonly string[] | undefined;
+  /** Set if the stream has vanished with its account. */
+  readonly unreachable?: UnreachableAccount | undefined;
+}
+
+export interface UnreachableAccount {
+  /**
+   * `redirected`: its login leads to another account. `unconfigured`: the agent has no login for it, and nobody else
+   * backs it up. `removed`: the system account no longer sees it.
+   */
+  readonly cause: "redirected" | "unconfigured" | "removed";
+  /** The account that seems to have replaced it. */
+  readonly successor?: string | undefined;
 }
 
 /** What is left of a backup that retention has removed from a snapshot. */
@@ -120,6 +134,8 @@ interface StoredSnapshot extends Omit<Snapshot, "id" | "shard" | "streams"> {
   readonly restarted?: readonly number[] | undefined;
   /** By "ACCOUNT/STREAM". An older release may copy this field unread while it leaves out streams, so indexes would shift. */
   readonly lossRecords?: Readonly<Record<string, Pick<StreamEntry, "losses" | "auditedUntil">>> | undefined;
+  /** By account. `unreachable` applies to its vanished streams. */
+  readonly accounts?: Readonly<Record<string, Pick<StreamEntry, "logins" | "unreachable">>> | undefined;
 }
 
 type StoredEntry = readonly [
@@ -144,6 +160,11 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
   const lossRecords = streams.flatMap(({ account, stream, losses, auditedUntil }) =>
     losses || auditedUntil ? [[`${account}/${stream}`, { losses, auditedUntil }] as const] : [],
   );
+  const accounts = [...Map.groupBy(streams, ({ account }) => account)].flatMap(([account, entries]) => {
+    const logins = entries.find((entry) => entry.logins)?.logins;
+    const unreachable = entries.find((entry) => entry.unreachable)?.unreachable;
+    return logins || unreachable ? [[account, { logins, unreachable }] as const] : [];
+  });
   const stored: StoredSnapshot = {
     format: "relight-snapshot",
     formatVersion: 1,
@@ -153,6 +174,7 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
     safety: safety.length > 0 ? safety : undefined,
     restarted: restarted.length > 0 ? restarted : undefined,
     lossRecords: lossRecords.length > 0 ? Object.fromEntries(lossRecords) : undefined,
+    accounts: accounts.length > 0 ? Object.fromEntries(accounts) : undefined,
     streams: streams.map((entry) => [
       entry.account,
       entry.stream,
@@ -185,6 +207,7 @@ export function decodeSnapshot(id: string, stored: unknown): Snapshot {
     safety,
     restarted,
     lossRecords,
+    accounts,
     ...rest
   } = ofShard;
   const saved = new Set(safety ?? savedByOlderRelease(ofShard));
@@ -195,6 +218,10 @@ export function decodeSnapshot(id: string, stored: unknown): Snapshot {
     if (!progress) return {};
     const [at, since, next] = progress;
     return { compared: { at, since, next } };
+  };
+  const accountOf = (account: string, vanishedAt: string | null): Pick<StreamEntry, "logins" | "unreachable"> => {
+    const { logins, unreachable } = accounts?.[account] ?? {};
+    return { ...(logins && { logins }), ...(unreachable && vanishedAt !== null && { unreachable }) };
   };
   return {
     id,
@@ -215,6 +242,7 @@ export function decodeSnapshot(id: string, stored: unknown): Snapshot {
         vanishedAt,
         beforeLosses: before.length > 0 ? before : undefined,
         ...comparedOf(index),
+        ...accountOf(account, vanishedAt),
         ...(saved.has(index) && { isSafety: true as const }),
         ...lossRecords?.[`${account}/${stream}`],
         ...(restarted?.includes(index) && { isRestart: true as const }),

@@ -6,6 +6,8 @@ export interface SetAside {
   readonly until: string;
   /** The followers of those servers, which may write on for a while. */
   readonly writers: readonly string[];
+  /** The operator has accepted that the site lacks the messages of that time. */
+  readonly isReleased?: true | undefined;
 }
 
 /** What 1.0.0 has handed over to another site, and could not delete. */

@@ -160,7 +160,8 @@ function toRecord(logged: LoggedStream, target: RecordTarget, sourceSite: string
   const { backupsOf: sourceAccount = target.account, saved = [], ...restored } = logged;
   const isSameAccount = sourceAccount === target.account;
   const backups = isSameAccount ? restored.backups : [];
-  const record = { ...restored, ...target, fromAccount: isSameAccount ? undefined : sourceAccount };
+  const origin = isSameAccount ? {} : { fromAccount: sourceAccount, fromAccountBackups: restored.backups };
+  const record = { ...restored, ...target, ...origin };
   if (sourceSite === undefined) return { ...record, backups: [...backups, ...saved], fromSite: undefined };
   const fromSite = { id: sourceSite, backups, compared: restored.compared };
   return { ...record, backups: saved, compared: undefined, fromSite };

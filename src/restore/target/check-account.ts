@@ -1,6 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import { successorOf } from "../../repository/losses/unreachable-accounts.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import type { AccountChoice } from "../job/run-options.ts";
@@ -9,6 +10,8 @@ export interface AccountCheck {
   /** The account and domain of the backup, and those that the server reports: see `accountIdentity`. */
   readonly source: string;
   readonly connected: string;
+  /** Those of the session. */
+  readonly logins?: readonly string[] | undefined;
   /** How the account was selected: by a `flag`, by an environment `variable`, or by `default`. */
   readonly accountChoice: AccountChoice;
   /** The restore may change streams that exist. */
@@ -36,11 +39,15 @@ export function mayCrossAccounts(check: AccountCheck, { isOtherTenant, isOtherSi
   return isOtherSite || !changesStreams;
 }
 
-/** Throws ACCOUNT_MISMATCH unless the backup may be restored through this connection. `repository`: that of the backup. */
+/**
+ * Throws ACCOUNT_MISMATCH unless the backup may be restored through this connection. The successor of an unreachable
+ * account always may. `repository`: that of the backup.
+ */
 export async function requireTargetAccount(repository: Repository, check: AccountCheck): Promise<void> {
   const { source, connected } = check;
   if (isSameAccount(source, connected) || check.accountChoice === "flag") return;
   const entries = [...(await latestEntries(repository)).values()];
+  if (successorOf(entries, source, new Map([[connected, check.logins ?? []]])) === connected) return;
   const facts = {
     isOtherTenant: entries.some(({ account }) => account === connected),
     isOtherSite: repository.target.site?.number !== repository.site?.number,

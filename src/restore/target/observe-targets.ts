@@ -23,7 +23,13 @@ export async function checkTargetAccounts(job: RestoreJob, sources: readonly Bac
   const repositoryByAccount = new Map(stored.map(({ state, repository }) => [state.entry.account, repository]));
   for (const [source, repository] of repositoryByAccount) {
     const connected = await job.log.account();
-    await requireTargetAccount(repository, { source, connected, accountChoice, changesStreams });
+    await requireTargetAccount(repository, {
+      source,
+      connected,
+      logins: job.session.logins,
+      accountChoice,
+      changesStreams,
+    });
   }
 }
 

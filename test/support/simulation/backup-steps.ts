@@ -12,7 +12,7 @@ import {
   replayNotifications,
 } from "./oracle/alarms.ts";
 import { type Finding, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
-import { printedCommands } from "./read-output.ts";
+import { announcementsOf, printedCommands } from "./read-output.ts";
 
 export interface Status {
   readonly alarms: readonly Alarm[];
@@ -100,6 +100,7 @@ async function resolveSiteConflict(installation: Installation): Promise<void> {
   await agent?.stop();
   const moved = await relight.run([...move, "--yes"]);
   await relight.run(["backup", "--allow-empty"]);
+  await mergeSetAside(installation);
   const status = await readStatus(installation);
   if (status.alarms.some(({ kind }) => kind === "site"))
     installation.report([{ invariant: 3, code: "alarm-stays", text: `${moved.brief} left the site conflict open` }]);
@@ -108,6 +109,25 @@ async function resolveSiteConflict(installation: Installation): Promise<void> {
       judgeStream(installation, { key, ledger, status, rows: currentRows(installation, status) }),
       key,
     );
+}
+
+/** Runs the merges that the warnings about set-aside snapshots print. They must end those warnings. */
+async function mergeSetAside(installation: Installation): Promise<void> {
+  const { relight } = installation.parts;
+  const readWarnings = async () => (await readStatus(installation)).alarms.filter(({ kind }) => kind === "set-aside");
+  const outputs: string[] = [];
+  for (const cure of new Set((await readWarnings()).map((warning) => warning.cure))) {
+    const merged = await relight.run([...(printedCommands(cure)[0] ?? []), "--yes"]);
+    installation.note("recovery");
+    await installation.observeCommand(announcementsOf(merged, installation));
+    outputs.push(merged.brief);
+  }
+  if (outputs.length === 0) return;
+  await relight.run(["backup", "--allow-empty"]);
+  for (const { account, stream, text } of await readWarnings()) {
+    const finding = { invariant: 3, code: "alarm-stays", text: `${outputs.join("; ")} left open: ${text}` } as const;
+    installation.report([finding], installation.keyOf(account, stream));
+  }
 }
 
 /** A backup reports a tenth of a stream, or ten deleted keys. Only limits and rewrites leave so few missing. */

@@ -26,11 +26,6 @@ export const expectedFailures: readonly ExpectedFailure[] = [
   },
   { cause: "a limit removes an unprocessed backlog without a warning", codes: ["expired-silently"], after: [] },
   {
-    cause: "a renamed account leaves the status, and no printed command restores into it",
-    codes: ["missing-silently", "not-restored", "alarm-stays", "command-unusable"],
-    after: ["rename-account"],
-  },
-  {
     cause: "a backup or merge of a large queue behind a leaf link is refused, and needs a direct connection",
     codes: ["not-restored", "alarm-stays", "backup-failed"],
     after: ["too-large-for-link"],
@@ -59,11 +54,6 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     cause: "a merge refuses a mirror whose origin was recreated and then rolled back",
     codes: ["alarm-stays"],
     after: ["mirror-not-renumbered", "lose-disk", "rollback"],
-  },
-  {
-    cause: "`site move` sets backed-up messages aside without a warning",
-    codes: ["missing-silently"],
-    after: ["site-move"],
   },
 ];
 

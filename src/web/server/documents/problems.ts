@@ -31,6 +31,8 @@ export interface Problem {
   readonly incident?: { readonly id: string; readonly streams: number } | undefined;
   /** Set if all that is missing is the history that a restore of a tail has left out. */
   readonly isTail?: true | undefined;
+  /** Set if the streams have to be restored into another account, which only the command in the hint does. */
+  readonly unreachableAccount?: true | undefined;
 }
 
 export const unreadableTitle = "Cannot read the repository.";
@@ -41,6 +43,7 @@ const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> 
   consumer: (who) => `A consumer of ${who} is skipping messages.`,
   site: () => "Cannot determine which site the servers belong to.",
   unencrypted: () => "Backups are stored unencrypted.",
+  "set-aside": (who) => `Set-aside snapshots may have messages that are missing from ${who}.`,
   cluster: () => "The cluster is unhealthy.",
   damaged: () => "The repository is damaged.",
   unreadable: () => "The storage backend denied read access to the backup data.",
@@ -65,7 +68,7 @@ const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> 
 /** A longer name would fill a phone's screen. The details have it. */
 const longestName = 32;
 
-type Named = Pick<AlarmRow, "kind" | "code" | "subject" | "account" | "accountName" | "stream">;
+type Named = Pick<AlarmRow, "kind" | "code" | "subject" | "account" | "accountName" | "stream" | "unreachableAccount">;
 
 const streamOf = ({ account, stream }: Named): string => `${account}/${stream}`;
 const isGone = ({ code }: Named): boolean => code === "vanished";
@@ -79,6 +82,7 @@ export function titleOf(worst: Named, alarms: readonly Named[], label = worst.st
   if (same.every(({ code }) => code === "blocked")) return `A restore of ${who} did not finish.`;
   if (same.every(({ code }) => code === "unfinished" || code === "blocked"))
     return `An undo or merge of ${who} did not finish.`;
+  if (worst.unreachableAccount) return `Account ${worst.accountName ?? worst.account} can no longer be reached.`;
   // The deletion of a stream matters more than its earlier losses.
   if (new Set(same.filter(isGone).map(streamOf)).size === count) return `${who} ${count > 1 ? "were" : "was"} deleted.`;
   if (isTailRestore(worst)) return `Older messages of ${who} have not been restored yet.`;
@@ -150,6 +154,7 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
     id,
     incident,
     ...(group.every(isTailRestore) && { isTail: true }),
+    ...(worst.unreachableAccount && { unreachableAccount: true }),
     state,
     kind,
     cause,

@@ -28,6 +28,7 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   expiring: { state: "wrong", note: "" },
   unencrypted: { state: "wrong", note: "" },
   "no-locks": { state: "wrong", note: "" },
+  "set-aside": { state: "late", note: "messages set aside" },
   "not-followed": { state: "late", note: "continuous backup stalled" },
   "not-covered": { state: "late", note: "" },
   differed: { state: "late", note: "older backups differ from the server" },
@@ -113,10 +114,13 @@ function streamClassifier({
   const unfinished = alarmedStreamKeys(alarms.filter(isUnfinished));
   const notLoaded = alarmedStreamKeys(alarms.filter(isLoadAlarm));
   const tails = alarmedStreamKeys(alarms.filter(isTailRestore));
+  const withoutAccount = alarmedStreamKeys(alarms.filter(({ unreachableAccount }) => unreachableAccount));
   const failedAt = failureTimes(facts);
   const worstFinding = (stream: StreamOverview): StreamStatus => {
     const fault = faults.get(keyOf(stream));
     if (fault === "history" && unfinished.has(keyOf(stream))) return { ...kinds.history, note: "restore unfinished" };
+    if (fault === "history" && withoutAccount.has(keyOf(stream)))
+      return { ...kinds.history, note: "account unreachable" };
     if (fault === "history" && !stream.isPresent) return { ...kinds.history, note: "deleted" };
     if (fault) return kinds[fault];
     // A backup that cannot be read is not safe, however new it is.

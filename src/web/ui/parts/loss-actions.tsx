@@ -21,7 +21,8 @@ interface LossActions {
 }
 
 /** Undefined unless the problem is the data loss of one stream or one incident. */
-export function lossActions({ kind, actions = [], about, incident, isTail }: Problem): LossActions | undefined {
+export function lossActions(problem: Problem): LossActions | undefined {
+  const { kind, actions = [], about, incident, isTail, unreachableAccount } = problem;
   if (kind !== "history" || !(about || incident)) return undefined;
   const commands = new Map(actions.map((action) => [action.role, commandText(action)]));
   const subject = incident ? countText(incident.streams, "stream") : (about?.stream ?? "");
@@ -29,7 +30,7 @@ export function lossActions({ kind, actions = [], about, incident, isTail }: Pro
     undoLink: incident
       ? linkTo(["incident"], { id: incident.id })
       : linkTo(["streams", about?.account ?? "", subject], { undo: "last" }),
-    undoCommand: commands.get("recover"),
+    undoCommand: unreachableAccount ? undefined : commands.get("recover"),
     releaseCommand: commands.get("accept"),
     releaseOrder: { ...about, incident: incident?.id, confirm: subject },
     isTail: isTail === true,

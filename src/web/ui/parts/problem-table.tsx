@@ -98,7 +98,7 @@ function ProblemRow({ problem }: { readonly problem: Problem }) {
                 Open {view.name}
               </a>
             )}
-            {toggle("details", loss || view ? "Details" : "How to fix")}
+            {toggle("details", (loss && !problem.unreachableAccount) || view ? "Details" : "How to fix")}
           </div>
         </td>
       </tr>
