@@ -9,6 +9,7 @@ export const warningKinds: readonly AlarmKind[] = [
   "no-verification",
   "no-copy",
   "no-retention",
+  "expired-backlog",
 ];
 
 export function severityOf(alarm: Pick<Alarm, "code"> & { readonly kind: AlarmKind | "test" }): "warning" | "critical" {

@@ -8,8 +8,11 @@ import { suggested } from "../hints/shell-command.ts";
 import { removesAcknowledged } from "../jetstream/limit-of.ts";
 import type { Session } from "../jetstream/session.ts";
 import { newestEntries } from "../repository/log/latest-followed.ts";
+import type { ExpiredBacklog } from "../repository/losses/expired-backlogs.ts";
+import { readLossStatus } from "../repository/losses/read-loss-status.ts";
 import { readSetAsideBackups } from "../repository/losses/set-aside-backups.ts";
 import { unreleasedLosses } from "../repository/losses/unreleased-losses.ts";
+import { readTargets, streamMatcher } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { readRestores } from "../repository/restores/restore-records.ts";
 import { withAccountKeys } from "../repository/sites/site-records.ts";
@@ -48,6 +51,7 @@ export interface UndoFlags
   readonly at?: Date | undefined;
   readonly key?: readonly string[] | undefined;
   readonly consumer?: string | undefined;
+  readonly missed?: boolean | undefined;
 }
 
 /** `relight undo` without a stream. */
@@ -103,8 +107,18 @@ export async function listAccidents(
     lostElsewhere: elsewhere,
     setAside: await readSetAsideBackups(repository),
     salvaged,
+    backlogs: await readBacklogs(repository),
     exitCode,
   };
+}
+
+/** The open warnings about expired backlogs, in all accounts. */
+async function readBacklogs(repository: Repository): Promise<readonly ExpiredBacklog[]> {
+  const entries = [...(await latestEntries(repository)).values()].filter(({ missed }) => missed);
+  if (entries.length === 0) return [];
+  const expectsPurges = streamMatcher((await readTargets(repository))?.expectPurges ?? []);
+  const statusOf = await readLossStatus(repository, entries);
+  return entries.flatMap((entry) => (expectsPurges(entry) ? [] : statusOf(entry).backlogs));
 }
 
 /** The flags of a site lead to every account, so a command has to name it. */
@@ -119,9 +133,9 @@ export async function undoStream(
   flags: UndoFlags,
 ): Promise<UndoneStream> {
   const { session } = context;
-  const { at: to, key: keys, consumer } = flags;
+  const { at: to, key: keys, consumer, missed } = flags;
   const { chosen, results } = await restoreFromRepository(context, session, repository, {
-    backups: { purpose: "undo", snapshot: "latest", at: to, streams: [stream], keys, consumer },
+    backups: { purpose: "undo", snapshot: "latest", at: to, streams: [stream], keys, consumer, missed },
     options: engineOptions(context, { ...flags, ifExists: "merge" }, await oneStreamOptions(flags)),
     onChosen: async ({ selected, accidents: [latest], consumerAccident }) => {
       suggestTargetAccount((selected.states[0] as StreamState).entry.account);
@@ -134,7 +148,7 @@ export async function undoStream(
   const { entry } = chosen.selected.states[0] as StreamState;
   const name = nameToType(session, entry);
   const skipped = results[0]?.status === "skipped" ? results[0].plan : undefined;
-  const limits = skipped ? limitsWithoutRoom(chosen, skipped) : [];
+  const limits = skipped && !missed ? limitsWithoutRoom(chosen, skipped) : [];
   const refusal = limits.length > 0 ? noRoom(name, limits, to) : undefined;
   const wholeBucket = !to && accidents.length === 0 && !skipped?.config.mirror ? skipped?.keys : undefined;
   const isIdle = skipped !== undefined && consumer === undefined;
@@ -142,7 +156,7 @@ export async function undoStream(
   const otherConsumers = consumerAccidents(entry, former);
   const nextTry = async (): Promise<NextTry | undefined> => {
     if (wholeBucket) return askForTime(wholeBucket);
-    if (!isIdle) return afterMove(results[0]?.plan, to);
+    if (!isIdle) return afterMove(results[0]?.plan, to, entry);
     return to ? await beforeAccident(session, repository, entry, to) : undefined;
   };
   const unproven = isIdle ? chosen.unproven : undefined;
@@ -158,6 +172,7 @@ export async function undoStream(
     unproven,
     consumers: consumerAccident ? [consumerAccident] : otherConsumers,
     otherConsumers,
+    backlogs: isIdle ? (await readBacklogs(repository)).filter((one) => keyOf(one) === keyOf(entry)) : [],
     results,
     refusal,
     replay: to && consumer === undefined ? replayHint(name, results[0], to) : undefined,
@@ -240,11 +255,15 @@ function replayHint(stream: string, result: StreamRestoreResult | undefined, to:
 }
 
 /** What the undo of a consumer leaves to do. */
-function afterMove(plan: RestorePlan | undefined, to: Date | undefined): NextTry | undefined {
+function afterMove(plan: RestorePlan | undefined, to: Date | undefined, last: StreamEntry): NextTry | undefined {
   const { moves: [move] = [], isAlone } = plan?.merge?.moved ?? {};
   if (!isAlone) return undefined;
   if (move?.gone && move.backup) {
-    return { why: "To restore the missing messages, if the backup contains them", to: move.backup };
+    // A queue's backup has the jobs that were waiting then. Elsewhere, the missing messages came after that backup.
+    const isQueue = plan && removesAcknowledged(plan.config) && !last.missed?.some((one) => one.consumer === move.name);
+    if (isQueue) return { why: "To restore the missing messages, if the backup contains them", to: move.backup };
+    const why = "To restore the missing messages, if backups contain them";
+    return { why, to: to?.toISOString() ?? move.backup, consumer: move.name };
   }
   if (plan?.action !== "skip" || to) return undefined;
   return { why: `To redeliver acknowledged messages, pass ${Flag.at} with the time to replay from` };

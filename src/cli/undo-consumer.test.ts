@@ -123,7 +123,7 @@ describe("relight undo --consumer", () => {
       await json(0, "undo", "PURGED", "--consumer", "ship", "--dry-run", ...stage.flags);
       assert.match(
         await scene.undoShip(),
-        /5 messages cannot be delivered[\s\S]*relight undo PURGED --at [\s\S]*Not restored \(still in a backup\):\n +PURGED: 25 messages/,
+        /5 messages cannot be delivered[\s\S]*relight undo PURGED --consumer ship --missed --at [\s\S]*Not restored \(still in a backup\):\n +PURGED: 25 messages/,
       );
       assert.match((await scene.relight(16, "backup", "PURGED")).stdout, /relight undo .*PURGED/);
       assert.match(

@@ -56,7 +56,7 @@ export async function restoreFromRepository(
     ...(await optionsToRestore(repository, chosen, restore.onLost)),
     ...options,
     ...(chosen.maybeNotLoaded.length > 0 && agreeToOverwrite && { agree: agreeToOverwrite }),
-    choices: { ...chosen.choices, ...options.choices },
+    choices: { ...chosen.choices, ...options.choices, append: options.choices.append ?? chosen.choices.append },
   });
   const results = restore.defersWorkers ? opened : await awaitWorkersOf(context, opened);
   return { chosen, results, expired: chosen.selected.expired ?? [], lossReport: lossReportOf(results) };

@@ -6,6 +6,7 @@ import type { CopiedSnapshot } from "../maintenance/copy/copy-snapshots.ts";
 import type { RepositoryStats } from "../maintenance/inspect/repository-stats.ts";
 import type { ReleasePlan } from "../maintenance/release/release-stream.ts";
 import type { LiveStream } from "../maintenance/verify/compare-live.ts";
+import type { ExpiredBacklog } from "../repository/losses/expired-backlogs.ts";
 import type { UnreleasedLoss } from "../repository/losses/unreleased-losses.ts";
 import type { RestoreRecord } from "../repository/restores/restore-records.ts";
 import type { LateShard } from "../repository/runs/late-shards.ts";
@@ -223,3 +224,11 @@ export function lateShardsJson(late: readonly LateShard[]): LateShardsJson {
   });
   return shards.length > 0 ? { late_shards: shards } : {};
 }
+
+export interface BacklogsJson {
+  /** Consumers that have missed backed-up messages because of a limit. A backup lists only those that it has found first. */
+  readonly expired_backlogs?: readonly ExpiredBacklog[] | undefined;
+}
+
+export const backlogsJson = (backlogs: readonly ExpiredBacklog[]): BacklogsJson =>
+  backlogs.length > 0 ? { expired_backlogs: backlogs } : {};

@@ -30,6 +30,7 @@ import type { HoldsJson } from "./holds-json.ts";
 import type { IntactBackupsJson } from "./intact-backups-json.ts";
 import type { WithLossReport } from "./loss-report-json.ts";
 import type {
+  BacklogsJson,
   CopiedSnapshotJson,
   ImportedSetJson,
   LateShardsJson,
@@ -86,6 +87,7 @@ interface Summaries {
       readonly unproven?: UnprovenRemoval | undefined;
       /** Without a stream: how many queues lack messages that may have been finished or purged. */
       readonly unverified_queues?: number | undefined;
+      readonly expired_backlogs?: BacklogsJson["expired_backlogs"];
       /** Only with `--cancel`. `was_begun` is false if no undo of the stream was unfinished. */
       readonly cancelled?:
         | { readonly was_begun: boolean; readonly faults: readonly Fault[]; readonly notes: readonly string[] }
@@ -127,7 +129,8 @@ interface Summaries {
           /** Streams that take no messages, because a merge has not ended. */
           readonly blocked?: readonly string[];
           readonly repack?: RepackJson;
-        } & Losses)
+        } & Losses &
+          BacklogsJson)
       | { readonly dry_run: true }
     );
   snapshots: Losses &

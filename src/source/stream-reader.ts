@@ -11,7 +11,12 @@ import { objectOf, type PiecePlace } from "../repository/packs/pack-writer.ts";
 import type { Repository } from "../repository/repository.ts";
 import { isDamage } from "../repository/snapshots/latest-entries.ts";
 import { onlySequences, SegmentReader } from "../repository/snapshots/segment-reader.ts";
-import { isOtherBranch, type Segment, type StreamRecord } from "../repository/snapshots/stream-record.ts";
+import {
+  isOtherBranch,
+  type Segment,
+  type StreamRecord,
+  withRemovedMessages,
+} from "../repository/snapshots/stream-record.ts";
 import { freeMemory } from "../system/free-memory.ts";
 import { applyLimits, type BetweenBackups } from "./apply-limits.ts";
 import { type BetweenRecords, betweenRecords } from "./between-records.ts";
@@ -90,6 +95,11 @@ export class StreamReader {
    */
   static async openToRestore(repository: Repository, state: StreamState): Promise<StreamReader> {
     const record = await StreamReader.#readRecord(repository, state.entry);
+    if (state.withRemoved && record.followed) {
+      const { followed: _followed, ...place } = state.entry.record;
+      const base = await StreamReader.#readRecord(repository, { ...state.entry, record: place });
+      return await StreamReader.#open(repository, state, withRemovedMessages(record, base));
+    }
     const covered = state.coveredAcksOnly && record.followed?.covered;
     if (!covered) return await StreamReader.#open(repository, state, record);
     const { config } = record;

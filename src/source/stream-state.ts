@@ -42,6 +42,8 @@ export interface StreamState {
   readonly deletedUpTo?: number | undefined;
   /** Leave out the messages that this purge cannot have removed, because workers may have finished them since. */
   readonly onlyPurged?: Pick<AuditedPurge, "survivors" | "subjects"> | undefined;
+  /** For a state from the log: include the messages that were removed since the backup that it builds on. */
+  readonly withRemoved?: true | undefined;
   /** The operator chose this time or its snapshot, and so accepts that later messages are left out; RFC 3339. */
   readonly chosenAt?: string | undefined;
   /** The filters of earlier partial restores of this backup. */

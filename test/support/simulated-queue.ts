@@ -1,7 +1,7 @@
+import type { ConsumerCounters, QueueState } from "../../src/backup/loss/counter-rule.ts";
 import { SequenceRanges } from "../../src/formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../src/jetstream/api-types.ts";
 import { limitOf } from "../../src/jetstream/limit-of.ts";
-import type { ConsumerCounters, QueueState } from "../../src/restore/merge/counter-rule.ts";
 
 interface Message {
   readonly sequence: number;

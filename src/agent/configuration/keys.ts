@@ -190,7 +190,11 @@ export const choiceKeys = {
     optional(list(of.stream), '[ORDERS, "KV_*"]', "Streams to back up. `*` is a wildcard. Default: all streams."),
   ),
   exclude: optional(list(of.stream), '["TMP_*"]', "Streams to exclude from backups."),
-  expect_purges: optional(list(of.stream), "[JOBS]", "Streams that can be purged without raising an alarm."),
+  expect_purges: optional(
+    list(of.stream),
+    "[JOBS]",
+    "Streams that can be purged, or whose consumers can miss messages, without raising an alarm.",
+  ),
   expect_deletions: optional(
     list(of.stream),
     '["TENANT_*"]',

@@ -25,6 +25,8 @@ export interface FollowedLoss extends Pick<EarlierStream, "followed"> {
 export interface Baseline {
   readonly entry: StreamEntry;
   readonly loss?: FollowedLoss | undefined;
+  /** The last followed state after `entry`, if the server has lost nothing of it. */
+  readonly followed?: StreamEntry | undefined;
 }
 
 /**
@@ -59,7 +61,7 @@ export class FollowedLosses {
     const hasFollowedState = state?.entry.record.followed !== undefined;
     if (!hasFollowedState || context.restores.isBusy(last)) return { entry: last };
     const loss = await findFollowedLoss(context, listed, state).catch(unlessUnreadable);
-    if (!loss) return { entry: last, loss };
+    if (!loss) return { entry: last, followed: state.entry };
     return { entry: await preserveFollowedState(context, last, { isGone: loss.diverged !== undefined }), loss };
   }
 

@@ -33,6 +33,7 @@ import type { Loss } from "./find-loss.ts";
 import type { Baseline } from "./followed-losses.ts";
 import { type SeenStream, seeStream } from "./live-messages.ts";
 import { mergeSegments } from "./merge-segments.ts";
+import { missedRanges } from "./missed-messages.ts";
 import { fitsStream, type Positions, readPositions, validatePositions } from "./read-positions.ts";
 import { readBaseline } from "./readable-baseline.ts";
 import { resumeFull, resumeIncremental } from "./resume-stream.ts";
@@ -71,7 +72,7 @@ export async function storeStream(
   // An unchanged stream can still have an unchecked purge, if the event was stored after the last backup.
   if (unchanged && pendingPurges(context, stream).length === 0) {
     return {
-      entry: unchanged,
+      entry: unchanged.missed ? { ...unchanged, missed: await missedRanges(context, inspection) } : unchanged,
       how: "unchanged",
       unexpected: collectStreamFindings(inspection, inspection.intact?.record).map(withStreamName),
       isHeld,
@@ -90,7 +91,8 @@ export async function storeStream(
   const isFromThisRun = ({ pack }: { readonly pack: string }): boolean => !context.run.isUsable(pack);
   const addedBytes = storedBytesOf(reading.stored.segments.filter(isFromThisRun));
   const { record, packs } = await storeRecord(context.run, backup.record, addedBytes);
-  const entry = { ...backup.entry, record, packs };
+  const missed = await missedRanges(context, inspection, { ...backup, reading, followed: baseline?.followed });
+  const entry = { ...backup.entry, record, packs, ...(missed && { missed }) };
   const unexpected = collectStreamFindings(inspection, backup.record, reading).map(withStreamName);
   context.progress.finish(entry, unexpected.length > 0);
   return { entry, how: reading.how, unexpected, isHeld };

@@ -72,7 +72,8 @@ export function registerRelease(parent: Command): void {
           "For a snapshot, removes the hold placed by `relight hold`. For a stream (ORDERS or APP/ORDERS), accepts the data\n" +
           "loss, so that retention can delete the backups from before the stream was deleted, recreated, rolled back or lost\n" +
           "messages. It also releases the last backup of an excluded stream, and the saved positions of deleted or recreated\n" +
-          "consumers. No other command releases these backups. For a snapshot that `relight site move` set aside, clears the warning.",
+          "consumers, and clears warnings about missed messages. No other command releases these backups.\n" +
+          "For a snapshot that `relight site move` set aside, clears the warning.",
       ),
   )
     .addOption(flagOption("lostIn"))
@@ -170,13 +171,16 @@ function printReleasedSnapshots({ ids, isSetAside }: ReleasedSnapshots, dryRun: 
   for (const id of ids) printText(`${outcome} snapshot ${id}.\n`);
 }
 
-function printReleasedStream({ entry, kept, isGone, consumers }: ReleasePlan, dryRun: boolean): void {
+function printReleasedStream({ entry, kept, isGone, consumers, backlogs = [] }: ReleasePlan, dryRun: boolean): void {
   const { account, stream } = entry;
   const who = consumers && formatConsumerNames(consumers.map((name) => ({ name })));
   if (who)
     printText(`${dryRun ? "Would release" : "Released"} the saved position of ${who} on ${account}/${stream}.\n`);
+  for (const { consumer } of backlogs)
+    printText(`${dryRun ? "Would clear" : "Cleared"} the warning about messages that consumer "${consumer}" missed.\n`);
   if (kept.length === 0) {
-    if (!who) printText(`Nothing to release: ${stream} has no backups retained after a data loss.\n`);
+    if (!who && backlogs.length === 0)
+      printText(`Nothing to release: ${stream} has no backups retained after a data loss.\n`);
     return;
   }
   printText(

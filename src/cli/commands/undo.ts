@@ -33,8 +33,10 @@ interface Flags extends RepositoryFlags {
   readonly at?: Date;
   readonly key?: readonly string[];
   readonly consumer?: string;
+  readonly missed?: boolean;
   readonly tail?: boolean;
   readonly append?: boolean;
+  readonly liftMaxAge?: boolean;
   readonly config?: string;
   readonly cancel?: boolean;
   readonly safetyDir?: string;
@@ -65,14 +67,15 @@ export function registerUndo(parent: Command): void {
           "overwritten or deleted, use --at. With --key but no --at, the command lists earlier versions and exits with code 3.\n\n" +
           "With --consumer, a consumer is restored to its position before it was deleted or recreated, or to its position at --at.\n" +
           "Messages are not changed. The consumer is reset on the server if possible; otherwise the stream is rebuilt.\n" +
-          "If the reset fails, add --no-append to rebuild the stream instead.",
+          "If the reset fails, add --no-append to rebuild the stream instead.\n\n" +
+          "With --consumer and --missed, the messages that a limit removed before the consumer received them are appended instead.\n" +
+          "Add --at to restore all removed messages after the consumer's position at that time.",
       )
       .addOption(flagOption("at", "restore the messages that existed at this time, or revert a KV bucket to this time"))
       .addOption(flagOption("key"))
       .addOption(flagOption("tail").conflicts(["key", "consumer", "cancel"]))
-      .addOption(
-        flagOption("consumer").conflicts(["key", "liftMaxAge", "config", "storage", "replicas", "cluster", "tag"]),
-      )
+      .addOption(flagOption("consumer").conflicts(["key", "config", "storage", "replicas", "cluster", "tag"]))
+      .addOption(flagOption("missed"))
       .addOption(flagOption("cancel").conflicts(["at", "key", "consumer", "append", "liftMaxAge"]))
       .addOption(flagOption("streamConfig", "stream configuration (JSON) to apply when the stream is rebuilt"))
       .addOption(toSiteOption())
@@ -88,6 +91,7 @@ export function registerUndo(parent: Command): void {
       "undo ORDERS --append",
       "undo ORDERS --at 2026-12-18T03:10:00Z --dry-run",
       "undo ORDERS --consumer ship",
+      "undo ORDERS --consumer ship --missed",
       "undo KV_conf --key db.host",
       "undo KV_conf --at 2h --key 'db.*'",
     ) +
@@ -105,11 +109,16 @@ export function registerUndo(parent: Command): void {
   );
 }
 
-function checkFlags(stream: string | undefined, { at, key, cancel, consumer, tail, append }: Flags): void {
-  if (consumer !== undefined && append) {
-    throw new RelightError("USAGE", `${Flag.consumer} cannot be used with ${Flag.append}`, {
-      hint: `Omit ${Flag.append}.`,
+function checkFlags(stream: string | undefined, flags: Flags): void {
+  const { at, key, cancel, consumer, missed, tail, append, liftMaxAge } = flags;
+  if (missed && consumer === undefined) {
+    throw new RelightError("USAGE", `${Flag.missed} requires ${Flag.consumer}`, {
+      hint: hintWith`List the consumers that missed messages: ${suggested`relight undo`}`,
     });
+  }
+  if (consumer !== undefined && !missed && (append || liftMaxAge)) {
+    const flag = append ? Flag.append : Flag.liftMaxAge;
+    throw new RelightError("USAGE", `${Flag.consumer} cannot be used with ${flag}`, { hint: `Omit ${flag}.` });
   }
   if (stream === undefined && consumer !== undefined) {
     throw new RelightError("USAGE", `${Flag.consumer} requires a stream name`, {
@@ -201,6 +210,7 @@ function pendingIn(directory: string, command: Command, stream: string): Pending
   const { repository, connection, asOf, site = [] } = whereaboutsOf(command);
   const typed = [
     ...optionWords({ at: at?.toISOString(), key, consumer, config, asOf, site: siteName, toSite }),
+    ...(flags.missed ? [Flag.missed] : []),
     ...choiceWords(flags, flagsOfRestores),
     ...repository,
     ...connection,

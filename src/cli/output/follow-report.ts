@@ -3,12 +3,13 @@ import type { FollowEvent } from "../../backup/follow/follower-options.ts";
 import type { RepositoryBackup } from "../../backup/repository/backup-to-repository.ts";
 import { repackWarnings } from "../../backup/repository/repack-warnings.ts";
 import { hintOf } from "../../errors.ts";
+import { newBacklogs } from "../../repository/losses/expired-backlogs.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { needsUndo } from "../../repository/snapshots/snapshot.ts";
 import { followEventJson, followedSnapshotJson } from "../../results/follow-event-json.ts";
 import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
-import { printUndoCommands, printUnexpected } from "./losses.ts";
+import { printBacklogs, printUndoCommands, printUnexpected } from "./losses.ts";
 import { printJson, printMessage, printSummary, printText, printWarning } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { suggest } from "./suggest.ts";
@@ -42,6 +43,7 @@ function printSnapshot({ snapshot, results, clockWarning, repack }: RepositoryBa
   if (clockWarning !== undefined) printWarning(`${clockWarning}\n`);
   printUnexpected(unexpected, (one) => (one.stream === "*" ? one.account : keyOf(one)));
   printUndoCommands(unexpected.filter(needsUndo));
+  printBacklogs(newBacklogs(snapshot));
   const stored = results.filter(({ status }) => status === "stored").length;
   printText(`Snapshot ${id}: ${countText(stored, "stream")}, ${formatBytes(addedBytes)} added\n`);
 }

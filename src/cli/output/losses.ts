@@ -1,6 +1,13 @@
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
-import { type LostStream, lossRemedy, needsOtherAccount, setAsideRemedy } from "../../repository/losses/loss-remedy.ts";
+import { backlogText, type ExpiredBacklog } from "../../repository/losses/expired-backlogs.ts";
+import {
+  backlogRemedy,
+  type LostStream,
+  lossRemedy,
+  needsOtherAccount,
+  setAsideRemedy,
+} from "../../repository/losses/loss-remedy.ts";
 import type { SetAsideBackup } from "../../repository/losses/set-aside-backups.ts";
 import { unreachableText } from "../../repository/losses/unreachable-accounts.ts";
 import type { UnreleasedLoss } from "../../repository/losses/unreleased-losses.ts";
@@ -118,6 +125,17 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[]): void {
       ? "Relight reports data loss until you restore the data or accept the loss by releasing its backups."
       : "This warning stays until you restore the older messages or release their backups.";
   printText(suggest(hintWith`${reminder} To preview the release:\n  ${lossRemedy([first]).inspect}\n`));
+}
+
+/** Prints the warnings about expired backlogs, each with its command. */
+export function printBacklogs(backlogs: readonly ExpiredBacklog[]): void {
+  for (const backlog of backlogs.slice(0, maxShown)) {
+    const { recover } = backlogRemedy(backlog);
+    const text = `WARN    ${keyOf(backlog)}: ${backlogText(backlog)}`;
+    printText(suggest(hintWith`${text}. To deliver the messages:\n  ${recover}\n`));
+  }
+  const more = backlogs.length - maxShown;
+  if (more > 0) printText(`        and ${countText(more, "more consumer")} (use ${Flag.json} for the full list)\n`);
 }
 
 /** Prints the newest restores. */

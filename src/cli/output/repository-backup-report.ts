@@ -7,14 +7,15 @@ import { hintWith } from "../../hints/hint.ts";
 import { loadFailureHint } from "../../hints/load-failure-hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import { newBacklogs } from "../../repository/losses/expired-backlogs.ts";
 import { lossRemedy } from "../../repository/losses/loss-remedy.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { needsUndo } from "../../repository/snapshots/snapshot.ts";
-import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
+import { backlogsJson, runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { ofShard } from "./late-shards.ts";
-import { printUndoCommands, printUnexpected, printUnreleasedLosses } from "./losses.ts";
+import { printBacklogs, printUndoCommands, printUnexpected, printUnreleasedLosses } from "./losses.ts";
 import { printJson, printSummary, printText, printWarning } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { remarkLines } from "./restore-remarks.ts";
@@ -78,6 +79,7 @@ export const backupRenderer: Renderer<ShownBackup, NamedResult> = {
       repack: { ...repack, kept: repack.kept.map(keyOf) },
       account_names: shownNames().byKey,
       unreleased_losses: losses.map(unreleasedLossJson),
+      ...backlogsJson(newBacklogs(snapshot)),
     });
   },
   remarks: ({ notices }) => printSiteNotices(notices),
@@ -110,6 +112,7 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
   note(backup.deletedCopies, "restored copy was deleted (not counted as data loss)");
   note(backup.expectedDeletions, "deleted as expected (expect_deletions), so the backups will expire");
   printUnreleasedLosses(losses.filter((one) => !found.has(keyOf(one))));
+  printBacklogs(newBacklogs(snapshot));
   const stored = results.filter((one) => one.status === "stored");
   const unchanged = stored.filter(({ how }) => how === "unchanged").length;
   const where = isSite

@@ -5,6 +5,7 @@ import { type Hint, hintWith } from "../../hints/hint.ts";
 import { loadFailureHint } from "../../hints/load-failure-hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { lossHint } from "../../maintenance/overview/history-alarms.ts";
+import type { ExpiredBacklog } from "../../repository/losses/expired-backlogs.ts";
 import { lossRemedy, needsOtherAccount } from "../../repository/losses/loss-remedy.ts";
 import type { SetAsideBackup } from "../../repository/losses/set-aside-backups.ts";
 import type { UnreleasedLoss } from "../../repository/losses/unreleased-losses.ts";
@@ -19,11 +20,12 @@ import { fewMerges } from "../../restore/merge/report/many-merges.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
 import type { RestoreEvent } from "../../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
+import { backlogsJson } from "../../results/repository-json.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { fallbackJson, printFallback, type WithFallback } from "./fallback-report.ts";
 import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
-import { printSetAside, printUnreachable } from "./losses.ts";
+import { printBacklogs, printSetAside, printUnreachable } from "./losses.ts";
 import { printMessage, printSummary, printText, reportError } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { restoreEvents } from "./restore-events.ts";
@@ -53,6 +55,7 @@ export interface ListedAccidents {
   readonly setAside: readonly SetAsideBackup[];
   /** The streams that lack only unreadable messages, as "ACCOUNT/STREAM". An undo would fail for them. */
   readonly salvaged: readonly string[];
+  readonly backlogs: readonly ExpiredBacklog[];
   /** How many queues lack messages that may have been finished or purged. */
   readonly unverifiedQueues: number;
   readonly exitCode: ExitCode;
@@ -64,6 +67,8 @@ export interface NextTry {
   readonly why: string;
   /** Undefined if only a person can know the time. */
   readonly to?: string;
+  /** Set if the undo is for the messages that this consumer has missed since that time. */
+  readonly consumer?: string;
 }
 
 export interface UndoneStream extends StreamAccidents, WithFallback {
@@ -72,6 +77,8 @@ export interface UndoneStream extends StreamAccidents, WithFallback {
   readonly consumers: readonly ConsumerAccident[];
   /** If nothing came back: the consumers that have lost their positions. */
   readonly otherConsumers: readonly ConsumerAccident[];
+  /** If nothing came back: the consumers that have missed messages because of a limit. */
+  readonly backlogs: readonly ExpiredBacklog[];
   /** They were printed as they came. */
   readonly results: readonly StreamRestoreResult[];
   readonly refusal: RelightError | undefined;
@@ -105,12 +112,17 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
     if (result.kind === "listed") {
       printListed(result);
       printConsumers(result.consumers);
+      printBacklogs(result.backlogs);
       printUnverifiedQueues(result.unverifiedQueues);
     } else if (result.kind === "undone") printUndone(result);
     else printCancelled(result);
   },
   json: (result, exitCode) => {
-    printSummary("undo", exitCode, { ...routeJson(result.route), ...undoJson(result) });
+    printSummary("undo", exitCode, {
+      ...routeJson(result.route),
+      ...undoJson(result),
+      ...("backlogs" in result && backlogsJson(result.backlogs)),
+    });
     if (result.kind === "undone" && result.refusal) reportError(result.refusal);
   },
   remarks: (result) => {
@@ -161,7 +173,7 @@ function printListed(result: ListedAccidents): void {
   const { streams: listed, consumers, failedAccounts, unchecked, lostElsewhere, setAside } = result;
   const isComplete = failedAccounts.length + unchecked.length + result.damaged.length === 0;
   if (!isComplete) printText("The check is incomplete. Streams that were not checked may have lost data.\n");
-  else if (listed.length + consumers.length + lostElsewhere.length + setAside.length === 0)
+  else if (listed.length + consumers.length + lostElsewhere.length + setAside.length + result.backlogs.length === 0)
     printText(result.unverifiedQueues > 0 ? "No loss is recorded.\n" : "Nothing to undo. No loss is recorded.\n");
   printUnreachable(lostElsewhere);
   printSetAside(setAside);
@@ -240,12 +252,15 @@ function printUndone(undone: UndoneStream): void {
   if (undone.unproven) printUnprovenRemoval(undone.name, undone.unproven);
   else printLossSummary(lossReportOf(undone.results));
   printConsumers(undone.otherConsumers.map((accident) => ({ name: undone.name, accident })));
+  printBacklogs(undone.backlogs);
   printFallback(undone);
 }
 
-function printNextTry(name: string, { why, to }: NextTry): void {
-  if (to === undefined) printText(`${why}.\n`);
-  else printText(suggest(hintWith`${why}:\n  ${suggested`relight undo ${name} --at ${to}`}\n`));
+function printNextTry(name: string, { why, to, consumer }: NextTry): void {
+  const command = consumer
+    ? suggested`relight undo ${name} --consumer ${consumer} --missed --at ${to}`
+    : suggested`relight undo ${name} --at ${to}`;
+  printText(to === undefined ? `${why}.\n` : suggest(hintWith`${why}:\n  ${command}\n`));
 }
 
 function printEarlier({ name, accidents }: StreamAccidents): void {

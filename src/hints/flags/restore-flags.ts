@@ -127,6 +127,10 @@ export const restoreFlags = {
     value: "<name>",
     help: "reset this consumer to its backed-up position without changing any messages",
   },
+  missed: {
+    name: "--missed",
+    help: "with --consumer: restore the messages that a limit removed before the consumer received them",
+  },
   cancel: {
     name: "--cancel",
     help: "cancel an interrupted undo and resume the stream's consumers (not possible after the safety backup)",

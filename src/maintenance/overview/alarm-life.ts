@@ -71,8 +71,9 @@ function updated(raised: RaisedAlarm, alarm: Alarm): RaisedAlarm {
       ...(incident && { incident }),
     };
   }
-  // A repair changes what is left to do. And a timeout may turn out to be an expired certificate.
-  const hasNewWords = raised.kind === "damaged" || (cause !== undefined && cause !== raised.cause);
+  // A repair changes what is left to do, a backlog grows, and a timeout may turn out to be an expired certificate.
+  const hasNewWords =
+    raised.kind === "damaged" || raised.kind === "expired-backlog" || (cause !== undefined && cause !== raised.cause);
   return hasNewWords ? { ...raised, text, hint, ...(cause && { cause }) } : raised;
 }
 

@@ -49,6 +49,8 @@ export type AlarmKind =
   | "cluster"
   /** A consumer is or was ahead of its stream, and so skips messages. */
   | "consumer"
+  /** A limit has removed backed-up messages before a consumer received them. */
+  | "expired-backlog"
   /** A stream vanished, was created anew, or lost messages that it had. */
   | "history";
 
@@ -80,7 +82,7 @@ export interface Alarm {
   readonly kind: AlarmKind;
   /** Not set if `kind` says it all. */
   readonly code?: AlarmCode | undefined;
-  /** The shard of a `no-shard` alarm, such as "2/4", or the "ACCOUNT/STREAM" of a `stream-group` alarm. */
+  /** The shard of a `no-shard` alarm, such as "2/4", the consumer of an `expired-backlog` alarm, or the "ACCOUNT/STREAM" of a `stream-group` alarm. */
   readonly subject?: string | undefined;
   /** Of a loss: when a backup or a restore detected it; RFC 3339. */
   readonly detectedAt?: string | undefined;

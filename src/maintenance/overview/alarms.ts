@@ -6,6 +6,7 @@ import { ageOf } from "../../repository/snapshots/times.ts";
 import type { Alarm, DraftAlarm, RaisedAlarm } from "./alarm.ts";
 import { evidenceOf } from "./alarm-evidence.ts";
 import { type AlarmObservation, nextAlarms } from "./alarm-life.ts";
+import { backlogAlarms } from "./backlog-alarms.ts";
 import { consumerAlarms } from "./consumer-alarms.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms } from "./history-alarms.ts";
@@ -118,6 +119,7 @@ function findAlarms(
     ...losses,
     ...setAsideAlarms(facts),
     ...consumerAlarms(facts, overview, losses),
+    ...backlogAlarms(facts, overview),
     ...contentAlarms(facts, overview),
   ];
   // `relight status` may know only the repository. The agent has left the flags that lead to the servers.

@@ -2,6 +2,7 @@ import { isAhead } from "../../backup/loss/former-consumers.ts";
 import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import type { ExpiredBacklog } from "../../repository/losses/expired-backlogs.ts";
 import { readLossStatus } from "../../repository/losses/read-loss-status.ts";
 import { readExcluded } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -33,6 +34,8 @@ export interface ReleasePlan {
   readonly kept: readonly KeptStream[];
   /** The consumers whose lost positions are given up. */
   readonly consumers?: readonly string[] | undefined;
+  /** The warnings that are cleared. */
+  readonly backlogs?: readonly ExpiredBacklog[] | undefined;
 }
 
 /** `wanted`: "ORDERS" or "APP/ORDERS". Throws STREAM_NOT_FOUND, and USAGE if several accounts have it. */
@@ -101,7 +104,7 @@ async function planOf(
   entry: StreamEntry,
   { isNamed, isExcluded }: Readonly<Record<"isNamed" | "isExcluded", boolean>>,
 ): Promise<ReleasePlan> {
-  const { isPresent, losses } = (await readLossStatus(repository, [entry]))(entry);
+  const { isPresent, losses, backlogs } = (await readLossStatus(repository, [entry]))(entry);
   const isGone = !isPresent || !isNamed || isExcluded;
   if (!isNamed && isReleased(await readReleases(repository), entry)) return { entry, isGone, kept: [] };
   const kept: KeptStream[] = [];
@@ -122,7 +125,13 @@ async function planOf(
     kept.push(earlier ? { takenAt: earlier.takenAt, messages: earlier.live.count, reason } : damaged(takenAt));
   }
   const consumers = (record.former ?? []).filter((one) => canBeGivenUp(one, record)).map(({ name }) => name);
-  return { entry, isGone, kept, ...(consumers.length > 0 && { consumers: [...new Set(consumers)] }) };
+  return {
+    entry,
+    isGone,
+    kept,
+    ...(backlogs.length > 0 && { backlogs }),
+    ...(consumers.length > 0 && { consumers: [...new Set(consumers)] }),
+  };
 }
 
 /** One that is still ahead goes on skipping, so its position has to stay. */
@@ -152,8 +161,8 @@ export async function releaseStreams(
   const plans = await planReleases(repository, wanted);
   const entries = new Map(run.known);
   let isChanged = false;
-  await inParallel(plans, concurrency, async ({ entry, isGone, kept, consumers }) => {
-    if (kept.length === 0 && !consumers) return;
+  await inParallel(plans, concurrency, async ({ entry, isGone, kept, consumers, backlogs }) => {
+    if (kept.length === 0 && !consumers && !backlogs) return;
     const { account, stream, takenAt } = entry;
     const until = isGone || kept[0]?.takenAt === takenAt ? takenAt : entry.beforeLosses?.[0];
     if (until) await writeRelease(repository, { account, stream, until });
@@ -167,7 +176,8 @@ export async function releaseStreams(
   return plans;
 }
 
-async function withoutEarlier(repository: Repository, run: Run, entry: StreamEntry): Promise<StreamEntry> {
+async function withoutEarlier(repository: Repository, run: Run, last: StreamEntry): Promise<StreamEntry> {
+  const { missed: _released, ...entry } = last;
   const known = await repository.readRecord(entry.record).catch(unlessDamaged);
   if (!known) return { ...entry, beforeLosses: undefined };
   const former = known.former?.filter((one) => !canBeGivenUp(one, known));

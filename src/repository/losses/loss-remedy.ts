@@ -5,6 +5,7 @@ import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { RestoredTail } from "../restores/restored-tails.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
 import type { UnreachableAccount } from "../snapshots/snapshot.ts";
+import type { ExpiredBacklog } from "./expired-backlogs.ts";
 import type { SetAsideBackup } from "./set-aside-backups.ts";
 import type { UnreleasedLoss } from "./unreleased-losses.ts";
 
@@ -46,6 +47,12 @@ export function lossRemedy(streams: readonly [LostStream, ...LostStream[]], scop
     accept: action("accept", account, suggested`relight release ${selection}`),
     inspect: action("inspect", account, suggested`relight release ${selection} --dry-run`),
   };
+}
+
+/** The commands that end the warning about a consumer's expired backlog. Pure. */
+export function backlogRemedy(backlog: Pick<ExpiredBacklog, "account" | "stream" | "consumer">): LossRemedy {
+  const command = suggested`relight undo ${keyOf(backlog)} --consumer ${backlog.consumer} --missed`;
+  return { ...lossRemedy([backlog]), recover: [action("recover", backlog.account, command)] };
 }
 
 /** `together`: the streams of its snapshot and account that one merge restores. Pure. */

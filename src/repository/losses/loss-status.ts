@@ -1,17 +1,19 @@
 // The one answer to "is this stream there, and what has it lost?". An entry alone cannot tell: it says what a backup saw,
 // and is outdated as soon as a restore has run. See "The life of a loss" in docs/architecture.md.
+
 import { inEffect, type RestoreRecord, restoresSince } from "../restores/restore-records.ts";
 import { type RestoredTail, restoredTails, tailOf } from "../restores/restored-tails.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
 import type { AuditEvidence } from "../snapshots/loss-record.ts";
 import { type StreamEntry, wasMissing } from "../snapshots/snapshot.ts";
 import type { EarlierStream } from "../snapshots/stream-record.ts";
+import { type ExpiredBacklog, expiredBacklogs } from "./expired-backlogs.ts";
 import { isSalvagedLoss } from "./salvaged-loss.ts";
 
 /** A stream's last backup. Released losses were removed when it was read. */
 export type LastBackup = Pick<
   StreamEntry,
-  "account" | "stream" | "takenAt" | "vanishedAt" | "isRestart" | "beforeLosses" | "losses" | "unreachable"
+  "account" | "stream" | "takenAt" | "vanishedAt" | "isRestart" | "beforeLosses" | "losses" | "unreachable" | "missed"
 > &
   Partial<Pick<StreamEntry, "record">>;
 
@@ -39,6 +41,8 @@ export interface LossStatus {
   readonly isSalvaged: boolean;
   /** Set if its account is unreachable, and this restore has brought everything into another account. */
   readonly movedBy?: RestoreRecord | undefined;
+  /** Warnings, which hold no backup. */
+  readonly backlogs: readonly ExpiredBacklog[];
 }
 
 /** Evidence that only some callers have. */
@@ -94,7 +98,8 @@ export function lossStatusFinder(restores: readonly RestoreRecord[]): LossStatus
     const backups = losses.filter(isAlarming).map(({ backupAt }) => backupAt);
     const isSalvaged =
       backups.length > 0 && isSalvagedLoss({ isGone: !isPresent, backups }, last.losses ?? [], ofStream);
-    return { isPresent, missingSince, returnedAt, losses, isSalvaged, ...(movedBy && { movedBy }) };
+    const backlogs = movedBy ? [] : expiredBacklogs(last, ofStream);
+    return { isPresent, missingSince, returnedAt, losses, backlogs, isSalvaged, ...(movedBy && { movedBy }) };
   };
 }
 

@@ -95,6 +95,8 @@ export interface RestoredStream {
   readonly returned: number;
   /** The consumers that were reset to an earlier position. */
   readonly movedConsumers?: readonly string[] | undefined;
+  /** The missed messages that were restored for a consumer, by the `backupAt` of each `MissedRange`. */
+  readonly delivered?: { readonly consumer: string; readonly ranges: readonly string[] } | undefined;
   /** The held snapshot with the stream as it was before. */
   readonly safety?: string | undefined;
   /** The target servers: see `siteOf`. Empty where the repository was opened for their site. */

@@ -2,7 +2,7 @@
 // functions find the backups that remain. See docs/design/retention.md.
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
-import { keyOf, readUndamaged } from "./latest-entries.ts";
+import { keyOf, readableSnapshots, readUndamaged } from "./latest-entries.ts";
 import { isInShard } from "./shard.ts";
 import { type ExpiredEntry, isRepeat, type Snapshot, type StreamEntry } from "./snapshot.ts";
 
@@ -40,6 +40,28 @@ export const mayHaveBackup = (
  */
 export async function snapshotsWithStream(catalogue: Catalogue, stream: StreamName): Promise<readonly SnapshotName[]> {
   return (await catalogue.snapshots()).filter((name) => mayHaveBackup(catalogue, name, stream));
+}
+
+/** A snapshot's id can be this much later than the start of the next run, where the store's clock is coarse. */
+const clockMarginMs = 5_000;
+
+/** A stream's remaining backups up to `backupAt`, newest first. `seenAt`: no later snapshot is read. */
+export async function* backupsUpTo(
+  catalogue: Catalogue,
+  stream: StreamName,
+  { backupAt, seenAt }: { readonly backupAt: string; readonly seenAt: string },
+  listing = catalogue.snapshots(),
+): AsyncGenerator<StreamEntry, undefined> {
+  const newestFirst = (await listing)
+    .filter((name) => +name.time <= Date.parse(seenAt) + clockMarginMs && mayHaveBackup(catalogue, name, stream))
+    .reverse();
+  let previousAt: string | undefined;
+  for await (const { streams } of readableSnapshots(catalogue, newestFirst)) {
+    const entry = streams.find((one) => keyOf(one) === keyOf(stream));
+    if (!entry || entry.takenAt > backupAt || (previousAt && entry.takenAt >= previousAt)) continue;
+    previousAt = entry.takenAt;
+    yield entry;
+  }
 }
 
 export interface OlderBackup {

@@ -1,5 +1,6 @@
 import type { PiecePlace } from "../packs/pack-writer.ts";
 import { type AuditEvidence, type LossKind, type LossRecord, lossKinds } from "./loss-record.ts";
+import type { MissedRange } from "./missed-range.ts";
 import { randomPart, type Shard, shardOfId } from "./shard.ts";
 
 /** One stream in a snapshot. */
@@ -21,6 +22,8 @@ export interface StreamEntry {
   readonly beforeLosses?: readonly string[] | undefined;
   /** What is known about those losses, and about its vanishing, oldest first. Read them with `LossReader`. */
   readonly losses?: readonly LossRecord[] | undefined;
+  /** What limits have removed before a consumer received it, oldest first. Ask `lossStatusFinder` about today. */
+  readonly missed?: readonly MissedRange[] | undefined;
   /** The `receivedAt` of the last audit event that a backup has checked. */
   readonly auditedUntil?: string | undefined;
   /** Undefined for imported backups, and for those of versions that did not compare. */
@@ -133,7 +136,7 @@ interface StoredSnapshot extends Omit<Snapshot, "id" | "shard" | "streams"> {
   /** The same for `isRestart`. */
   readonly restarted?: readonly number[] | undefined;
   /** By "ACCOUNT/STREAM". An older release may copy this field unread while it leaves out streams, so indexes would shift. */
-  readonly lossRecords?: Readonly<Record<string, Pick<StreamEntry, "losses" | "auditedUntil">>> | undefined;
+  readonly lossRecords?: Readonly<Record<string, Pick<StreamEntry, "losses" | "auditedUntil" | "missed">>> | undefined;
   /** By account. `unreachable` applies to its vanished streams. */
   readonly accounts?: Readonly<Record<string, Pick<StreamEntry, "logins" | "unreachable">>> | undefined;
 }
@@ -157,8 +160,8 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
   const indexOfPack = (pack: string): number => packIndexes.get(pack) as number;
   const safety = streams.flatMap(({ isSafety }, index) => (isSafety ? [index] : []));
   const restarted = streams.flatMap(({ isRestart, vanishedAt }, index) => (isRestart && vanishedAt ? [index] : []));
-  const lossRecords = streams.flatMap(({ account, stream, losses, auditedUntil }) =>
-    losses || auditedUntil ? [[`${account}/${stream}`, { losses, auditedUntil }] as const] : [],
+  const lossRecords = streams.flatMap(({ account, stream, losses, auditedUntil, missed }) =>
+    losses || auditedUntil || missed ? [[`${account}/${stream}`, { losses, auditedUntil, missed }] as const] : [],
   );
   const accounts = [...Map.groupBy(streams, ({ account }) => account)].flatMap(([account, entries]) => {
     const logins = entries.find((entry) => entry.logins)?.logins;

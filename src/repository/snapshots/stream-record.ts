@@ -288,6 +288,12 @@ export const backupsBeforeLosses = (
     return earlier ? [{ ...earlier, takenAt }] : [];
   });
 
+/** A followed state that also has the messages which were removed since `base`, the backup that it builds on. Pure. */
+export const withRemovedMessages = (state: StreamRecord, base: StreamRecord): StreamRecord => ({
+  ...state,
+  live: base.live.union(state.followed?.came ?? state.live),
+});
+
 /** Whether the same sequence can mean different messages in two records of one name. */
 export const isOtherBranch = (one: StreamRecord, other: StreamRecord): boolean =>
   replaces(one, other) || replaces(other, one);

@@ -32,6 +32,7 @@ import {
   toldAccident,
 } from "./accident.ts";
 import { chooseConsumer } from "./choose-consumer.ts";
+import { chooseMissed } from "./choose-missed.ts";
 import type { ConsumerAccident } from "./consumer-accident.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
 import { warnOfMixedRuns } from "./mixed-runs.ts";
@@ -53,6 +54,8 @@ export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks"
   readonly keys?: readonly string[] | undefined;
   /** Limits an undo to this consumer. `at` is then the time of the position to return to. */
   readonly consumer?: string | undefined;
+  /** With `consumer`: restore the messages that it has missed, instead of its position. */
+  readonly missed?: boolean | undefined;
   /** Set in the merge of one stream by a cluster recovery. */
   readonly recovered?: RecoveredLoss | undefined;
 }
@@ -86,7 +89,10 @@ export interface ChosenBackups {
    * Restore options that follow from the selection. `endsLoss`: record the loss as resolved even if no message is
    * restored. `evenIfConsumed`: restore queue messages that consumers may already have processed.
    */
-  readonly choices: Pick<Choices, "consumer" | "bucket" | "endsLoss" | "evenIfConsumed" | "limits">;
+  readonly choices: Pick<
+    Choices,
+    "consumer" | "bucket" | "endsLoss" | "evenIfConsumed" | "limits" | "missed" | "append"
+  >;
 }
 
 /**
@@ -210,6 +216,8 @@ const isLatestMerge = ({ purpose, snapshot, at }: BackupRequest): boolean =>
 async function chooseForUndo(repository: Repository, session: Session, base: ChosenBackups): Promise<ChosenBackups> {
   const { at, keys, consumer } = base.request;
   const { entry } = base.states[0] as StreamState;
+  if (consumer !== undefined && base.request.missed)
+    return { ...base, ...(await chooseMissed(repository, session, entry, { name: consumer, at })) };
   if (consumer !== undefined) {
     const { undo, accident } = await chooseConsumer(repository, session, entry, { name: consumer, at });
     return { ...base, consumerAccident: accident, choices: { consumer: undo, endsLoss: false } };

@@ -1,3 +1,11 @@
+import type { ConsumerReading, CounterResult, QueueState, UnprovenReason } from "../../backup/loss/counter-rule.ts";
+import {
+  checkCounters,
+  liveQueueState,
+  provesPurge,
+  sessionMaxPayload,
+  toQueueState,
+} from "../../backup/loss/queue-evidence.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -7,14 +15,6 @@ import { isOtherBranch, type StreamRecord } from "../../repository/snapshots/str
 import { statesAt } from "../../source/choose-state.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { plainState } from "../../source/stream-state.ts";
-import type { ConsumerReading, CounterResult, QueueState, UnprovenReason } from "../merge/counter-rule.ts";
-import {
-  checkCounters,
-  liveQueueState,
-  provesPurge,
-  sessionMaxPayload,
-  toQueueState,
-} from "../merge/queue-evidence.ts";
 import { reportedConsumers } from "../swap/leader-info.ts";
 import { accident, type FoundAccident } from "./accident.ts";
 import { lookAtLive } from "./accident-since-backup.ts";

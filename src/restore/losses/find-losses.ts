@@ -45,7 +45,8 @@ export async function readKnownBackups(
   const repository = log.ownRepository;
   const isLastBackup = (source: BackupSource): boolean =>
     source instanceof RepositorySource && source.state.isLatest === true && !mayHaveLoss(source.state.entry);
-  const takesAll = !choices.cut && !choices.start && !choices.bucket?.keys && choices.ifExists !== "skip";
+  const takesAll =
+    !choices.cut && !choices.missed && !choices.start && !choices.bucket?.keys && choices.ifExists !== "skip";
   if (!repository || choices.as !== undefined || (takesAll && sources.every(isLastBackup))) return { kind: "sources" };
   const read = async (): Promise<ReadBackups> => {
     const [account, entries, accidents] = await Promise.all([

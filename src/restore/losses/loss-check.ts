@@ -71,8 +71,8 @@ export class LossCheck implements LossReview {
     const comparison = await this.#compare(ended, origin);
     const report = await this.#buildReport(ended, origin, comparison, isRecorded);
 
-    // The undo of a consumer restores no messages, so it reports only if it has come across a loss.
-    const isConsumerUndo = ended.plan.merge?.moved?.isAlone === true;
+    // The undo of a consumer is about no loss, so it reports only if it has come across a loss.
+    const isConsumerUndo = ended.plan.merge?.moved?.isAlone === true || this.#job.choices.missed !== undefined;
     const isWorthReporting = !isConsumerUndo || report.onlyInBackup.length > 0;
     return { report: isWorthReporting ? report : undefined, compared: this.#withLossTime(comparison.records, report) };
   }

@@ -168,10 +168,10 @@ export class LossComparer {
     return { before: this.#filter?.before ?? chosenNs, lastSequence: this.#filter?.lastSequence };
   }
 
-  /** Neither a skipped stream nor the undo of a consumer gets any message from its sources. */
+  /** Neither a skipped stream nor the undo of a consumer restores a whole backup. */
   #hasReadBackupOf(loss: Loss): boolean {
     const { plan, sources, done } = this.#ended;
-    const isConsumerUndo = plan.merge?.moved?.isAlone === true;
+    const isConsumerUndo = plan.merge?.moved?.isAlone === true || this.#job.choices.missed !== undefined;
     const hasUsedSources = Boolean(done ?? plan.merge ?? plan.keys) && !isConsumerUndo;
     return hasUsedSources && sources.some((source) => coversBackupOf(loss, source));
   }

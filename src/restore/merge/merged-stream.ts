@@ -33,20 +33,21 @@ export function mergedStream(
   { backups, merge, prepared, renumbering, append, reset, moved }: PlannedMerge,
   done: MergeEnd,
   journal: Pick<SwapJournal, "savedTimes">,
-  { cut, bucket }: Choices,
+  { cut, bucket, missed }: Choices,
 ): LoggedStream {
   const { stream } = prepared.plan;
   // Listing a backup as restored in full resolves the loss that followed it.
-  const isPartial = cut || bucket?.keys?.length || moved?.isAlone;
+  const isPartial = cut || missed || bucket?.keys?.length || moved?.isAlone;
   const whole = isPartial ? [] : backups.flatMap(({ whole }) => whole ?? []);
   return {
     stream,
     // Without work, it records an append that was killed at its end. Like an append, a reset changes no earlier message.
-    action: append || reset || (done.appended && prepared.plan.action === "skip") ? "append" : "merge",
+    action: append || reset || ((done.appended || missed) && prepared.plan.action === "skip") ? "append" : "merge",
     returned: (append?.sequences ?? merge.returning).count,
     appended: done.appended,
     source: backups[0] && !moved?.isAlone ? sourceText(backups[0], stream) : undefined,
     movedConsumers: moved?.moves.map(({ name }) => name),
+    delivered: missed && { consumer: missed.consumer, ranges: missed.ranges },
     backups: whole.map(({ takenAt }) => takenAt),
     backupsOf: whole[0]?.account,
     // The last one is the stream's last backup, which an undo takes anyway.

@@ -21,6 +21,7 @@ import { decideMerge, type MergeDecision } from "./decide-merge.ts";
 import type { MergeFacts, MergeOrder, PlanMergeOptions } from "./merge-facts.ts";
 import type { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, purgedUnseen, spanOf, summaryOf, withMoveDuplicates } from "./merge-summary.ts";
+import { planForMissed } from "./missed-plan.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import { readMerge } from "./read-merge.ts";
 import { blockRefusals, unreadRefusals, withSuccessorHint } from "./swap-checks.ts";
@@ -47,7 +48,12 @@ export async function planMerge(
     const choice = { choices: options, target, relatives: order.relatives, isBegun: facts.isAppendBegun };
     // Only the plan of an append reads the lost messages themselves, so it is made on demand.
     const appendCase = appendCaseOf(defaultPlan, choice);
-    return chooseMergeMethod(defaultPlan, appendCase && (await planAppend(options, appendCase)), choice);
+    const planned = chooseMergeMethod(defaultPlan, appendCase && (await planAppend(options, appendCase)), choice);
+    if (!options.missed || order.unfinished) return planned;
+    return {
+      ...planned,
+      prepared: { ...planned.prepared, plan: planForMissed(planned.prepared.plan, options.missed) },
+    };
   };
   return await retry(options, patience, planOnce, isTransient);
 }

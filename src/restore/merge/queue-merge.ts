@@ -1,3 +1,11 @@
+import type { ConsumerCounters, QueueState } from "../../backup/loss/counter-rule.ts";
+import {
+  checkCounters,
+  liveQueueState,
+  provesPurge,
+  sessionMaxPayload,
+  toQueueState,
+} from "../../backup/loss/queue-evidence.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
@@ -6,9 +14,7 @@ import { findMerge, type Merge } from "../../source/merge/merge-histories.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import type { UnfinishedMerge } from "../journal/swap-journal.ts";
 import { reportedConsumers } from "../swap/leader-info.ts";
-import type { ConsumerCounters, QueueState } from "./counter-rule.ts";
 import type { LiveHistory } from "./live-history.ts";
-import { checkCounters, liveQueueState, provesPurge, sessionMaxPayload, toQueueState } from "./queue-evidence.ts";
 
 /**
  * Leaves out a queue's last backup if it follows the loss. The live queue continues that backup, so what it lacks of

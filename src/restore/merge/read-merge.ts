@@ -1,5 +1,6 @@
 import { bucketKind } from "../../archive/read/bucket-content.ts";
 import { RelightError } from "../../errors.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
@@ -85,7 +86,7 @@ export async function readMerge(
     config,
     steps,
     isPublished,
-    canCountUnsaved: !isPartlyRestored && !isToChosenTime,
+    canCountUnsaved: !isPartlyRestored && !isToChosenTime && !options.missed,
     isPartlyRestored,
     hasReceipts: appends?.receipts !== undefined,
     isAppendBegun,
@@ -193,10 +194,14 @@ async function findLostContent(
   if (isConsumerUndo) return { ...emptyMerge(older), startsAtFloors: isPublished };
   // A point in time asks for everything that the stream had then, including parts that were restored before.
   const parts = options.bucket?.to ? [] : repositoryStates(backups).flatMap(({ restoredParts = [] }) => restoredParts);
+  const missed = hasSaved ? undefined : options.missed;
+  // Appended messages get new timestamps, so those that max_age has removed can return.
+  const limits = missed && options.append ? { ...config, max_age: 0 } : config;
   const lostContent = await steps.find(older, newer, "last", {
     // If an interrupted merge has saved the stream, `older` has the filtered backups plus the saved live messages.
     // Filtering again would drop some of the latter.
-    select: hasSaved ? undefined : options.cut?.select,
+    select: hasSaved ? undefined : (options.cut?.select ?? (missed && { subjects: missed.subjects })),
+    only: missed?.runs.reduce((all, run) => all.union(SequenceRanges.from([run])), new SequenceRanges()),
     leaveOut: (history, lacking, alignment) =>
       findOmittedMessages(options, session, {
         older: history,
@@ -207,7 +212,7 @@ async function findLostContent(
         mayHaveCopies,
         parts,
       }),
-    limits: { config, now: Date.parse(info?.ts ?? "") || clockOf(options).now() },
+    limits: { config: limits, now: Date.parse(info?.ts ?? "") || clockOf(options).now() },
     isRestored,
     mayHaveNewTimes: isPublished,
   });

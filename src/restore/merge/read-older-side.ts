@@ -42,7 +42,8 @@ export async function readOlderSide(
   options: PlanMergeOptions,
 ): Promise<OlderSide> {
   const { signal, cut } = options;
-  const backups = withJournaledBackups(await withoutBackupAfterLoss(sources, live, unfinished, signal), unfinished);
+  const chosen = options.missed ? sources : await withoutBackupAfterLoss(sources, live, unfinished, signal);
+  const backups = withJournaledBackups(chosen, unfinished);
   const saved = await Array.fromAsync(unfinished?.saved ?? [], (source) => openHistory(source, signal));
   // A backup or a saved stream may show a half-finished restore. If it lacks these consumers, nobody has deleted them.
   const consumers = new Set([...(unfinished?.consumers ?? []), ...saved.flatMap(consumerNames)]);

@@ -51,6 +51,8 @@ export interface Choices {
   readonly keepOrder?: boolean | undefined;
   /** A merge only puts this consumer back. */
   readonly consumer?: ConsumerUndo | undefined;
+  /** A merge restores only these messages. */
+  readonly missed?: MissedMessages | undefined;
   /** A merge of one bucket: the moment that a live one goes back to, and patterns of the keys or objects that are meant. */
   readonly bucket?: { readonly to?: Date | undefined; readonly keys?: readonly string[] | undefined } | undefined;
   /** A merge: messages of a work queue or an interest stream come back although its consumers may have had them all. */
@@ -72,6 +74,18 @@ export interface ConsumerUndo {
   readonly at?: string | undefined;
   /** Further consumers of the stream, which are moved in the same swap. */
   readonly others?: readonly ConsumerUndo[] | undefined;
+}
+
+/** The messages that a consumer needs, and that its stream no longer has. */
+export interface MissedMessages {
+  readonly consumer: string;
+  /** Their sequences in the backups. */
+  readonly runs: readonly (readonly [first: number, last: number])[];
+  readonly subjects: readonly string[];
+  /** The `backupAt` of each `MissedRange` that they include. */
+  readonly ranges: readonly string[];
+  /** The consumer has certainly never received this many of them. */
+  readonly proven: number;
 }
 
 /** By choice: the flags that set it. */

@@ -53,6 +53,8 @@ export interface LeftOut {
 export interface MergeOptions extends AlignOptions {
   /** Only these messages come back. */
   readonly select?: MessageSelection | undefined;
+  /** Only these sequences of the older history come back. */
+  readonly only?: SequenceRanges | undefined;
   /** These consumers come back even if the newer history goes on without them. If it is a new stream, ephemeral ones do too. */
   readonly consumers?: ReadonlySet<string> | undefined;
   /** Consumers go back to the first message that they lack, also where that repeats others. */
@@ -73,6 +75,7 @@ export async function findMerge(older: History, newer: History, options: MergeOp
   const { relation } = alignment;
   const staying = alignment.newer.placeAll(newer.sequences);
   let lacking = older.sequences.difference(alignment.older.placedIn(staying, older.sequences));
+  if (options.only) lacking = lacking.intersection(options.only);
   if (select) lacking = await selected(older, lacking, select, signal);
   const leftOut = ((await options.leaveOut?.(older, lacking, alignment)) ?? []).filter(
     (one) => one.sequences.count > 0,

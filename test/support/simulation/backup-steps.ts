@@ -11,6 +11,7 @@ import {
   judgeRecoveryActions,
   replayNotifications,
 } from "./oracle/alarms.ts";
+import { isBacklogWarning, judgeBacklogWarnings } from "./oracle/backlog-warnings.ts";
 import { type Finding, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
 import { announcementsOf, printedCommands } from "./read-output.ts";
 
@@ -20,6 +21,7 @@ export interface Status {
     readonly account: string;
     readonly stream: string;
     readonly state: string;
+    readonly note?: string;
     readonly messages: number;
   }[];
 }
@@ -60,6 +62,7 @@ export async function backUp(installation: Installation, only?: string): Promise
   const status = await readStatus(installation);
   const world = new Map([...installation.world].filter(([key]) => only === undefined || key === only));
   for (const key of world.keys()) installation.ledgers.get(key)?.backedUp();
+  for (const key of world.keys()) judgeBacklogs(installation, key, status);
   const rows = currentRows(installation, status);
   const addresses = new Map(
     rows.map(({ account, stream }) => [installation.keyOf(account, stream) ?? "", `${account}/${stream}`]),
@@ -72,6 +75,22 @@ export async function backUp(installation: Installation, only?: string): Promise
   for (const [key, ledger] of installation.ledgers)
     installation.report(judgeStream(installation, { key, ledger, status, rows }), key);
   await judgeAlarms(installation, status);
+}
+
+function judgeBacklogs(installation: Installation, key: string, { alarms }: Status): void {
+  const ledger = installation.ledgers.get(key) as StreamLedger;
+  const own = alarms.filter(({ account, stream }) => installation.keyOf(account, stream) === key);
+  const proven = ledger.backlogs.backedUp(ledger.view);
+  // A loss has its own alarm, and a damaged backup proves nothing.
+  const isExempt = own.some(isCritical) || installation.has("lost-packs") || installation.has("rename-account");
+  if (isExempt) ledger.backlogs.owed.clear();
+  // Both can make a consumer wait for messages that it has acknowledged before.
+  const mayRepeat = installation.has("recovery") || installation.has("accident");
+  const maxMissed = (consumer: string): number => (mayRepeat ? Number.POSITIVE_INFINITY : ledger.countMissed(consumer));
+  installation.report(
+    [...judgeBacklogWarnings(own.filter(isBacklogWarning), isExempt ? new Map() : proven, maxMissed)],
+    key,
+  );
 }
 
 /** Without those of an account's former name. */
@@ -143,19 +162,16 @@ function judgeStream(
   const findings: Finding[] = [];
   const isThis = ({ account, stream }: Pick<Alarm, "account" | "stream">): boolean =>
     installation.keyOf(account, stream) === key;
-  const isNamed = status.alarms.some(isThis) || status.streams.some((row) => isThis(row) && row.state !== "safe");
-  const [lost, expired] = [ledger.missing("lost"), ledger.missing("expired")];
+  // The warning about an expired backlog must not stand in for the report of a loss.
+  const isNamed =
+    status.alarms.some((alarm) => isThis(alarm) && !isBacklogWarning(alarm)) ||
+    status.streams.some((row) => isThis(row) && row.state !== "safe" && row.note !== "consumer missed messages");
+  const lost = ledger.missing("lost");
   if (!isNamed && lost.length >= minReported(installation, ledger))
     findings.push({
       invariant: 2,
       code: "missing-silently",
       text: `the status is green, but backed-up messages are missing: ${listIds(lost)}`,
-    });
-  if (!isNamed && expired.length > 0)
-    findings.push({
-      invariant: 2,
-      code: "expired-silently",
-      text: `a limit removed backed-up messages before a consumer got them: ${listIds(expired)}`,
     });
   installation.retention.settleDeletion(key, { isExpected: !isNamed });
   if (isNamed) ledger.reported();

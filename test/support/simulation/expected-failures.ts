@@ -24,7 +24,6 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     codes: ["skipped-messages"],
     after: ["stuck-before-start"],
   },
-  { cause: "a limit removes an unprocessed backlog without a warning", codes: ["expired-silently"], after: [] },
   {
     cause: "a backup or merge of a large queue behind a leaf link is refused, and needs a direct connection",
     codes: ["not-restored", "alarm-stays", "backup-failed"],

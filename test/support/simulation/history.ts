@@ -124,6 +124,8 @@ export type OperatorStep =
       readonly hasTraffic?: boolean;
     }
   | { readonly do: "release" }
+  /** Runs the commands of the warnings about expired backlogs. */
+  | { readonly do: "deliver-missed" }
   /** Returns a stream to one of its backups: a bucket with `undo --at`, and others by replacement. */
   | { readonly do: "revert"; readonly stream: string; readonly pick: number };
 
@@ -191,6 +193,7 @@ export interface MessageView {
 }
 
 export interface ConsumerView {
+  readonly created: string;
   readonly config: string;
   /** The ids that it has not received yet. */
   readonly backlog: readonly number[];

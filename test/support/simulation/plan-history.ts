@@ -36,7 +36,30 @@ export function planHistory(seed: number, number: number, options: PlanOptions =
   const setup = planSetup(dice, options);
   const steps = planSteps(dice, setup, options);
   const isQuiet = options.isQuiet || options.isRoutine;
-  return { origin: `${seed}/${number}`, setup, steps: isQuiet ? steps : withTraffic(dice, setup, steps) };
+  const played = isQuiet ? steps : withTraffic(dice, setup, steps);
+  return { origin: `${seed}/${number}`, setup, steps: withSlowConsumers(dice, setup, played) };
+}
+
+/** Lets a limit overtake the consumers of a stream after some backups. A slow one catches up, and an abandoned one never. */
+function withSlowConsumers(dice: Dice, { streams }: Setup, steps: readonly Step[]): readonly Step[] {
+  const limited = streams.filter((one) => one.consumers.length > 0 && (one.maxMessages || expiresQuickly(one)));
+  if (limited.length === 0) return steps;
+  let occurrences = Math.min(2, Math.floor((100 - steps.length) / 6));
+  return steps.flatMap((step): Step[] => {
+    if (step.do !== "backup" || !dice.chance(40) || occurrences-- <= 0) return [step];
+    const spec = dice.pick(limited);
+    const stream = streamKey(spec);
+    const isAbandoned = dice.chance(35);
+    const work: Step = { do: "work", stream, pick: dice.between(0, 1), count: dice.pick([3, 500]) };
+    return [
+      { do: "publish", stream, count: 10 },
+      step,
+      spec.maxMessages ? { do: "publish", stream, count: dice.between(30, 50) } : { do: "expire" },
+      ...(isAbandoned || dice.chance(50) ? [] : [work]),
+      { do: "backup" },
+      ...(isAbandoned ? [] : [{ do: "deliver-missed" } as const, work]),
+    ];
+  });
 }
 
 /** Lets publishers continue during some recoveries, and turns some backups into the loss of a running pipeline. */

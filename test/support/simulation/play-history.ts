@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { startHooks } from "../hook-server.ts";
 import { Agent } from "./agent.ts";
 import { Application } from "./application.ts";
+import { deliverMissed } from "./backlog-steps.ts";
 import { backUp } from "./backup-steps.ts";
 import { playAccident, playApplicationStep, playRoutineStep } from "./event-steps.ts";
 import { describeStep, type History, type Step, type Violation } from "./history.ts";
@@ -131,6 +132,8 @@ function playStep(installation: Installation, step: Step): Promise<void> {
       return recover(installation, step);
     case "release":
       return release(installation);
+    case "deliver-missed":
+      return deliverMissed(installation);
     case "revert":
       return revert(installation, step);
     case "lose-pipeline":

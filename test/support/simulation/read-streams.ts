@@ -15,6 +15,7 @@ interface StreamInfo {
 }
 
 interface ConsumerInfo {
+  readonly created: string;
   readonly name: string;
   readonly config: { readonly filter_subject?: string };
   readonly delivered: { readonly stream_seq: number };
@@ -122,6 +123,7 @@ function consumerView(consumer: ConsumerInfo, messages: readonly MessageView[]):
     Reflect.get(config, "deliver_policy") === "last_per_subject" && isUndercounted && ahead.slice(0, 1).every(isLast);
   const between = matching.filter(({ sequence }) => sequence > floor.stream_seq && sequence <= delivered.stream_seq);
   return {
+    created: consumer.created,
     config: settingsText(config),
     backlog: (skipsOlder ? ahead.filter(isLast) : ahead).map(({ id }) => id),
     inFlight: consumer.num_ack_pending > 0 ? between.map(({ id }) => id) : [],

@@ -47,6 +47,7 @@ export async function forget(installation: Installation, { using }: Of<"forget">
   const { relight, agent } = installation.parts;
   const { policy, retention, keys } = installation;
   await installation.registerRuns();
+  installation.note("forgotten");
   const flags = Object.entries(policy.global).flatMap(([rule, value]) => [
     `--${rule.replace("_", "-")}`,
     rule === "keep_within" ? `${value}d` : `${value}`,

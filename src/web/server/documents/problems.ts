@@ -41,6 +41,7 @@ export const unreadableTitle = "Cannot read the repository.";
 const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> = {
   history: (who) => `Data loss in ${who}.`,
   consumer: (who) => `A consumer of ${who} is skipping messages.`,
+  "expired-backlog": (who) => `A consumer of ${who} missed messages that a limit removed.`,
   site: () => "Cannot determine which site the servers belong to.",
   unencrypted: () => "Backups are stored unencrypted.",
   "set-aside": (who) => `Set-aside snapshots may have messages that are missing from ${who}.`,

@@ -29,6 +29,7 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   unencrypted: { state: "wrong", note: "" },
   "no-locks": { state: "wrong", note: "" },
   "set-aside": { state: "late", note: "messages set aside" },
+  "expired-backlog": { state: "late", note: "consumer missed messages" },
   "not-followed": { state: "late", note: "continuous backup stalled" },
   "not-covered": { state: "late", note: "" },
   differed: { state: "late", note: "older backups differ from the server" },

@@ -13,7 +13,7 @@ const merge: Announcement = { removesMessages: false, changesSettings: false, ma
 
 function view(ids: readonly number[], backlog: readonly number[] = [], config = "{}"): StreamView {
   const messages = ids.map((id) => ({ id, sequence: id, subject: "s", isCorrupt: false }));
-  const consumers = { c1: { config: "{}", backlog, inFlight: [] } };
+  const consumers = { c1: { created: "", config: "{}", backlog, inFlight: [] } };
   return { created: "", config, lastSequence: 4, messageCount: ids.length, messages, consumers };
 }
 
@@ -34,7 +34,12 @@ it("the oracle imports nothing of the project but itself and the description of 
     .map((name) => readFileSync(join(import.meta.dirname, name), "utf8"))
     .join("\n");
   const imported = Array.from(text.matchAll(/from "(\..*)"/g), ([, path]) => path);
-  assert.deepEqual([...new Set(imported)].sort(), ["../history.ts", "./stream-ledger.ts"]);
+  assert.deepEqual([...new Set(imported)].sort(), [
+    "../history.ts",
+    "./alarms.ts",
+    "./backlog-ledger.ts",
+    "./stream-ledger.ts",
+  ]);
 });
 
 describe("the ledger of a stream", () => {
@@ -114,11 +119,12 @@ describe("the ledger of a stream", () => {
   });
 
   it("misses what a limit removes only if a consumer had not received it", () => {
-    const ledger = new StreamLedger({ ...spec, maxMessages: 2 });
+    const ledger = new StreamLedger({ ...spec, maxMessages: 2, consumers: [{ name: "c1", policy: "all" }] });
     ledger.observe(view([1, 2], [2]), false);
     ledger.backedUp();
+    ledger.backlogs.backedUp(ledger.view);
     ledger.observe(view([3, 4], [3, 4]), false);
-    assert.deepEqual([ledger.missing("lost"), ledger.missing("expired")], [[], [2]]);
+    assert.deepEqual([ledger.missing("lost"), ledger.backlogs.backedUp(ledger.view).get("c1")], [[], [2]]);
   });
 });
 

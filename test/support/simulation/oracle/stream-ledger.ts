@@ -7,6 +7,7 @@ import {
   type StreamView,
   startSequence,
 } from "../history.ts";
+import { BacklogLedger } from "./backlog-ledger.ts";
 
 /** What is wrong, before the simulation adds the circumstances. */
 export interface Finding {
@@ -46,11 +47,12 @@ function maxMessagesOf(config = "{}"): number {
 /** What became of each message of one stream, from the application's records and reads of the server. */
 export class StreamLedger {
   readonly spec: StreamSpec;
+  readonly backlogs: BacklogLedger;
   view: StreamView | undefined;
   readonly #subjects = new Map<number, string>();
   readonly #backedUp = new Set<number>();
-  /** The absent messages that nothing excuses. `expired`: a limit removed it before a consumer had received it. */
-  readonly #absent = new Map<number, "lost" | "expired">();
+  /** The absent messages that nothing excuses. */
+  readonly #absent = new Map<number, "lost">();
   /** The absent messages whose loss the status has reported. */
   readonly #reported = new Set<number>();
   readonly #acknowledged = new Map<string, Set<number>>();
@@ -68,10 +70,19 @@ export class StreamLedger {
 
   constructor(spec: StreamSpec) {
     this.spec = spec;
+    this.backlogs = new BacklogLedger(spec);
+  }
+
+  /** How many messages the consumer has never acknowledged, and can no longer get. */
+  countMissed(consumer: string): number {
+    const isFiltered = this.spec.consumers.some(({ name, isFiltered }) => name === consumer && isFiltered);
+    const matching = [...this.#subjects].filter(([, subject]) => !isFiltered || subject.includes(".even."));
+    const reached = [...idsOf(this.view), ...setOf(this.#acknowledged, consumer)];
+    return without(new Map(matching).keys(), reached).length;
   }
 
   /** The backed-up messages that are absent for this reason. */
-  missing(reason: "lost" | "expired"): number[] {
+  missing(reason: "lost"): number[] {
     return [...this.#absent].flatMap(([id, why]) => (why === reason && this.#backedUp.has(id) ? id : []));
   }
 
@@ -98,6 +109,7 @@ export class StreamLedger {
   }
 
   acknowledged(consumer: string, ids: readonly number[]): void {
+    this.backlogs.received(consumer, ids);
     for (const id of ids) {
       setOf(this.#acknowledged, consumer).add(id);
       setOf(this.#queuedRepeats, consumer).delete(id);
@@ -139,7 +151,7 @@ export class StreamLedger {
   /** Takes a read after a step that ran no command. `isAccident`: messages that are gone now were lost. */
   observe(view: StreamView | undefined, isAccident: boolean): void {
     const hasLimits = this.spec.maxMessages !== undefined || expiresQuickly(this.spec);
-    const unreceived = new Set(Object.values(this.view?.consumers ?? {}).flatMap(({ backlog }) => backlog));
+    this.backlogs.observe(this.view, view, isAccident || !hasLimits || view?.created !== this.view?.created);
     const removed = without(idsOf(this.view), idsOf(view));
     if (isAccident && removed.some((id) => this.#backedUp.has(id)))
       this.#unsavedLosses = without(removed, this.#backedUp);
@@ -150,8 +162,6 @@ export class StreamLedger {
       if (this.spec.kind === "workqueue" && [...this.#acknowledged.values()].some((ids) => ids.has(id))) continue;
       // A copy gets its messages from its origin again, and a short max_age would have removed them anyway.
       if (isAccident && !isCopy(this.spec) && !expiresQuickly(this.spec)) this.#absent.set(id, "lost");
-      if (!isAccident && hasLimits && unreceived.has(id) && view?.created === this.view?.created)
-        this.#absent.set(id, "expired");
     }
     // An old disk returns messages that were removed on purpose. Only the next backup protects them again.
     for (const id of without(idsOf(view), [...idsOf(this.view), ...this.#absent.keys()])) this.#backedUp.delete(id);
@@ -189,6 +199,7 @@ export class StreamLedger {
     if (announcement) findings.push(...this.#judgeConsumers(view, announcement));
     if (announcement?.removesMessages) this.excuse();
     this.#attempts = [];
+    if (announcement) this.backlogs.observe(this.view, view, true);
     this.#accept(view);
     return findings;
   }
@@ -277,7 +288,7 @@ export class StreamLedger {
       yield { invariant: 1, code: "removed-consumer", text: `consumers were deleted: ${removed.join(", ")}` };
     if (announcement || expiresQuickly(this.spec) || this.#attempts.length > 0) return;
     const fingerprint = (of: StreamView | undefined): string =>
-      JSON.stringify([of?.created, of?.lastSequence, of?.consumers]);
+      JSON.stringify([of?.created, of?.lastSequence, of?.consumers], ownFields);
     if (fingerprint(before) !== fingerprint(view))
       yield {
         invariant: 1,
@@ -338,6 +349,9 @@ export class StreamLedger {
     return findings;
   }
 }
+
+/** Some servers give a consumer a new creation time after an election. */
+const ownFields = (key: string, value: unknown): unknown => (key === "created" ? undefined : value);
 
 function setOf(sets: Map<string, Set<number>>, name: string): Set<number> {
   const set = sets.get(name) ?? new Set();

@@ -1,4 +1,3 @@
-import { isLargeLoss } from "../../backup/loss/loss-threshold.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { messagesOf } from "../../formats/message-batches.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
@@ -19,6 +18,7 @@ import {
   type QueueState,
   readsEverything,
 } from "./counter-rule.ts";
+import { isLargeLoss } from "./loss-threshold.ts";
 
 export type RecordedQueue = Pick<
   StreamRecord,
@@ -81,7 +81,8 @@ function mayHaveMissed(first: ConsumerCounters, removed: number, interval: Queue
   });
 }
 
-async function readMatches(
+/** By consumer: the `sequences` that match its filters. Throws what reading the backup throws. */
+export async function readMatches(
   backup: BackupSource,
   sequences: SequenceRanges,
   consumers: readonly ConsumerCounters[],

@@ -7,7 +7,7 @@ export type ConsumerCounters = Pick<ConsumerInfo, "name" | "created" | "delivere
   readonly config: Readonly<Record<string, unknown>>;
 };
 
-/** A work queue or an interest stream at one point in time. */
+/** A stream at one point in time. */
 export interface QueueState {
   readonly config: StreamConfig;
   readonly sequences: SequenceRanges;
@@ -81,11 +81,22 @@ export function applyCounterRule(interval: QueueInterval): CounterResult {
 
 /** A lower bound. Undefined if the consumer's counters cannot be compared. */
 function countUndelivered(first: ConsumerCounters, interval: QueueInterval): number | undefined {
-  const { before, after, laterReadings, matches } = interval;
-  const wanted = readsEverything(first, interval) ? knownSequences(interval) : matches?.get(first.name);
-  const waiting = (wanted ?? new SequenceRanges()).above(first.delivered.stream_seq);
+  const wanted = readsEverything(first, interval) ? knownSequences(interval) : interval.matches?.get(first.name);
+  return findUndelivered(first, wanted ?? new SequenceRanges(), interval)?.count;
+}
+
+/**
+ * At least `count` of the messages `among` were removed before the consumer received them. `wanted`: any messages that
+ * match its filter. Undefined if its counters cannot be compared. Pure.
+ */
+export function findUndelivered(
+  first: ConsumerCounters,
+  wanted: SequenceRanges,
+  { before, after, laterReadings }: QueueInterval,
+): { readonly count: number; readonly among: SequenceRanges } | undefined {
+  const waiting = wanted.above(first.delivered.stream_seq);
   const removed = waiting.difference(after.sequences);
-  const bounds: number[] = [];
+  const bounds: { readonly count: number; readonly among: SequenceRanges }[] = [];
   let previous = first;
   for (const reading of [{ consumers: after.consumers, isAfterMessages: false }, ...laterReadings]) {
     const current = reading.consumers.find(({ name }) => name === first.name);
@@ -98,10 +109,10 @@ function countUndelivered(first: ConsumerCounters, interval: QueueInterval): num
     const skipped = Math.max(0, Math.min(passed - deliveries, removed.countUpTo(position)));
     // An earlier reading lacks the latest deliveries, so it says nothing about messages beyond its position.
     const neverReached = reading.isAfterMessages ? removed.count - removed.countUpTo(position) : 0;
-    bounds.push(skipped + neverReached);
+    bounds.push({ count: skipped + neverReached, among: skipped > 0 ? removed : removed.above(position) });
     previous = current;
   }
-  return bounds.length > 0 ? Math.max(...bounds) : undefined;
+  return bounds.sort((a, b) => b.count - a.count)[0];
 }
 
 /** False if the consumer was created again, reset or given another filter, or if it can skip messages or lose its count. */

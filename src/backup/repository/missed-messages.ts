@@ -1,0 +1,198 @@
+// Finds the backed-up messages that a limit has removed before a durable consumer received them. The counter rule
+// supplies the proof: a consumer's position alone does not, because servers move it past removed messages.
+import { isBucketName } from "../../archive/read/bucket-content.ts";
+import { ignoring } from "../../errors.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
+import { subjectText } from "../../formats/subjects/subject-text.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { readOutlines } from "../../jetstream/capture/read-outlines.ts";
+import { subjectsOf } from "../../jetstream/consumer-filters.ts";
+import { limitNames } from "../../jetstream/limit-of.ts";
+import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
+import { openRanges } from "../../repository/losses/expired-backlogs.ts";
+import { streamMatcher } from "../../repository/reports/targets.ts";
+import { onlyPublishes } from "../../repository/restores/restore-records.ts";
+import { backupsUpTo } from "../../repository/snapshots/kept-backups.ts";
+import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
+import type { MissedRange } from "../../repository/snapshots/missed-range.ts";
+import { isLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamRecord, withRemovedMessages } from "../../repository/snapshots/stream-record.ts";
+import { oldest } from "../../source/apply-limits.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
+import { plainState } from "../../source/stream-state.ts";
+import { throwIfCancelled } from "../../system/context.ts";
+import { type ConsumerCounters, findUndelivered, readsEverything } from "../loss/counter-rule.ts";
+import { evicted } from "../loss/evicted.ts";
+import { isOfApplication } from "../loss/former-consumers.ts";
+import { readMatches, sessionMaxPayload, toQueueState } from "../loss/queue-evidence.ts";
+import { changeOf, strictest } from "../loss/stream-change.ts";
+import type { LastBackup } from "./check-backup.ts";
+import type { NewBackup, Reading } from "./decide-backup.ts";
+import { lastBackupOf, type StreamInspection, sameStreamBackup } from "./decide-reading.ts";
+import type { StoreContext } from "./store-context.ts";
+
+/** An abandoned consumer misses messages between any two backups, and every snapshot repeats its ranges. */
+const maxRangesPerConsumer = 8;
+
+export interface ChangedStream extends NewBackup {
+  readonly reading: Reading;
+  /** The last state that continuous backup has added to the previous backup. */
+  readonly followed: StreamEntry | undefined;
+}
+
+/** The `missed` field of a stream's new entry. An unchanged stream has no `changed`. Throws the store's errors. */
+export async function missedRanges(
+  context: StoreContext,
+  inspection: StreamInspection,
+  changed?: ChangedStream,
+): Promise<StreamEntry["missed"]> {
+  const { lastEntry, restores, consumers } = inspection;
+  if (!lastEntry || changed?.reading.history?.isExpectedDeletion) return undefined;
+  const { stream } = lastEntry;
+  if (isBucketName(stream) || isMqttStream(stream) || streamMatcher(context.expectPurges)(lastEntry)) return undefined;
+
+  const hasOpenLoss = (changed?.entry ?? lastEntry).beforeLosses !== undefined;
+  const wasRebuilt = restores.some((restore) => !onlyPublishes(restore) && restore.returned > 0);
+  const isBack = (sequence: number): boolean => wasRebuilt && changed?.record.live.has(sequence) === true;
+  const earlier = openRanges(lastEntry, restores)
+    // The undo of an open loss can bring a missing consumer back.
+    .filter(({ consumer }) => hasOpenLoss || consumers.some(({ name }) => name === consumer))
+    .filter(({ first, last }) => !(isBack(first) && isBack(last)));
+  const ranges = await withoutForgotten(context, lastEntry, earlier);
+  if (changed)
+    for (const range of await findNewRanges(context, inspection, changed)) add(ranges, range, changed.record);
+  return ranges.length > 0 ? ranges : undefined;
+}
+
+/** The streams of a run share one listing of the snapshots. */
+const listings = new WeakMap<StoreContext["run"], ReturnType<StoreContext["repository"]["snapshots"]>>();
+
+/** Drops the oldest ranges as long as retention has removed their backups. */
+async function withoutForgotten(
+  { repository, run }: StoreContext,
+  stream: StreamEntry,
+  ranges: readonly MissedRange[],
+): Promise<MissedRange[]> {
+  for (const [index, range] of ranges.entries()) {
+    if (!listings.has(run)) listings.set(run, repository.snapshots());
+    const { value: backup } = await backupsUpTo(repository, stream, range, listings.get(run)).next();
+    if (!backup) continue;
+    const mayBeInLog = async (): Promise<boolean> =>
+      backup.takenAt === range.backupAt && Number(await repository.log.begins()) < Date.parse(range.seenAt);
+    if (backup.lastSequence >= range.first || (await mayBeInLog())) return ranges.slice(index);
+  }
+  return [];
+}
+
+function add(ranges: MissedRange[], range: MissedRange, { before: pins }: StreamRecord): void {
+  const own = ranges.filter(({ consumer }) => consumer === range.consumer);
+  const newest = own[own.length - 1];
+  const hasSameSequences =
+    newest && newest.last < range.first && pins.every((pin) => pin.isContinued || pin.takenAt < newest.backupAt);
+  if (!hasSameSequences || own.length < maxRangesPerConsumer) return void ranges.push(range);
+  ranges.splice(ranges.indexOf(newest), 1);
+  ranges.push({ ...range, first: newest.first, count: newest.count + range.count });
+}
+
+async function findNewRanges(
+  context: StoreContext,
+  inspection: StreamInspection,
+  { record, reading, followed }: ChangedStream,
+): Promise<readonly MissedRange[]> {
+  const { restores } = inspection;
+  const last = sameStreamBackup(lastBackupOf(inspection), reading.checked);
+  // A loss has its own alarm, and a rebuilt stream has new counters.
+  const hasLoss = reading.purges?.loss !== undefined || reading.history?.notes.some(isLoss);
+  if (!last || hasLoss || !restores.every(onlyPublishes)) return [];
+  const { info } = reading.stored;
+  const own = changeOf(last.record, { ...record, info });
+  const limits = limitNames.filter((name) => Number.isFinite(strictest(own, name)));
+  const moved = restores.flatMap(({ movedConsumers = [] }) => movedConsumers);
+  const durables = last.record.consumers.filter((one) => isOfApplication(one) && !moved.includes(one.name));
+  if (limits.length === 0 || durables.length === 0) return [];
+
+  const { entry, record: known } = own.unseen > 0 ? await withFollowedMessages(context, last, followed) : last;
+  const change = changeOf(known, { ...record, info });
+  const byLimits = limits.includes("max_msgs_per_subject")
+    ? change.gone
+    : oldest(change.gone, evicted(change, context));
+  const suspects = durables.filter(({ delivered }) => delivered.stream_seq < byLimits.last);
+  if (suspects.length === 0) return [];
+
+  // A backup reads consumers before messages. Only a later reading shows what a consumer has still not reached.
+  const later = await context.session.api.consumers(record.stream).catch(unlessCancelled(context));
+  const interval = {
+    before: toQueueState(last.record),
+    after: toQueueState(record),
+    laterReadings: later ? [{ consumers: later.consumers, isAfterMessages: true }] : [],
+    maxPayload: sessionMaxPayload(context.session),
+  };
+  const isFollowed = entry !== last.entry;
+  // `num_pending` is no proof. It only saves reading the backups for a filtered consumer that has no backlog.
+  const filtered = suspects.filter((one) => !readsEverything(one, interval) && (isFollowed || one.num_pending > 0));
+  const backup = new RepositorySource(context.repository, { ...plainState(entry), withRemoved: true });
+  const matches =
+    filtered.length > 0 && context.repository.readsMessages
+      ? await readMatches(backup, byLimits.above(Math.min(...filtered.map(positionOf))), filtered).catch(
+          unlessCancelled(context),
+        )
+      : undefined;
+
+  const ranges: MissedRange[] = [];
+  for (const consumer of suspects) {
+    const isFiltered = !readsEverything(consumer, interval);
+    const removed = (isFiltered ? matches?.get(consumer.name) : byLimits)?.above(positionOf(consumer));
+    const now = record.consumers.find(({ name }) => name === consumer.name);
+    if (!now || !removed?.count) continue;
+    // The present messages that the consumer has passed account for its deliveries.
+    const passed = record.live.above(positionOf(consumer)).upTo(positionOf(now));
+    const deliveries = now.delivered.consumer_seq - consumer.delivered.consumer_seq;
+    const isWorthReading = deliveries > 0 && deliveries < removed.count + passed.count;
+    let received = isFiltered ? new SequenceRanges() : passed;
+    if (isFiltered && isWorthReading) received = await liveMatches(context, info, passed, consumer);
+    const { count = 0, among = removed } = findUndelivered(consumer, removed.union(received), interval) ?? {};
+    const times = { backupAt: last.entry.takenAt, seenAt: context.started };
+    if (count > 0)
+      ranges.push({ consumer: consumer.name, count, first: among.first, last: among.last, limits, ...times });
+  }
+  return ranges;
+}
+
+const positionOf = ({ delivered }: ConsumerCounters): number => delivered.stream_seq;
+
+/** Evidence that cannot be read proves nothing, and must not fail the backup. */
+const unlessCancelled =
+  (context: StoreContext) =>
+  (error: unknown): undefined => {
+    throwIfCancelled(context);
+    return ignoring()(error);
+  };
+
+/** The last backup, plus all messages that continuous backup has stored since. */
+async function withFollowedMessages(
+  { repository }: StoreContext,
+  last: LastBackup,
+  entry: StreamEntry | undefined,
+): Promise<LastBackup> {
+  const record = entry && (await repository.readRecord(entry.record).catch(unlessUnreadable));
+  if (!entry || !record) return last;
+  const state = { ...record.state, first_ts: last.record.state.first_ts };
+  return { entry, record: { ...withRemovedMessages(record, last.record), state, config: last.record.config } };
+}
+
+async function liveMatches(
+  context: StoreContext,
+  info: StreamInfo,
+  among: SequenceRanges,
+  { config }: ConsumerCounters,
+): Promise<SequenceRanges> {
+  const matches = new SequenceRanges();
+  if (among.count === 0) return matches;
+  const filters = subjectsOf(config).map((filter) => new SubjectPattern(filter));
+  const range = { from: among.first, through: among.last, signal: context.signal };
+  await readOutlines(context.session.api, info, range, ({ sequence, subject }) => {
+    if (filters.some((filter) => filter.covers(subjectText(subject)))) matches.append(sequence);
+  }).catch(unlessCancelled(context));
+  return matches.intersection(among);
+}
