@@ -82,7 +82,7 @@ export function printSetAside(backups: readonly SetAsideBackup[]): void {
     const names = shortNameList(together.map(keyOf));
     printText(
       suggest(
-        hintWith`Set-aside snapshot ${first.snapshot} may have acknowledged messages that are missing from ${names}. To merge them:\n  ${recover}\nIf they do not belong to the site, clear this warning:\n  ${accept}\n`,
+        hintWith`Set-aside snapshot ${first.snapshot} may have acknowledged messages that are missing from ${names}. To merge them:\n  ${recover}\nIf the site does not need them, clear this warning:\n  ${accept}\n`,
       ),
     );
   }

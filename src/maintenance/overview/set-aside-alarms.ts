@@ -24,7 +24,7 @@ export function setAsideAlarms({ setAside = [], newest }: RepositoryFacts): read
         until: null,
         text: `${keyOf(backup)} may lack acknowledged messages that other servers stored until ${timeText(takenAt)}. Cause: ${cause}`,
         cause,
-        hint: hintWith`Merge the messages into the site with \`${recover}\`. If they do not belong to the site, clear the alarm with \`${accept}\`.`,
+        hint: hintWith`Merge the messages into the site with \`${recover}\`. If the site does not need them, clear the alarm with \`${accept}\`.`,
       };
     }),
   );

@@ -139,6 +139,7 @@ async function mergeSetAside(installation: Installation): Promise<void> {
     const merged = await relight.run([...(printedCommands(cure)[0] ?? []), "--yes"]);
     installation.note("recovery");
     await installation.observeCommand(announcementsOf(merged, installation));
+    if (JSON.stringify(merged.summary).includes("in a different order")) installation.note("set-aside-reordered");
     outputs.push(merged.brief);
   }
   if (outputs.length === 0) return;

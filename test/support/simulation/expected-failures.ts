@@ -54,6 +54,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     codes: ["alarm-stays"],
     after: ["mirror-not-renumbered", "lose-disk", "rollback"],
   },
+  {
+    cause: "a merge refuses a set-aside backup whose messages the site has in another order",
+    codes: ["alarm-stays"],
+    after: ["set-aside-reordered"],
+  },
 ];
 
 export const findExpectedFailure = ({ code, circumstances }: Violation): ExpectedFailure | undefined =>
