@@ -35,11 +35,11 @@ export async function readStatus({ parts }: Installation): Promise<Status> {
 }
 
 /** Backs up everything, or one stream with a command, and then checks what Relight says about the installation. */
-export async function backUp(installation: Installation, only?: string): Promise<void> {
+export async function backUp(installation: Installation, only?: string, startsAgent = true): Promise<void> {
   const { relight, agent } = installation.parts;
   const onlySpec = only === undefined ? undefined : installation.ledgers.get(only)?.spec;
   if (only !== undefined && !installation.world.has(only)) return;
-  await agent?.start();
+  if (startsAgent) await agent?.start();
   await installation.registerRuns();
   const packsBefore = new Set(await relight.list("packs"));
   const snapshotsBefore = await installation.snapshotIds();

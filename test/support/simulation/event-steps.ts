@@ -13,7 +13,7 @@ import {
   streamKey,
 } from "./history.ts";
 import type { Installation } from "./installation.ts";
-import { outlastRpo } from "./long-outage.ts";
+import { outlastRpo, staggerBackups } from "./long-outage.ts";
 import { idsOf, type StreamLedger } from "./oracle/stream-ledger.ts";
 
 /** The ledger of a stream that exists. */
@@ -149,6 +149,7 @@ async function playOutage(installation: Installation, step: RoutineStep & { do: 
     await rename(`${relight.repository}-away`, relight.repository);
     return await installation.observeCommand();
   }
+  if (isLong && attempts >= 3) await staggerBackups(installation);
   await servers.whileDown("all", async () => {
     await attemptBackups(installation, attempts);
     if (isLong) await outlastRpo(installation, attempts);
