@@ -102,6 +102,7 @@ it("undoes a purge of a memory stream without its earlier restart, which a merge
   await stage.expect(0, "backup");
   await purgeStream(stage.nc, "CACHE");
   await stage.expect(16, "backup");
+  assert.match(await stage.expect(0, "undo"), /CACHE lost messages.*emptied by a server restart/s);
   await stage.expect(0, "undo", "CACHE", "--yes");
   await stage.expect(0, "backup");
   assert.deepEqual(await stage.texts("CACHE"), fresh);

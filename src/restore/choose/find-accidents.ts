@@ -354,9 +354,8 @@ export class Accidents {
     const queue = seemsIntact ? await this.#checkQueue(lastBackup, info, shallowSearch) : undefined;
     const loweredLimit = await limitAccident(this.#search, lastBackup, info, { isListed: true });
     const ofConsumers = await this.#consumerAccidents(lastBackup, info, losses);
-    const restart = seemsIntact ? await restartAccident(this.#search, lastBackup) : undefined;
-    const hiddenLosses = [...(queue?.purges ?? []), ...(restart ? [restart] : [])];
-    const ofStream = withLoweredLimit(seemsIntact ? hiddenLosses : losses, loweredLimit);
+    const restart = await restartAccident(this.#search, lastBackup);
+    const ofStream = withLoweredLimit([...(queue?.purges ?? losses), ...(restart ? [restart] : [])], loweredLimit);
     const isUnverified = ofStream.length === 0 && queue?.unproven !== undefined;
     return { ofStream, ofConsumers, isUnverified };
   }
