@@ -96,7 +96,10 @@ type Part = Pick<DataInBackup, "reason" | "command"> & Partial<DataInBackup>;
 
 /** Whether the stream had lost something. Otherwise what it lacks is the work of its limits and its applications. */
 const hadLoss = ({ losses, plan, returned, before }: StreamFacts): boolean =>
-  losses.length > 0 || !before || (plan.action === "merge" && returned > 0 && !plan.keys?.to);
+  losses.length > 0 ||
+  !before ||
+  plan.merge?.found === "created-anew" ||
+  (plan.action === "merge" && returned > 0 && !plan.keys?.to);
 
 /** The time of the last backup before the loss that the restore is about. Null for a directory. */
 const backupTime = ({ losses, source }: StreamFacts): string | null =>

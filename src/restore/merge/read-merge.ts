@@ -13,7 +13,7 @@ import type { ConsumerMoves } from "../../repository/restores/consumer-move.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { History } from "../../source/merge/history.ts";
 import { emptyMerge, type Merge } from "../../source/merge/merge-histories.ts";
-import { repositoryStates } from "../../source/repository-source.ts";
+import { RepositorySource, repositoryStates } from "../../source/repository-source.ts";
 import { clockOf } from "../../system/context.ts";
 import type { LastRestore } from "../journal/swap-journal.ts";
 import { raisedLimits } from "../plan/choices.ts";
@@ -177,7 +177,10 @@ async function readPastRestores(
     isPartlyRestored: repositoryStates(backups).some(({ restoredParts }) => restoredParts !== undefined),
     appends,
     isAppendBegun: appends?.receipts?.isUnfinished ?? false,
-    mayHaveCopies: await options.appends.isRecorded(stream),
+    mayHaveCopies: await options.appends.isRecorded(
+      stream,
+      backups.find((backup) => backup instanceof RepositorySource)?.repository,
+    ),
   };
 }
 

@@ -135,16 +135,22 @@ async function mergeSetAside(installation: Installation): Promise<void> {
   const { relight } = installation.parts;
   const readWarnings = async () => (await readStatus(installation)).alarms.filter(({ kind }) => kind === "set-aside");
   const outputs: string[] = [];
+  const withoutRoom = new Set<string>();
   for (const cure of new Set((await readWarnings()).map((warning) => warning.cure))) {
-    const merged = await relight.run([...(printedCommands(cure)[0] ?? []), "--yes"]);
+    type Report = { readonly loss_report: { readonly only_in_backup: readonly { stream: string; reason: string }[] } };
+    const merged = await relight.run<Report>([...(printedCommands(cure)[0] ?? []), "--yes"]);
     installation.note("recovery");
     await installation.observeCommand(announcementsOf(merged, installation));
     if (JSON.stringify(merged.summary).includes("in a different order")) installation.note("set-aside-reordered");
+    for (const { stream, reason } of merged.summary.loss_report?.only_in_backup ?? [])
+      if (reason === "limits") withoutRoom.add(stream);
     outputs.push(merged.brief);
   }
   if (outputs.length === 0) return;
   await relight.run(["backup", "--allow-empty"]);
   for (const { account, stream, text } of await readWarnings()) {
+    // The merge has said that the limits leave no room, so the warning is still true.
+    if (withoutRoom.has(stream ?? "")) continue;
     const finding = { invariant: 3, code: "alarm-stays", text: `${outputs.join("; ")} left open: ${text}` } as const;
     installation.report([finding], installation.keyOf(account, stream));
   }

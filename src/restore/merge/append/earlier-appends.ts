@@ -78,10 +78,15 @@ export class EarlierAppends {
     return { spans: this.#repository || receipts || isQueue ? spans : undefined, originals, receipts };
   }
 
-  /** Whether the repository records an append to a stream, which may be missing now. Throws the repository's errors. */
-  async isRecorded(stream: string): Promise<boolean> {
+  /**
+   * Whether an append to a stream is recorded, which may be missing now. `origin`: where the backups are from. Another
+   * site, or a history that was set aside, has records of its own. Throws the repository's errors.
+   */
+  async isRecorded(stream: string, origin?: Repository): Promise<boolean> {
     this.#records ??= this.#read();
-    return ((await this.#records).get(stream) ?? []).some(({ appended = [] }) => appended.length > 0);
+    const foreign = origin && origin !== origin.target ? await readRestores(origin) : [];
+    const records = [...((await this.#records).get(stream) ?? []), ...foreign.filter((one) => one.stream === stream)];
+    return records.some(({ appended = [] }) => appended.length > 0);
   }
 
   async #read(): Promise<ReadonlyMap<string, readonly RestoreRecord[]>> {
