@@ -161,9 +161,27 @@ export async function recordRestore(
     const at = newestState ? newestTime([now, justAfter(lastCheckedAt(newestState))]) : now;
     // The next backup starts from the followed state if that shows a loss, and from the snapshot otherwise.
     const undoes = await lossesClosedBy(repository, stream, [lastBackup, newestState]);
-    records.push({ ...stream, at, undoes, isElsewhere: isOtherSite(backedUpSite, stream.site) });
+    records.push({
+      ...(await withLossesOfOrigin(repository, stream, lastBackups)),
+      at,
+      undoes,
+      isElsewhere: isOtherSite(backedUpSite, stream.site),
+    });
   });
   await writeReport(repository, restoreKind, { streams: records, durationMs });
+}
+
+/** A restore names a quiet stream's backup by its record, but the loss is named by the last run that backed it up. */
+async function withLossesOfOrigin(
+  repository: Repository,
+  restored: RestoredStream,
+  lastBackups: ReadonlyMap<string, StreamEntry>,
+): Promise<RestoredStream> {
+  const { fromAccount = "", fromAccountBackups: backups = [], stream } = restored;
+  if (backups.length === 0) return restored;
+  const origin = lastBackups.get(keyOf({ account: fromAccount, stream }));
+  const closed = await lossesClosedBy(repository, { ...restored, backups, compared: undefined }, [origin]);
+  return { ...restored, fromAccountBackups: [...new Set([...backups, ...closed])] };
 }
 
 async function lossesClosedBy(
