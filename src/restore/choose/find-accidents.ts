@@ -234,10 +234,14 @@ export class Accidents {
     const { isOffline = false, inspectsBuckets = false, isAlarmingOnly = false } = options;
     const lastBackup = state.entry;
     const keyLoss = inspectsBuckets ? await this.#keyLossSinceBackup(lastBackup) : undefined;
-    const losses = withLatest(keyLoss, await this.stillOpen(lastBackup));
-    const { config } = await this.#search.repository.readRecord(lastBackup.record);
-    const needsLiveState = removesAcknowledged(config) && !isOffline;
+    const open = withLatest(keyLoss, await this.stillOpen(lastBackup));
+    const { config, lowered } = await this.#search.repository.readRecord(lastBackup.record);
+    const mayJoinLimit = lowered !== undefined && open.length > 0;
+    const needsLiveState = (removesAcknowledged(config) || mayJoinLimit) && !isOffline;
     const info = needsLiveState ? await fetchLeaderInfo(this.#search.session, lastBackup.stream) : undefined;
+    // Only an undo raises a limit, but one that is raised again is undone with the loss before it.
+    const limit = mayJoinLimit ? await limitAccident(this.#search, lastBackup, info) : undefined;
+    const losses = withLoweredLimit(open, limit).filter((loss) => loss !== limit);
     const queue = isAlarmingOnly ? undefined : await this.#checkQueue(lastBackup, info, shallowSearch);
     const [newestPurge, earlierPurge] = withoutReported(queue?.purges ?? [], losses);
     const toUndo = newestPurge ? [...losses.toReversed(), newestPurge] : losses.toReversed();
