@@ -119,6 +119,11 @@ describe("the history of a stream in memory", () => {
     ["has a loss on the same process", { ...emptied, serverId: "N1" }, accident],
     ["has a loss if it had vanished before the restart", { ...emptied, ...vanished }, accident],
     ["has a loss if it was restored since", { ...emptied, restores: [sketchRestore()] }, accident],
+    [
+      "has no loss if messages were only appended since",
+      { ...emptied, restores: [sketchRestore({ action: "append" })] },
+      ["restarted", "restart", []],
+    ],
     ["has a loss after a purge", { ...purged, record }, ["messages-lost", "continued", [10]]],
   ]);
 });

@@ -147,7 +147,8 @@ function explainByRestart(
 ): History | undefined {
   const { isRestart: isRestartReported, beforeLosses } = entry;
   const wasDeleted = wasMissing(entry) && !isRestartReported;
-  if (wasDeleted || restores.length > 0) return undefined;
+  // After a restore that has rebuilt the stream, the last backup no longer says what the restart took.
+  if (wasDeleted || !restores.every(onlyPublishes)) return undefined;
   const notes = lostAtRestart(record, { serverId, now, kind: messageLoss.code as LossKind });
   if (!notes) return undefined;
   const pinned: Pin = { isContinued: false, reason: "a server restart emptied the stream", isRestart: true };
