@@ -92,6 +92,16 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
       assert.deepEqual(await warnings(scene), {});
     });
 
+    it("CU-14: warns again if the delivered messages are lost before a backup has them", async () => {
+      const scene = await open("LOST_AGAIN", { max_msgs: 10 });
+      for (let round = 0; round < 2; round++) await scene.publish(10).then(() => scene.backUp());
+      await edit(scene, { max_msgs: 30 });
+      await deliver(0, scene);
+      await purgeStream(scene.nc, scene.name);
+      await scene.backUp();
+      assert.deepEqual(await warnings(scene), { ship: 10 });
+    });
+
     it("CU-15: after a rewind, prints the command for the messages that max_age has removed since", async () => {
       const scene = await open("AGED", { max_age: hourNs });
       await scene.publish(5);

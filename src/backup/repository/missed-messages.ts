@@ -55,7 +55,9 @@ export async function missedRanges(
   const hasOpenLoss = (changed?.entry ?? lastEntry).beforeLosses !== undefined;
   const wasRebuilt = restores.some((restore) => !onlyPublishes(restore) && restore.returned > 0);
   const isBack = (sequence: number): boolean => wasRebuilt && changed?.record.live.has(sequence) === true;
-  const earlier = openRanges(lastEntry, restores)
+  // A new loss may have taken what was delivered since the last backup, and no backup has those copies.
+  const hasNewLoss = changed?.reading.history?.notes.some(isLoss);
+  const earlier = openRanges(lastEntry, hasNewLoss ? [] : restores)
     // The undo of an open loss can bring a missing consumer back.
     .filter(({ consumer }) => hasOpenLoss || consumers.some(({ name }) => name === consumer))
     .filter(({ first, last }) => !(isBack(first) && isBack(last)));

@@ -15,7 +15,7 @@ export interface ExpiredBacklog extends Pick<StreamEntry, "account" | "stream"> 
 
 type Entry = Pick<StreamEntry, "account" | "stream" | "missed">;
 
-/** The entry's ranges that none of the stream's `restores` has delivered, oldest first. Pure. */
+/** The entry's ranges that none of the `restores` since its backup has delivered, oldest first. Pure. */
 export const openRanges = ({ missed = [] }: Entry, restores: readonly RestoreRecord[]): readonly MissedRange[] =>
   missed.filter(({ consumer, backupAt }) =>
     restores.every(

@@ -98,7 +98,7 @@ export function lossStatusFinder(restores: readonly RestoreRecord[]): LossStatus
     const backups = losses.filter(isAlarming).map(({ backupAt }) => backupAt);
     const isSalvaged =
       backups.length > 0 && isSalvagedLoss({ isGone: !isPresent, backups }, last.losses ?? [], ofStream);
-    const backlogs = movedBy ? [] : expiredBacklogs(last, ofStream);
+    const backlogs = movedBy ? [] : expiredBacklogs(last, since(last));
     return { isPresent, missingSince, returnedAt, losses, backlogs, isSalvaged, ...(movedBy && { movedBy }) };
   };
 }

@@ -9,7 +9,7 @@ import { openRanges } from "../../repository/losses/expired-backlogs.ts";
 import { backlogRemedy } from "../../repository/losses/loss-remedy.ts";
 import { pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { readRestores } from "../../repository/restores/restore-records.ts";
+import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import { backupsUpTo } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { MissedRange } from "../../repository/snapshots/missed-range.ts";
@@ -49,7 +49,7 @@ export async function chooseMissed(
     });
   }
   const restores = (await readRestores(repository.target)).filter((restore) => keyOf(restore) === keyOf(last));
-  const open = openRanges(last, restores).filter((range) => range.consumer === name);
+  const open = openRanges(last, restoresSince(restores)(last)).filter((range) => range.consumer === name);
   const position = at && (await chooseConsumer(repository, session, last, { name, at })).undo.former[0]?.position;
   const end = at ? { backupAt: last.takenAt, seenAt: currentDate().toISOString() } : open.at(-1);
   const firstWanted = at ? (position ?? 0) + 1 : Math.min(...open.map(({ first }) => first));
