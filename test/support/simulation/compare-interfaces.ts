@@ -82,15 +82,19 @@ async function planUndo(installation: Installation, key: string, accident: Liste
   };
 }
 
-/** The plan of a merge does not name its backups. */
+/** The plan of a merge does not name its backups. A stream leaves `accidents` if the merge also reads its mirror's backup. */
 async function planMerges(
   installation: Installation,
-  accidents: ReadonlyMap<string, ListedAccident>,
+  accidents: Map<string, ListedAccident>,
 ): Promise<Map<string, Choice>> {
+  type Plan = { readonly target?: { account: string }; readonly merge?: { fromCopies: readonly unknown[] } };
   const choices = new Map<string, Choice>();
   for (const context of new Set(Array.from(accidents.values(), ({ context }) => context))) {
     const command = ["restore", "latest", "--if-exists", "merge", ...context, "--dry-run"];
-    const ran = await installation.parts.relight.run(command);
+    const ran = await installation.parts.relight.run<{ streams: { stream: string; plan?: Plan }[] }>(command);
+    for (const { stream, plan } of ran.summary.streams ?? [])
+      if (plan?.merge?.fromCopies.length)
+        accidents.delete(installation.keyOf(plan.target?.account ?? "", stream) ?? "");
     for (const [key, { returning }] of announcementsOf(ran, installation)) choices.set(key, { returning });
   }
   return choices;

@@ -51,8 +51,8 @@ export function announcementsOf({ args, code, lines }: Ran, streams: Streams): M
   return announcements;
 }
 
-function reportedSkips({ faults = [] }: { readonly faults?: readonly { readonly text: string }[] }) {
-  const pattern = /^consumer "(\w+)" lost its position.* between sequences (\d+) and (\d+)$/;
+export function reportedSkips({ faults = [] }: { readonly faults?: readonly { readonly text: string }[] }) {
+  const pattern = /consumer "(\w+)" lost its position.* between sequences (\d+) and (\d+)$/;
   const matches = faults.map(({ text }) => pattern.exec(text)).filter((match) => match !== null);
   return new Map(matches.map(([, name = "", first, last]) => [name, [Number(first), Number(last)] as const]));
 }
@@ -68,6 +68,7 @@ function announcementOf(
     removesMessages: action === "replace" || (keys !== undefined && args.includes("--at")),
     changesSettings: changes.length > 0 || action === "replace",
     returning: merge?.returning.messages ?? (action === "create" ? expected.messages : undefined),
+    isDelivery: args.includes("--missed"),
     maxRepeats: new Map(bounds),
   };
 }

@@ -23,6 +23,8 @@ export interface Announcement {
   readonly changesSettings: boolean;
   /** How many messages return. Undefined if the plan has no such figure. */
   readonly returning?: number | undefined;
+  /** It delivers an expired backlog. */
+  readonly isDelivery?: boolean;
   /** By consumer: how many messages it may receive again. */
   readonly maxRepeats: ReadonlyMap<string, number>;
   /** By consumer: the first and last sequence that it skips, according to a command that exited with code 3. */
@@ -198,6 +200,8 @@ export class StreamLedger {
     const findings = [...this.#judgeMessages(view, announcement), ...this.#judgeSettings(view, announcement)];
     if (announcement) findings.push(...this.#judgeConsumers(view, announcement));
     if (announcement?.removesMessages) this.excuse();
+    // Until a backup has the delivered copies, their loss only reopens the warning.
+    if (announcement?.isDelivery) for (const id of without(idsOf(view), idsOf(this.view))) this.#backedUp.delete(id);
     this.#attempts = [];
     if (announcement) this.backlogs.observe(this.view, view, true);
     this.#accept(view);
