@@ -74,7 +74,9 @@ export class LossCheck implements LossReview {
     // The undo of a consumer is about no loss, so it reports only if it has come across a loss.
     const isConsumerUndo = ended.plan.merge?.moved?.isAlone === true || this.#job.choices.missed !== undefined;
     const isWorthReporting = !isConsumerUndo || report.onlyInBackup.length > 0;
-    return { report: isWorthReporting ? report : undefined, compared: this.#withLossTime(comparison.records, report) };
+    // The delivery of a backlog must not close another loss, even if max_age has passed for its messages.
+    const records = this.#job.choices.missed ? [] : comparison.records;
+    return { report: isWorthReporting ? report : undefined, compared: this.#withLossTime(records, report) };
   }
 
   async #compare(ended: EndedStream, origin: RestoreOrigin): Promise<Comparison> {

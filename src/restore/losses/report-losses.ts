@@ -176,8 +176,15 @@ function restoreCommand({ source, typedName }: StreamFacts, time: string | null,
 /** What an unchanged `max_age` removes would be gone without the loss too, and so would overwritten values. */
 function withoutRoom(facts: StreamFacts): Part[] {
   const { removedAgain = [], otherSettings = [] } = facts.plan.merge ?? {};
+  const isRefused = facts.plan.action === "skip" && !facts.isRecorded && facts.losses.some(({ isRead }) => isRead);
   const count = removedAgain
-    .filter(({ limit }) => limit === "max_msgs" || limit === "max_bytes" || otherSettings.includes(limit))
+    .filter(
+      ({ limit }) =>
+        limit === "max_msgs" ||
+        limit === "max_bytes" ||
+        otherSettings.includes(limit) ||
+        (limit === "max_age" && isRefused),
+    )
     .reduce((sum, { messages }) => sum + messages, 0);
   if (count === 0 || !hadLoss(facts)) return [];
   const backup = backupTime(facts);

@@ -124,7 +124,7 @@ export class StreamMerges implements Work {
   async #endWithoutWork(planned: PlannedMerge): Promise<void> {
     const { live, unfinished, backups, hasReceipts } = planned;
     const { plan } = planned.prepared;
-    const resolvesLoss = endsLoss(this.#job.choices, backups) && (await lacksOnlyExpired(planned));
+    const resolvesLoss = endsLoss(this.#job.choices, backups) && (await lacksOnlyExpired(planned, this.#job.choices));
     const completesEarlierRun = unfinished !== undefined || hasReceipts;
     const needsRecord = (resolvesLoss || completesEarlierRun) && !unfinished?.isFinishedElsewhere;
     if (unfinished) this.#job.restored.set(plan.stream, planned.merged.lastSequence);

@@ -28,9 +28,14 @@ function isSetAside(backup: BackupSource): boolean {
 }
 
 /** Whether all that a merge leaves out would be gone without the accident too. Throws what its backups throw. */
-export async function lacksOnlyExpired({ prepared: { plan }, backups }: PlannedMerge): Promise<boolean> {
+export async function lacksOnlyExpired(
+  { prepared: { plan }, backups }: PlannedMerge,
+  choices: Choices,
+): Promise<boolean> {
   const limits = plan.merge?.removedAgain.map(({ limit }) => limit);
   if (!limits?.every((limit) => limit === "ttl" || limit === "max_age")) return false;
+  // An undo fails then, and suggests --lift-max-age. That command needs the loss to be open.
+  if (choices.endsLoss && limits.includes("max_age")) return false;
   const described = limits.includes("max_age") ? await Array.fromAsync(backups, (one) => one.describe()) : [];
   // A lowered max_age may be the accident.
   return described.every(({ config }) => config.max_age && config.max_age <= (plan.config.max_age ?? 0));
