@@ -45,8 +45,9 @@ export async function accidentSinceBackup(
   const count = base && (await countLiveKeys(search.session, base.record, info));
   const markers = () => (last.stream.startsWith("KV_") ? count?.markers : undefined);
   const later = { ...(await lookAtLive(search, last, known, info)), markers };
-  // After an append, the stream still lacks the old sequences.
-  const isAppended = restored?.action === "append" && isUndone(search.since(last), last);
+  // After an append, or the undo of an empty backup, the stream still lacks the old sequences.
+  const keepsSequences = restored?.action === "append" || known.live.count === 0;
+  const isUndoneInPlace = keepsSequences && isUndone(search.since(last), last);
   // After a restart, a cluster may tell the creation time of the backup again.
   const isSame = later.isRestored || info.created === known.created;
   // A restore of an earlier state is no accident. An undo that names the stream takes it back, if that can be merged.
@@ -54,7 +55,7 @@ export async function accidentSinceBackup(
   const isSetBack = isSame && !mayTakeBack && isSuperseded(search.since(last), known.takenAt);
   const baseline = chooseBaseline(known, search.since(last), later);
   const kind =
-    (isAppended || isSetBack ? undefined : lossBetween(baseline, later, evenSmall)) ??
+    (isUndoneInPlace || isSetBack ? undefined : lossBetween(baseline, later, evenSmall)) ??
     (restored && lossSince(restored, last, later.info, isSame));
   const isSettled = isSetBack || isUndone(search.since(last), last);
   const mayHaveDeletions = base && count && (!kind || kind === "messages-lost") && !isSettled;
