@@ -81,7 +81,7 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
       assert.match(await relight(3, "status"), /at least 20 [\s\S]*relight undo \S+ --consumer ship --missed/);
       assert.match(await relight(0, "undo"), /at least 20 .*\n {2}relight undo \S+ --consumer ship --missed/);
 
-      assert.match(await deliver(1, scene), /Raise max_msgs to at least 30/);
+      assert.match(await deliver(1, scene), /at least 30, and leave room .*`nats stream edit FLOOD --max-msgs=60`/);
       await edit(scene, { max_msgs: 30 });
       const plan = await deliver(0, scene);
       assert.match(plan, /"ship" will receive 20 restored messages\.\n +No messages will be delivered twice/);
@@ -101,6 +101,40 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
       await scene.backUp();
       assert.deepEqual(await warnings(scene), { ship: 10 });
     });
+
+    for (const [name, stream, consumer] of [
+      ["EVICTED", {}, {}],
+      ["EVICTED_JOBS", { retention: "workqueue" }, { filter_subject: "EVICTED_JOBS.a" }],
+    ] as const) {
+      it(`CU-14: warns again until the consumer has received the copies, in ${name}`, async () => {
+        const scene = await open(name, { ...stream, max_msgs: 4 }, consumer);
+        const step = "filter_subject" in consumer ? 2 : 1;
+        const missed = (await scene.publish(4)).filter((_, index) => index % step === 0);
+        await scene.backUp();
+        await scene.publish(4);
+        await scene.backUp();
+        await scene.consume("ship", missed.length);
+        const flood = async (): Promise<void> => {
+          await edit(scene, { max_msgs: 4 });
+          await scene.publish(4);
+        };
+        await edit(scene, { max_msgs: -1 });
+        await deliver(0, scene);
+        await flood();
+        // The position passes the evicted copies, and the count of deliveries rises by as many.
+        if (!("retention" in stream)) await scene.consume("ship", missed.length);
+        assert.match(await relight(0, "backup", name), /WARN .* before consumer "ship" received them/);
+        assert.deepEqual(await warnings(scene), { ship: missed.length });
+
+        if ("retention" in stream) await scene.consume("ship", missed.length);
+        await edit(scene, { max_msgs: -1 });
+        await deliver(0, scene);
+        assert.deepEqual(await scene.consumeAll("ship", missed.length), missed);
+        await flood();
+        await scene.backUp();
+        assert.deepEqual(await warnings(scene), {});
+      });
+    }
 
     it("CU-15: after a rewind, prints the command for the messages that max_age has removed since", async () => {
       const scene = await open("AGED", { max_age: hourNs });
@@ -250,7 +284,7 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
       };
       await overflow();
       await overflow();
-      assert.match(await relight(0, "release", "ABANDONED"), /Cleared the warning .* "ship"/);
+      assert.match(await relight(0, "release", "ABANDONED"), /Cleared the warning .* "ship".*\n.*expect_purges/);
       await scene.backUp();
       assert.deepEqual(await warnings(scene), {});
 

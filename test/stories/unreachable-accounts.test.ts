@@ -108,6 +108,32 @@ describe("an account that can no longer be reached", () => {
     );
   });
 
+  it("CU-14: hands the warning about an expired backlog over to the new account", async () => {
+    await using scene = await startScene({ APP: "app" });
+    const request = (subject: string, body: object): Promise<unknown> =>
+      withConnection(scene.urlOf("app"), (connection) => jsRequest(connection, subject, body));
+    const limit = (max_msgs: number): Promise<unknown> =>
+      request("STREAM.UPDATE.ORDERS", { name: "ORDERS", subjects: ["ORDERS"], max_msgs });
+    await limit(20);
+    const config = { durable_name: "ship", ack_policy: "explicit" };
+    await request("CONSUMER.CREATE.ORDERS.ship", { stream_name: "ORDERS", config });
+    await scene.paste(0, "relight backup");
+    const newer = numbered("new", 20);
+    await write(scene.urlOf("app"), newer);
+    await scene.paste(0, "relight backup");
+    await scene.restart({ SHOP: "app" });
+    await scene.paste(0, `${commandIn(await scene.paste(16, "relight backup"), "restore")} --yes`);
+    assert.match(await scene.paste(0, "relight undo"), /SHOP, which must be backed up first.*undo SHOP\/ORDERS/s);
+
+    await scene.paste(0, "relight backup");
+    await limit(-1);
+    await scene.paste(0, "relight backup");
+    await scene.paste(0, `${commandIn(await scene.paste(3, "relight status"), "undo")} --yes`);
+    assert.deepEqual(await read(scene.urlOf("app")), [...newer, ...orders]);
+    await scene.paste(0, "relight backup");
+    await scene.status(0);
+  });
+
   it("UA-3: stays lost after a partial restore, and if the restored stream is deleted before its backup", async () => {
     await using scene = await startScene({ APP: "app", BILL: "bill" });
     await scene.paste(0, "relight backup");

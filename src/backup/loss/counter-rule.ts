@@ -128,7 +128,10 @@ function continuesCounting(earlier: ConsumerCounters, later: ConsumerCounters, s
 }
 
 /** Whether every message of the stream matches the consumer's filters. Pure. */
-export function readsEverything(consumer: ConsumerCounters, { before, after }: QueueInterval): boolean {
+export function readsEverything(
+  consumer: ConsumerCounters,
+  { before, after }: Pick<QueueInterval, "before" | "after">,
+): boolean {
   const filters = subjectsOf(consumer.config);
   const isCovered = ({ subjects = [], sources, mirror, subject_transform }: StreamConfig): boolean =>
     !sources?.length && !mirror && !subject_transform && subjects.every((subject) => filters.includes(subject));

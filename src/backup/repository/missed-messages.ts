@@ -12,7 +12,7 @@ import { limitNames } from "../../jetstream/limit-of.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { openRanges } from "../../repository/losses/expired-backlogs.ts";
 import { streamMatcher } from "../../repository/reports/targets.ts";
-import { onlyPublishes } from "../../repository/restores/restore-records.ts";
+import { onlyPublishes, type RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { backupsUpTo } from "../../repository/snapshots/kept-backups.ts";
 import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import type { MissedRange } from "../../repository/snapshots/missed-range.ts";
@@ -57,14 +57,46 @@ export async function missedRanges(
   const isBack = (sequence: number): boolean => wasRebuilt && changed?.record.live.has(sequence) === true;
   // A new loss may have taken what was delivered since the last backup, and no backup has those copies.
   const hasNewLoss = changed?.reading.history?.notes.some(isLoss);
-  const earlier = openRanges(lastEntry, hasNewLoss ? [] : restores)
+  const found = changed ? await findNewRanges(context, inspection, changed) : [];
+  const confirmed: RestoreRecord[] = [];
+  for (const restore of hasNewLoss ? [] : restores)
+    if (changed && (await areCopiesAccountedFor(context, restore, changed, found))) confirmed.push(restore);
+  const undelivered = openRanges(lastEntry, restores);
+  const earlier = openRanges(lastEntry, confirmed)
+    .map((range) => (undelivered.includes(range) ? range : { ...range, reopenedAt: context.started }))
     // The undo of an open loss can bring a missing consumer back.
     .filter(({ consumer }) => hasOpenLoss || consumers.some(({ name }) => name === consumer))
-    .filter(({ first, last }) => !(isBack(first) && isBack(last)));
+    .filter(({ first, last, account }) => account !== undefined || !(isBack(first) && isBack(last)));
   const ranges = await withoutForgotten(context, lastEntry, earlier);
-  if (changed)
-    for (const range of await findNewRanges(context, inspection, changed)) add(ranges, range, changed.record);
+  if (changed) for (const range of found) add(ranges, range, changed.record);
   return ranges.length > 0 ? ranges : undefined;
+}
+
+/** Whether each copy that a restore has appended for a consumer is in the stream, in a new range, or was received. */
+async function areCopiesAccountedFor(
+  context: StoreContext,
+  { delivered, appended = [], returned }: RestoreRecord,
+  { record, reading }: ChangedStream,
+  found: readonly MissedRange[],
+): Promise<boolean> {
+  const copies = appended.reduce((all, { at }) => all.union(SequenceRanges.from(at)), new SequenceRanges());
+  const removed = found
+    .filter(({ consumer }) => consumer === delivered?.consumer)
+    .reduce((rest, { first, last }) => rest.difference(SequenceRanges.from([[first, last]])), copies)
+    .difference(record.live);
+  if (!delivered || removed.count === 0) return true;
+
+  const later = await context.session.api.consumers(record.stream).catch(unlessCancelled(context));
+  const consumer = (later ?? record).consumers.find(({ name }) => name === delivered.consumer);
+  if (!consumer || !delivered.from || positionOf(consumer) < removed.last) return false;
+  // Servers move a position past removed messages, so every message that it has passed needs a delivery.
+  const deliveries = consumer.delivered.consumer_seq - delivered.from.deliveries;
+  if (deliveries >= positionOf(consumer) - delivered.from.position) return true;
+  const state = toQueueState(record);
+  if (readsEverything(consumer, { before: state, after: state })) return false;
+  const passed = record.live.above(delivered.from.position).upTo(positionOf(consumer)).difference(copies);
+  const others = await liveMatches(context, reading.stored.info, passed, consumer);
+  return deliveries >= others.count + Math.max(1, returned - copies.above(positionOf(consumer)).count);
 }
 
 /** The streams of a run share one listing of the snapshots. */
@@ -78,7 +110,8 @@ async function withoutForgotten(
 ): Promise<MissedRange[]> {
   for (const [index, range] of ranges.entries()) {
     if (!listings.has(run)) listings.set(run, repository.snapshots());
-    const { value: backup } = await backupsUpTo(repository, stream, range, listings.get(run)).next();
+    const origin = { ...stream, account: range.account ?? stream.account };
+    const { value: backup } = await backupsUpTo(repository, origin, range, listings.get(run)).next();
     if (!backup) continue;
     const mayBeInLog = async (): Promise<boolean> =>
       backup.takenAt === range.backupAt && Number(await repository.log.begins()) < Date.parse(range.seenAt);
@@ -88,13 +121,13 @@ async function withoutForgotten(
 }
 
 function add(ranges: MissedRange[], range: MissedRange, { before: pins }: StreamRecord): void {
-  const own = ranges.filter(({ consumer }) => consumer === range.consumer);
+  const own = ranges.filter(({ consumer, account }) => consumer === range.consumer && account === undefined);
   const newest = own[own.length - 1];
   const hasSameSequences =
     newest && newest.last < range.first && pins.every((pin) => pin.isContinued || pin.takenAt < newest.backupAt);
   if (!hasSameSequences || own.length < maxRangesPerConsumer) return void ranges.push(range);
   ranges.splice(ranges.indexOf(newest), 1);
-  ranges.push({ ...range, first: newest.first, count: newest.count + range.count });
+  ranges.push({ ...newest, ...range, first: newest.first, count: newest.count + range.count });
 }
 
 async function findNewRanges(

@@ -5,6 +5,7 @@
 
 import { lossStatusFinder } from "../../repository/losses/loss-status.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { MissedRange } from "../../repository/snapshots/missed-range.ts";
 import { writeRelease } from "../../repository/snapshots/releases.ts";
 import {
   isLoss,
@@ -29,6 +30,8 @@ export interface MissingStreams {
   readonly released: readonly StreamEntry[];
   /** Those among them that now live in another account. */
   readonly moved: readonly StreamEntry[];
+  /** Their expired backlogs, by the key of the stream in its new account. */
+  readonly inherited: ReadonlyMap<string, readonly MissedRange[]>;
   readonly newLosses: readonly Unexpected[];
   /** For memory streams that ended with their server process. */
   readonly restartWarnings: readonly Unexpected[];
@@ -49,7 +52,7 @@ export async function classifyMissingStreams(
   { visited, servers, followed, connection }: RunObservations,
 ): Promise<MissingStreams> {
   const { repository, restores, deletions, now } = context;
-  const { moved, reopened } = confirmMoves(context, visited);
+  const { moved, inherited, reopened } = confirmMoves(context, visited);
   const settledKeys = new Set(moved.map(keyOf));
   const missing = [...visited.done.flatMap((account) => account.vanished), ...visited.vanished].filter(
     (entry) => !settledKeys.has(keyOf(entry)),
@@ -78,7 +81,7 @@ export async function classifyMissingStreams(
   const missingKeys = new Set(missing.map(keyOf));
   const deletedAsExpected = deletions.confirmed.filter((entry) => missingKeys.has(keyOf(entry)));
   const released = [...restores.deletedCopies, ...deletedAsExpected, ...moved];
-  return { vanished: [...vanished, ...reopened], newLosses, restartWarnings, released, moved };
+  return { vanished: [...vanished, ...reopened], newLosses, restartWarnings, released, moved, inherited };
 }
 
 /**
@@ -88,6 +91,7 @@ export async function classifyMissingStreams(
 function confirmMoves({ run, restores, started }: RunContext, { done, vanished }: Visited<AccountInRun>) {
   const statusOf = lossStatusFinder(restores.records);
   const moved: StreamEntry[] = [];
+  const inherited = new Map<string, readonly MissedRange[]>();
   const reopened: StreamEntry[] = [];
   const candidates = new Map([...run.known.values(), ...vanished].map((entry) => [keyOf(entry), entry]));
   for (const entry of candidates.values()) {
@@ -98,12 +102,14 @@ function confirmMoves({ run, restores, started }: RunContext, { done, vanished }
     const result = target.results.find(({ stream }) => stream === entry.stream);
     if (result?.status === "stored") {
       const isIntact = !result.unexpected.some(isLoss) && result.entry.lastSequence >= restore.after.lastSequence;
+      const missed = entry.missed?.map((range) => ({ ...range, account: range.account ?? entry.account }));
+      if (isIntact && missed) inherited.set(keyOf(restore), missed);
       if (isIntact) moved.push(entry);
       else if (wasMissing(entry)) reopened.push({ ...entry, vanishedAt: started });
     } else if (wasMissing(entry) && !target.present.some(({ stream }) => stream === entry.stream))
       reopened.push({ ...entry, vanishedAt: started });
   }
-  return { moved, reopened };
+  return { moved, inherited, reopened };
 }
 
 /** The newly missing streams for which no health check has ruled out that the server merely failed to load them. */

@@ -13,14 +13,17 @@ import type { AccountWork, FailedAccount, Visited } from "./named-accounts.ts";
 export function buildSnapshotEntries(
   lastEntries: ReadonlyMap<string, StreamEntry>,
   results: readonly StreamInRun[],
-  { released, vanished }: MissingStreams,
+  { released, vanished, inherited }: MissingStreams,
   started: string,
 ): readonly StreamEntry[] {
   const entries = new Map(lastEntries);
   for (const entry of released) entries.delete(keyOf(entry));
   for (const entry of vanished) entries.set(keyOf(entry), { ...entry, vanishedAt: entry.vanishedAt ?? started });
   for (const result of results) {
-    if (result.status === "stored") entries.set(keyOf(result.entry), result.entry);
+    if (result.status !== "stored") continue;
+    const { entry } = result;
+    const missed = inherited.get(keyOf(entry))?.concat(entry.missed ?? []);
+    entries.set(keyOf(entry), missed ? { ...entry, missed } : entry);
   }
   return [...entries.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
 }

@@ -178,6 +178,10 @@ function printReleasedStream({ entry, kept, isGone, consumers, backlogs = [] }: 
     printText(`${dryRun ? "Would release" : "Released"} the saved position of ${who} on ${account}/${stream}.\n`);
   for (const { consumer } of backlogs)
     printText(`${dryRun ? "Would clear" : "Cleared"} the warning about messages that consumer "${consumer}" missed.\n`);
+  if (backlogs.length > 0)
+    printText(
+      "The warning returns if more messages are missed. To turn it off, list the stream under expect_purges.\n",
+    );
   if (kept.length === 0) {
     if (!who && backlogs.length === 0)
       printText(`Nothing to release: ${stream} has no backups retained after a data loss.\n`);

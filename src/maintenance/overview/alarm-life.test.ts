@@ -40,6 +40,15 @@ const late = sketchFacts([orders, logs], { unexpected: [failure("ORDERS", "permi
 const well = sketchFacts([backedUp("ORDERS"), logs]);
 
 describe("the life of an alarm", () => {
+  it("dates a backlog anew if it follows a release between two rounds", () => {
+    const withBacklog = (seenAt: string): RepositoryFacts => {
+      const range = { consumer: "ship", count: 1, first: 1, last: 1, limits: ["max_age"], backupAt: ago(20), seenAt };
+      return sketchFacts([backedUp("ORDERS", ago(1), { missed: [range] })]);
+    };
+    const { lasting, began } = round(round([], withBacklog(ago(10))).lasting, withBacklog(ago(1)));
+    assert.deepEqual([lasting.map(({ since }) => since), began], [[ago(1)], []]);
+  });
+
   it("AL-1: a stream's alarm outlasts the outage of its account, and names the new cause", () => {
     const down = sketchFacts([orders, backedUp("LOGS", ago(21))], { unexpected: [failure("*", "no server")] });
     const resumed = { ...late, streams: [orders, backedUp("LOGS", ago(0))] };

@@ -11,6 +11,8 @@ export interface ExpiredBacklog extends Pick<StreamEntry, "account" | "stream"> 
   readonly limits: readonly string[];
   /** When a backup first found some of them removed; RFC 3339. */
   readonly since: string;
+  /** The account that the stream was restored into. Its next backup takes the warning over. */
+  readonly successor?: string | undefined;
 }
 
 type Entry = Pick<StreamEntry, "account" | "stream" | "missed">;
@@ -33,7 +35,7 @@ export function expiredBacklogs(entry: Entry, restores: readonly RestoreRecord[]
     consumer,
     messages: ranges.reduce((sum, { count }) => sum + count, 0),
     limits: [...new Set(ranges.flatMap(({ limits }) => limits))],
-    since: (ranges[0] as MissedRange).seenAt,
+    since: ranges.map(({ reopenedAt, seenAt }) => reopenedAt ?? seenAt).sort()[0] as string,
   }));
 }
 
@@ -42,5 +44,5 @@ export const newBacklogs = ({ streams, started }: Snapshot): readonly ExpiredBac
   streams.flatMap((entry) => expiredBacklogs(entry)).filter(({ since }) => since >= started);
 
 /** Without the stream's name. Pure. */
-export const backlogText = ({ consumer, messages, limits }: ExpiredBacklog): string =>
-  `${limits.join(" or ")} removed at least ${countText(messages, "backed-up message")} before consumer "${consumer}" received ${messages === 1 ? "it" : "them"}`;
+export const backlogText = ({ consumer, messages, limits, successor }: ExpiredBacklog): string =>
+  `${limits.join(" or ")} removed at least ${countText(messages, "backed-up message")} before consumer "${consumer}" received ${messages === 1 ? "it" : "them"}${successor === undefined ? "" : `. The stream is now in account ${successor}, which must be backed up first`}`;

@@ -50,9 +50,12 @@ export function lossRemedy(streams: readonly [LostStream, ...LostStream[]], scop
 }
 
 /** The commands that end the warning about a consumer's expired backlog. Pure. */
-export function backlogRemedy(backlog: Pick<ExpiredBacklog, "account" | "stream" | "consumer">): LossRemedy {
-  const command = suggested`relight undo ${keyOf(backlog)} --consumer ${backlog.consumer} --missed`;
-  return { ...lossRemedy([backlog]), recover: [action("recover", backlog.account, command)] };
+export function backlogRemedy(
+  backlog: Pick<ExpiredBacklog, "account" | "stream" | "consumer" | "successor">,
+): LossRemedy {
+  const account = backlog.successor ?? backlog.account;
+  const command = suggested`relight undo ${keyOf({ ...backlog, account })} --consumer ${backlog.consumer} --missed`;
+  return { ...lossRemedy([backlog]), recover: [action("recover", account, command)] };
 }
 
 /** `together`: the streams of its snapshot and account that one merge restores. Pure. */

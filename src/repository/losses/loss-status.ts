@@ -98,7 +98,9 @@ export function lossStatusFinder(restores: readonly RestoreRecord[]): LossStatus
     const backups = losses.filter(isAlarming).map(({ backupAt }) => backupAt);
     const isSalvaged =
       backups.length > 0 && isSalvagedLoss({ isGone: !isPresent, backups }, last.losses ?? [], ofStream);
-    const backlogs = movedBy ? [] : expiredBacklogs(last, since(last));
+    const backlogs = expiredBacklogs(last, since(last)).map((one) =>
+      movedBy ? { ...one, successor: movedBy.account } : one,
+    );
     return { isPresent, missingSince, returnedAt, losses, backlogs, isSalvaged, ...(movedBy && { movedBy }) };
   };
 }

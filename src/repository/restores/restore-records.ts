@@ -67,6 +67,15 @@ export interface RestoredPart {
   readonly before?: string | undefined;
 }
 
+/** The missed messages that were restored for a consumer. */
+export interface Delivery {
+  readonly consumer: string;
+  /** The `backupAt` of each `MissedRange` that they include. */
+  readonly ranges: readonly string[];
+  /** Before the restore: the consumer's count of deliveries, and the sequence after which it would continue. */
+  readonly from?: { readonly deliveries: number; readonly position: number } | undefined;
+}
+
 /** What a restore or an undo did to one stream. */
 export interface RestoredStream {
   readonly account: string;
@@ -95,8 +104,7 @@ export interface RestoredStream {
   readonly returned: number;
   /** The consumers that were reset to an earlier position. */
   readonly movedConsumers?: readonly string[] | undefined;
-  /** The missed messages that were restored for a consumer, by the `backupAt` of each `MissedRange`. */
-  readonly delivered?: { readonly consumer: string; readonly ranges: readonly string[] } | undefined;
+  readonly delivered?: Delivery | undefined;
   /** The held snapshot with the stream as it was before. */
   readonly safety?: string | undefined;
   /** The target servers: see `siteOf`. Empty where the repository was opened for their site. */

@@ -14,4 +14,8 @@ export interface MissedRange {
   readonly backupAt: string;
   /** The start of the run that found them removed. */
   readonly seenAt: string;
+  /** The start of the run that found their delivered copies gone, without evidence that the consumer received them. */
+  readonly reopenedAt?: string | undefined;
+  /** The account whose backups have them, if the stream has moved to another since. */
+  readonly account?: string | undefined;
 }

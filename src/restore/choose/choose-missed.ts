@@ -49,12 +49,16 @@ export async function chooseMissed(
     });
   }
   const restores = (await readRestores(repository.target)).filter((restore) => keyOf(restore) === keyOf(last));
-  const open = openRanges(last, restoresSince(restores)(last)).filter((range) => range.consumer === name);
+  const own = openRanges(last, restoresSince(restores)(last)).filter((range) => range.consumer === name);
+  const account = at ? undefined : own.at(-1)?.account;
+  const open = own.filter((range) => range.account === account);
   const position = at && (await chooseConsumer(repository, session, last, { name, at })).undo.former[0]?.position;
   const end = at ? { backupAt: last.takenAt, seenAt: currentDate().toISOString() } : open.at(-1);
   const firstWanted = at ? (position ?? 0) + 1 : Math.min(...open.map(({ first }) => first));
-  const history = end ? await readHistory(repository, last, end, firstWanted) : [];
-  // Ranges from before the stream got other sequences are left to the next run.
+  const history = end
+    ? await readHistory(repository, { ...last, account: account ?? last.account }, end, firstWanted)
+    : [];
+  // Ranges from before the stream got other sequences or another account are left to the next run.
   const ranges = open.filter(
     ({ backupAt, first }) => backupAt >= (history.at(-1)?.takenAt ?? "") && first > (position ?? 0),
   );
@@ -69,7 +73,7 @@ export async function chooseMissed(
         : hintWith`Clear the warning with: ${backlogRemedy({ ...last, consumer: name }).accept}`,
     });
   }
-  const proven = ranges.reduce((sum, { count }) => sum + count, 0);
+  const proven = ranges.reduce((sum, { count, reopenedAt }) => sum + (reopenedAt ? 0 : count), 0);
   const isComplete = found === wanted.count;
   const lacking = `no backup contains ${countText(wanted.count - found, "message")} of the range that the consumer missed`;
   const [first = plainState(last), ...later] = states;
@@ -78,9 +82,15 @@ export async function chooseMissed(
     choices: {
       missed: {
         consumer: name,
+        owner: last.account,
         runs,
         subjects: subjectsOf(consumer.config),
         ranges: ranges.map(({ backupAt }) => backupAt),
+        from: {
+          deliveries: consumer.delivered.consumer_seq,
+          position: Math.max(consumer.delivered.stream_seq, info.state.first_seq - 1),
+        },
+        isRepeat: ranges.some(({ reopenedAt }) => reopenedAt),
         proven: isComplete ? proven : 0,
       },
       append: streamRefusal(info, false) === undefined,

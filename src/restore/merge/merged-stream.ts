@@ -60,7 +60,7 @@ export function mergedStream(
     appended: done.appended,
     source: backups[0] && !moved?.isAlone ? sourceText(backups[0], stream) : undefined,
     movedConsumers: moved?.moves.map(({ name }) => name),
-    delivered: missed && { consumer: missed.consumer, ranges: missed.ranges },
+    delivered: missed && { consumer: missed.consumer, ranges: missed.ranges, from: missed.from },
     backups: whole.map(({ takenAt }) => takenAt),
     backupsOf: whole[0]?.account,
     // The last one is the stream's last backup, which an undo takes anyway.

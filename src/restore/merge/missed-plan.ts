@@ -1,4 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { countText, groupDigits, nameList } from "../../text/text.ts";
 import type { MissedMessages } from "../plan/choices.ts";
 import { formatConsumerNames } from "../plan/consumer-names.ts";
@@ -8,7 +9,7 @@ import type { MergePlan, Refusal, RestorePlan } from "../plan/restore-plan.ts";
 export function planForMissed(plan: RestorePlan, { consumer, proven }: MissedMessages): RestorePlan {
   const { merge } = plan;
   if (!merge) return plan;
-  const refusal = limitRefusal(merge);
+  const refusal = limitRefusal(plan, merge);
   if (refusal) return { ...plan, action: "refuse", refusals: [refusal, ...plan.refusals] };
   if (merge.way !== "append") return plan;
 
@@ -27,17 +28,25 @@ export function planForMissed(plan: RestorePlan, { consumer, proven }: MissedMes
   };
 }
 
-function limitRefusal({ removedAgain, returning, staying }: MergePlan): Refusal | undefined {
+function limitRefusal(
+  { stream, config }: RestorePlan,
+  { removedAgain, returning, staying }: MergePlan,
+): Refusal | undefined {
   const withoutRoom = removedAgain.filter(({ limit }) => limit !== "ttl");
   if (withoutRoom.length === 0) return undefined;
   const count = withoutRoom.reduce((sum, { messages }) => sum + messages, 0);
   const limits = [...new Set(withoutRoom.map(({ limit }) => limit))];
-  const total = groupDigits(staying + returning.messages + count);
-  const raised = limits.map((limit) => (limit === "max_msgs" ? `max_msgs to at least ${total}` : limit));
+  const total = staying + returning.messages + count;
+  const raised = limits.map((limit) => (limit === "max_msgs" ? `max_msgs to at least ${groupDigits(total)}` : limit));
+  const typed = limits.map((limit) => {
+    const doubled = 2 * (limit === "max_msgs" ? total : Number(config[limit]));
+    return `--${limit.replaceAll("_", "-")}=${limit === "max_age" ? `${Math.ceil(doubled / 1e9)}s` : doubled}`;
+  });
+  const edit = shellCommand`nats stream edit ${stream} ${{ typed }}`;
   const lift = limits.includes("max_age") ? ` To remove max_age instead, add ${Flag.liftMaxAge}.` : "";
   return {
     code: "limits",
     text: `${nameList(limits)} must be raised first: the stream has no room for ${countText(count, "missed message")}`,
-    hint: `Raise ${nameList(raised)} with "nats stream edit", then retry.${lift}`,
+    hint: `Raise ${nameList(raised)}, and leave room for new messages: \`${edit}\`. Then retry.${lift}`,
   };
 }

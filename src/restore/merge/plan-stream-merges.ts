@@ -54,8 +54,8 @@ export async function planStreamMerges(
   // An interrupted merge can leave temporary streams that hold the subjects. Plan as if those were deleted.
   const temporary = [...byStream.keys()].flatMap((stream) => temporaryOf(target, stream));
   const quota = await shareAmongMerges(withoutStreams(target, temporary), byStream, { ...choices, ...context });
-  const isToPointInTime = choices.bucket?.to !== undefined;
-  const appends = new EarlierAppends(session, options.repository ?? options.recordIn, target, isToPointInTime);
+  const againIfGone = choices.bucket?.to !== undefined || choices.missed?.isRepeat;
+  const appends = new EarlierAppends(session, options.repository ?? options.recordIn, target, againIfGone);
   const planOptions = { ...choices, ...context, cut, elsewhere, journal: swapJob.journal, appends };
   const related = new RelatedMerges(swapJob, quota.target, planOptions);
   const merges = await related.planAll(new Map(quota.ordered), concurrency, (stream, error) => {

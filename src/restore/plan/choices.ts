@@ -1,6 +1,7 @@
 import type { FlagKey } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Limits } from "../../jetstream/limit-of.ts";
+import type { Delivery } from "../../repository/restores/restore-records.ts";
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import type { Cut } from "../../source/read-edited.ts";
 import type { StartChoice } from "../../source/tail/stream-start.ts";
@@ -77,13 +78,14 @@ export interface ConsumerUndo {
 }
 
 /** The messages that a consumer needs, and that its stream no longer has. */
-export interface MissedMessages {
-  readonly consumer: string;
+export interface MissedMessages extends Delivery {
+  /** The account of the stream. Its earlier backups may be those of an account that it has moved from. */
+  readonly owner: string;
   /** Their sequences in the backups. */
   readonly runs: readonly (readonly [first: number, last: number])[];
   readonly subjects: readonly string[];
-  /** The `backupAt` of each `MissedRange` that they include. */
-  readonly ranges: readonly string[];
+  /** An earlier run has delivered some of them, and its copies are gone. */
+  readonly isRepeat?: boolean | undefined;
   /** The consumer has certainly never received this many of them. */
   readonly proven: number;
 }

@@ -24,7 +24,7 @@ export async function checkTargetAccounts(job: RestoreJob, sources: readonly Bac
   for (const [source, repository] of repositoryByAccount) {
     const connected = await job.log.account();
     await requireTargetAccount(repository, {
-      source,
+      source: job.choices.missed?.owner ?? source,
       connected,
       logins: job.session.logins,
       accountChoice,
