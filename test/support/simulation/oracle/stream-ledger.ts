@@ -64,6 +64,8 @@ export class StreamLedger {
   readonly #owed = new Map<string, Set<number>>();
   /** By consumer: the finished messages that a recovery has queued again, and that the consumer has not received since. */
   readonly #queuedRepeats = new Map<string, Set<number>>();
+  /** By delivered message: the newest message that had been published by then. A limit removes it after that one. */
+  readonly #appendedAfter = new Map<number, number>();
   #unsavedLosses: number[] = [];
   #backedUpConfig: string | undefined;
   /** The publishes during the current command. */
@@ -179,12 +181,14 @@ export class StreamLedger {
       this.#reported.delete(id);
     }
     this.excuse((id) => this.#isSuperseded(id, present));
-    const newestFirst = [...present, ...this.missing("lost")].sort((a, b) => b - a);
+    const rankOf = (id: number): number => (this.#appendedAfter.get(id) ?? id - 0.5) + 0.5;
+    const byAge = (a: number, b: number): number => rankOf(b) - rankOf(a) || b - a;
+    const newestFirst = [...present, ...this.missing("lost")].sort(byAge);
     const withoutRoom = new Set(newestFirst.slice(this.spec.maxMessages ?? Number.POSITIVE_INFINITY));
     this.excuse((id) => withoutRoom.has(id) && this.#absent.get(id) === "lost");
     // Limit 6: without the accident, the limit of today or of the last backup would have removed these by now.
     const limit = Math.min(maxMessagesOf(this.#backedUpConfig), maxMessagesOf(view?.config));
-    const everStored = [...present, ...this.#absent.keys()].sort((a, b) => b - a);
+    const everStored = [...present, ...this.#absent.keys()].sort(byAge);
     const evictable = new Set(everStored.slice(limit));
     this.excuse((id) => evictable.has(id) && this.#absent.get(id) === "lost" && !this.#reported.has(id));
   }
@@ -201,7 +205,11 @@ export class StreamLedger {
     if (announcement) findings.push(...this.#judgeConsumers(view, announcement));
     if (announcement?.removesMessages) this.excuse();
     // Until a backup has the delivered copies, their loss only reopens the warning.
-    if (announcement?.isDelivery) for (const id of without(idsOf(view), idsOf(this.view))) this.#backedUp.delete(id);
+    const delivered = announcement?.isDelivery ? without(idsOf(view), idsOf(this.view)) : [];
+    for (const id of delivered) {
+      this.#backedUp.delete(id);
+      this.#appendedAfter.set(id, Math.max(...this.#subjects.keys()));
+    }
     this.#attempts = [];
     if (announcement) this.backlogs.observe(this.view, view, true);
     this.#accept(view);
