@@ -1,10 +1,12 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { LossKind } from "../../backup/loss/compare-states.ts";
 import { estimateRestoredRecord } from "../../backup/repository/check-restores.ts";
+import { compareEnd } from "../../backup/repository/continue-stream.ts";
 import { exactState } from "../../backup/repository/live-messages.ts";
 import { readCreationEvidence } from "../../backup/repository/read-creation-evidence.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import {
   inEffect,
@@ -65,6 +67,21 @@ export async function accidentSinceBackup(
   if (!last.record.followed || !evenSmall || (restored?.at ?? "") > last.record.followed.since) return undefined;
   // The follower has gone on after such a loss, so its last state does not show it.
   return await accidentWithin(search, { ...(await snapshotOf(search, last)), later }, true);
+}
+
+/**
+ * A rollback that the counters do not show, because the stream has grown past its old end. The undo of an earlier loss
+ * must not come first: the next backup would take the replaced messages for that undo's work.
+ */
+export async function hiddenRollback(
+  search: Search,
+  last: StreamEntry,
+  info: StreamInfo,
+): Promise<FoundAccident | undefined> {
+  const mayUndoEarlierLoss = search.statusOf(last).losses.length > 0 && search.since(last).length === 0;
+  if (!mayUndoEarlierLoss || isBucketName(last.stream)) return undefined;
+  const end = await unlessTooLarge(compareEnd(search, await search.repository.readRecord(last.record), info));
+  return end?.other === undefined ? undefined : accident("went-back", last, await lastStates(search, last));
 }
 
 /**

@@ -29,7 +29,7 @@ import { readAhead } from "../../system/in-parallel.ts";
 import { stateOfNote } from "../journal/repository-journal.ts";
 import { fetchLeaderInfo } from "../swap/leader-info.ts";
 import { accident, type FoundAccident, inTimeOrder, isNoted, isSameStart, markAfterLoss } from "./accident.ts";
-import { accidentSinceBackup, deletionAccident } from "./accident-since-backup.ts";
+import { accidentSinceBackup, deletionAccident, hiddenRollback } from "./accident-since-backup.ts";
 import { combineInterrupted, withLoweredLimit, withoutReported } from "./combine-accidents.ts";
 import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
 import { type Followed, reportedAccidents, restartAccident } from "./earlier-accidents.ts";
@@ -409,7 +409,8 @@ export class Accidents {
     if (shownByCounters) return shownByCounters;
     // A partial restore may have omitted too few messages for the counters to show it.
     const isPartlyRestored = info && precedesOpenLoss(lastBackup, this.#search);
-    return isPartlyRestored ? accident("messages-lost", lastBackup, [{ entry: lastBackup }]) : undefined;
+    if (isPartlyRestored) return accident("messages-lost", lastBackup, [{ entry: lastBackup }]);
+    return info && (await hiddenRollback(this.#search, lastBackup, info));
   }
 
   #restoresSince(backup: StreamEntry) {
