@@ -152,6 +152,18 @@ describe("an account that can no longer be reached", () => {
     assert.deepEqual(await lostAccounts(), ["BILL"]);
   });
 
+  it("UA-3: is not lost again by the safety backup of another stream", async () => {
+    await using scene = await startScene({ APP: "app" });
+    await write(scene.urlOf("app"), ["old"], "PAY");
+    await scene.paste(0, "relight backup");
+    await scene.restart({ SHOP: "app" });
+    await write(scene.urlOf("app"), ["new"], "PAY");
+    await scene.paste(16, "relight backup");
+    for (const stream of ["ORDERS", "PAY"])
+      await scene.paste(0, `relight restore latest APP/${stream} --if-exists merge --yes`);
+    await scene.status(0);
+  });
+
   it("raises no alarm if its streams are restored before a backup has noticed", widens, async () => {
     await using scene = await startScene({ APP: "app" });
     await scene.paste(0, "relight backup");
@@ -221,14 +233,14 @@ describe("an account that can no longer be reached", () => {
     await agent.says("backup");
     await scene.restart({ SHOP: "app" });
     const { hint = "" } = await agent.says("alarm", /account APP can no longer be reached/);
+    assert.match(hint, /restart the agent/);
     await scene.paste(0, `${commandIn(hint, "restore")} --yes`);
-    await agent.says("alarm-ended", /account APP can no longer be reached/);
     assert.deepEqual(await read(scene.urlOf("app")), orders);
     assert.match(await scene.paste(1, "relight status"), /account SHOP is not being backed up.*restart the agent/s);
     await agent.stop();
     await using restarted = scene.startAgent();
     await restarted.says("backup");
-    await restarted.says("alarm-ended", /account SHOP is not being backed up/);
+    await restarted.says("alarm-ended", /account APP can no longer be reached.*account SHOP is not being backed up/);
   });
 
   it("raises an alarm in a running agent for all accounts", widens, async () => {

@@ -58,6 +58,28 @@ it("AL-4: the skipping consumers and rollbacks of a power cut are one notificati
   assert.deepEqual(others, []);
 });
 
+it("AL-4: a renamed account is one notification with both remedies, which ends when both are done", () => {
+  const successor = ofStream("", { id: "new", kind: "no-backup", account: "SHOP", subject: "APP", hint: "Restart." });
+  for (const streams of [["A"], ["A", "B"]]) {
+    const incident = streams.length > 1 ? "gone" : undefined;
+    const lost = streams.map((name) =>
+      ofStream(name, { kind: "history", code: "vanished", unreachableAccount: true, incident }),
+    );
+    const found = [{ ...successor, text: "SHOP is not backed up" }, ...lost];
+    assert.ok(found.every(gatheringFinder([], found, second(1))));
+    const changes = markTogether(stepAlarms([], found, second(9)));
+    const { began } = foldIncidents(changes);
+    assert.deepEqual(
+      began.map(({ hint }) => hint),
+      ["Restart. Undo A."],
+    );
+    assert.match(began[0]?.text ?? "", /APP\/A.*; SHOP is not backed up$/);
+    const restarted = foldIncidents(stepAlarms(changes.lasting, lost, second(10)));
+    assert.deepEqual([restarted.ended, restarted.lasting[0]?.kind], [[], began[0]?.kind]);
+    assert.equal(foldIncidents(stepAlarms(changes.lasting, [], second(10))).ended.length, 1);
+  }
+});
+
 it("AL-4: a deletion waits while further ones are being found, but not for long", () => {
   const deleted = (at: number): Alarm => ofStream(`S${at}`, { kind: "history", code: "vanished", since: second(at) });
   const waits = (at: number, ...later: Alarm[]) => gatheringFinder([], [deleted(0), ...later], second(at))(deleted(0));

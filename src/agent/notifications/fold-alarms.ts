@@ -26,16 +26,25 @@ export function gatheringFinder(
   return (alarm) => isRecent && isOfAccident(alarm) && ageOf(alarm) < gatherMs.max;
 }
 
-const isOfAccident = ({ kind, code }: Alarm): boolean =>
-  kind === "consumer" || code === "vanished" || code === "created-anew" || code === "went-back";
+/** It is about an account that has replaced another. */
+const isOfSuccessor = ({ kind, subject }: Alarm): boolean => kind === "no-backup" && subject !== undefined;
+
+const isOfAccident = (alarm: Alarm): boolean =>
+  alarm.kind === "consumer" ||
+  isOfSuccessor(alarm) ||
+  ["vanished", "created-anew", "went-back"].includes(alarm.code ?? "");
 
 /**
  * Notes which new alarms have one cause: the losses of an incident, the skipping consumers and rollbacks that a power cut
- * leaves, and accounts that became unreadable in the same backup. What follows later is news of its own. Pure.
+ * leaves, both names of a renamed account, and accounts that became unreadable in the same backup.
+ * What follows later is news of its own. Pure.
  */
 export function markTogether({ lasting, began, ended }: AlarmChanges): AlarmChanges {
   const rollback = began.find(({ code }) => code === "went-back");
-  const causeOf = ({ id, incident, kind, account, since, hint }: RaisedAlarm): string => {
+  const causeOf = (alarm: RaisedAlarm): string => {
+    const { id, incident, kind, account, subject, since, hint } = alarm;
+    const loss = isOfSuccessor(alarm) && began.find((other) => other.unreachableAccount && other.account === subject);
+    if (loss) return causeOf(loss);
     if (kind === "consumer") return rollback ? causeOf(rollback) : kind;
     if (kind === "set-aside") return hint;
     return incident ?? (kind === "no-access" && account !== null ? `${since} ${hint}` : id);
@@ -45,7 +54,8 @@ export function markTogether({ lasting, began, ended }: AlarmChanges): AlarmChan
       const [first, second] = group;
       if (!first || !second) return [];
       const id = `${first.id} and others ${first.since}`;
-      const mark = first.kind === "no-access" ? { together: id } : { toldAs: { id, ...accidentWords(group) } };
+      const mark =
+        first.kind === "no-access" ? { together: id } : { toldAs: { id, kind: first.kind, ...accidentWords(group) } };
       return group.map((one) => [one.id, mark] as const);
     }),
   );
@@ -54,11 +64,12 @@ export function markTogether({ lasting, began, ended }: AlarmChanges): AlarmChan
 }
 
 function accidentWords(group: readonly RaisedAlarm[]): Omit<NonNullable<RaisedAlarm["toldAs"]>, "id"> {
-  const { skipping = [], losses = [] } = Object.groupBy(group, ({ kind }) =>
-    kind === "consumer" ? "skipping" : "losses",
-  );
-  if (skipping.length === 0) return { text: incidentText(losses) };
+  const { consumer: skipping = [], "no-backup": successors = [] } = Object.groupBy(group, ({ kind }) => kind);
+  const losses = group.filter(({ kind }) => kind !== "consumer" && kind !== "no-backup");
+  if (losses.length === group.length) return { text: incidentText(losses) };
   const texts = [losses, skipping].flatMap((part) => (part.length > 1 ? incidentText(part) : (part[0]?.text ?? [])));
+  const [successor] = successors;
+  if (successor) return { text: [...texts, successor.text].join("; "), hint: `${successor.hint} ${losses[0]?.hint}` };
   // No command resets the consumers of several streams.
   const others = "`relight status` lists the command for each other stream.";
   return { text: texts.join("; "), hint: `${group[0]?.hint} ${others}` };
@@ -94,13 +105,15 @@ function fold(
   };
 }
 
-type Words = Pick<RaisedAlarm, "text" | "cause" | "hint" | "incident" | "code">;
+type Words = Pick<RaisedAlarm, "text" | "cause" | "hint" | "incident" | "code"> & Partial<Pick<RaisedAlarm, "kind">>;
 
 function ofIncident(group: Group): Words {
-  const [{ toldAs, text, hint, incident }] = group;
+  const [first] = group;
+  // Alertmanager identifies an alert by its kind too, so that must not depend on which alarms remain.
+  const { kind = first.kind, text = first.text, hint = first.hint } = first.toldAs ?? {};
   // The code determines the severity.
   const isWarning = group.every(isTailRestore);
-  return { text: toldAs?.text ?? text, hint: toldAs?.hint ?? hint, incident, ...(isWarning && { code: "tail" }) };
+  return { kind, text, hint, incident: first.incident, ...(isWarning && { code: "tail" }) };
 }
 
 function ofAccounts(group: Group): Words {

@@ -160,7 +160,8 @@ async function storeAndCommit(
   const visited = await storeAccounts(context, { accounts, servers }, { ...options, followed, turns });
   await progress.settled();
 
-  const missing = await classifyMissingStreams(context, { visited, servers, followed, connection });
+  const isSafety = isForRestore(options);
+  const missing = await classifyMissingStreams(context, { visited, servers, followed, connection, isSafety });
   // A restore that began during this run may be what blocks a stream. `splitBlockedStreams` has to know of it.
   if (visited.done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
   const postponed = [...restores.postponed.values()];

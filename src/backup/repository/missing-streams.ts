@@ -42,6 +42,8 @@ interface RunObservations {
   readonly servers: AccountServers;
   readonly followed: FollowedLosses;
   readonly connection: AccountsOfRun["connection"];
+  /** A safety backup lists no account, so it cannot tell that a stream is gone. */
+  readonly isSafety: boolean;
 }
 
 const releaseConcurrency = 16;
@@ -49,10 +51,10 @@ const releaseConcurrency = 16;
 /** Throws the store's errors. */
 export async function classifyMissingStreams(
   context: RunContext,
-  { visited, servers, followed, connection }: RunObservations,
+  { visited, servers, followed, connection, isSafety }: RunObservations,
 ): Promise<MissingStreams> {
   const { repository, restores, deletions, now } = context;
-  const { moved, inherited, reopened } = confirmMoves(context, visited);
+  const { moved, inherited, reopened } = confirmMoves(context, visited, isSafety);
   const settledKeys = new Set(moved.map(keyOf));
   const missing = [...visited.done.flatMap((account) => account.vanished), ...visited.vanished].filter(
     (entry) => !settledKeys.has(keyOf(entry)),
@@ -88,7 +90,11 @@ export async function classifyMissingStreams(
  * Checks the streams that a restore has brought from an unreachable account into another. `moved`: this run has backed
  * them up there, so their old entries can go. `reopened`: they are lost again, and a new `vanishedAt` voids the restore.
  */
-function confirmMoves({ run, restores, started }: RunContext, { done, vanished }: Visited<AccountInRun>) {
+function confirmMoves(
+  { run, restores, started }: RunContext,
+  { done, vanished }: Visited<AccountInRun>,
+  isSafety: boolean,
+) {
   const statusOf = lossStatusFinder(restores.records);
   const moved: StreamEntry[] = [];
   const inherited = new Map<string, readonly MissedRange[]>();
@@ -106,7 +112,7 @@ function confirmMoves({ run, restores, started }: RunContext, { done, vanished }
       if (isIntact && missed) inherited.set(keyOf(restore), missed);
       if (isIntact) moved.push(entry);
       else if (wasMissing(entry)) reopened.push({ ...entry, vanishedAt: started });
-    } else if (wasMissing(entry) && !target.present.some(({ stream }) => stream === entry.stream))
+    } else if (!isSafety && wasMissing(entry) && !target.present.some(({ stream }) => stream === entry.stream))
       reopened.push({ ...entry, vanishedAt: started });
   }
   return { moved, inherited, reopened };

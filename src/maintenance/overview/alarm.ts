@@ -82,7 +82,7 @@ export interface Alarm {
   readonly kind: AlarmKind;
   /** Not set if `kind` says it all. */
   readonly code?: AlarmCode | undefined;
-  /** The shard of a `no-shard` alarm, such as "2/4", the consumer of an `expired-backlog` alarm, or the "ACCOUNT/STREAM" of a `stream-group` alarm. */
+  /** The shard of a `no-shard` alarm, such as "2/4", the consumer of an `expired-backlog` alarm, the replaced account of a `no-backup` alarm, or the "ACCOUNT/STREAM" of a `stream-group` alarm. */
   readonly subject?: string | undefined;
   /** Of a loss: when a backup or a restore detected it; RFC 3339. */
   readonly detectedAt?: string | undefined;
@@ -184,7 +184,7 @@ export interface RaisedAlarm extends Omit<Alarm, "actions"> {
   /** The id of the one alarm that receivers get for this one and others with its cause. */
   readonly together?: string | undefined;
   /** The one alarm that people get for the streams of one accident. Programs get an alarm for each stream. */
-  readonly toldAs?: (Pick<Alarm, "id" | "text"> & Partial<Pick<Alarm, "hint">>) | undefined;
+  readonly toldAs?: (Pick<Alarm, "id" | "text"> & Partial<Pick<Alarm, "hint" | "kind">>) | undefined;
 }
 
 export interface AlarmChanges {

@@ -3,6 +3,7 @@ import { successorOf } from "../../repository/losses/unreachable-accounts.ts";
 import { coverage } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { countText, shortNameList } from "../../text/text.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import { type Alarm, causedBy } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import type { SiteFault } from "./site-facts.ts";
@@ -63,6 +64,8 @@ export function redirectedAlarms({ streams, newest }: RepositoryFacts, account: 
     {
       id: `no-backup account ${successor}`,
       kind: "no-backup",
+      subject: account ?? undefined,
+      since: newestTime(streams.flatMap((entry) => (entry.account === account && entry.vanishedAt) || [])) || undefined,
       account: successor,
       stream: null,
       until: null,

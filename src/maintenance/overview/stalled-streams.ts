@@ -34,6 +34,14 @@ function isAccountBackedUp(facts: RepositoryFacts, account: string, since: strin
   return live.length > 0 && live.every(({ takenAt }) => takenAt > since);
 }
 
+/** Whether a stall is in an account whose loss has its own alarm, or which the agent has given up since the note. */
+function isOfFormerAccount({ streams, newest, withoutAgent }: RepositoryFacts, account: string, at: string): boolean {
+  const backups = streams.filter((entry) => entry.account === account);
+  if (backups.length > 0) return backups.every(({ unreachable }) => unreachable);
+  if (account === "*" || withoutAgent || !newest.targets || newest.targets.at < at) return false;
+  return newest.targets.content.accounts.every(({ name }) => name !== null && name !== account);
+}
+
 /** The streams that a follower cannot get on with, by "ACCOUNT/STREAM", unless they were stored since it said so. Pure. */
 export function stalledStreams(
   facts: RepositoryFacts,
@@ -46,7 +54,10 @@ export function stalledStreams(
     named.stream === "*" ? isAccountBackedUp(facts, named.account, at) : (safeUntil.get(keyOf(named)) ?? "") > at;
   const stalled = notes.flatMap(({ at, stalls }) =>
     stalls.flatMap(({ streams, ...why }) =>
-      streams.filter((one) => !isStoredSince(one, at)).map((one) => ({ ...one, ...why })),
+      [...Map.groupBy(streams, ({ account }) => account)]
+        .flatMap(([account, ofAccount]) => (isOfFormerAccount(facts, account, at) ? [] : ofAccount))
+        .filter((one) => !isStoredSince(one, at))
+        .map((one) => ({ ...one, ...why })),
     ),
   );
   return new Map(stalled.map((one) => [keyOf(one), one]));
