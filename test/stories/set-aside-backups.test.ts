@@ -70,6 +70,6 @@ it("ST-35: a conflict tells servers with the same name and address apart by thei
   assert.match(await shared.backUp(prod), / claims n1$/);
   assert.match(
     await shared.ends(1, undefined, "status"),
-    /first set \(first seen .* UTC, with 5 messages in 1 stream .*second set \(first seen .* UTC, with 20 messages/,
+    /first set \(first seen .* UTC, with 5 messages in 1 stream .*second set \(back since .* UTC, with 20 messages/,
   );
 });

@@ -130,9 +130,13 @@ describe("the life of an alarm", () => {
       return round([], sketchFacts(streams)).began[0]?.hint ?? "";
     };
     assert.match(hintOf("messages-lost"), /`expect_purges`/);
-    assert.match(hintOf("created-anew"), /empty disk.*`expect_deletions`/);
+    assert.match(hintOf("created-anew"), /empty disk(?!.*`expect_deletions`)/);
+    assert.match(hintOf("went-back"), /same time\. A server may have lost power/);
     const audit = { kind: "delete", at: ago(6), client: { user: "deploy" } };
-    assert.match(hintOf("created-anew", { audit }), /^2 streams were lost at the same time\. Restore/);
+    assert.match(
+      hintOf("created-anew", { audit }),
+      /^2 streams were lost at the same time\. Restore.*`expect_deletions`/,
+    );
   });
 });
 

@@ -39,6 +39,7 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
     losses.filter(({ stream }) => isMqttStream(stream)).map((loss) => incidents.get(loss)?.id ?? loss),
   );
   const requested = new Set(losses.flatMap((loss) => (loss.alarm.audit && incidents.get(loss)?.id) || []));
+  const emptied = new Set(losses.flatMap((loss) => (loss.code !== "went-back" && incidents.get(loss)?.id) || []));
   const unreachable = new Map(open.map((loss) => [keyOf(loss), loss.unreachable]));
   return losses.map((loss) => {
     const { account, stream } = loss;
@@ -52,8 +53,10 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
       return { ...alarm, ...(incident && { incident: incident.id }), unreachableAccount: true, hint };
     }
     const remark = withMqtt.has(incident?.id ?? loss) && remedy.recover.length > 0 ? ` ${mqttRemark}` : "";
-    const advice = incident ? incidentHint(remedy, incident, requested.has(incident.id)) : lossHint(remedy, tail);
-    const hint = hintWith`${advice}${remark}${routineRemarks[alarm.code] ?? ""}`;
+    const guess =
+      incident?.kind === "gone" && !requested.has(incident.id) ? restartGuess(emptied.has(incident.id)) : "";
+    const advice = incident ? incidentHint(remedy, incident, guess) : lossHint(remedy, tail);
+    const hint = hintWith`${advice}${remark}${(!guess && routineRemarks[alarm.code]) || ""}`;
     return { ...alarm, ...(incident && { incident: incident.id }), hint };
   });
 }
@@ -178,11 +181,13 @@ function unreachableHint({ account, unreachable }: LostStream, { recover, accept
   return hintWith`If ${successor} replaces ${account}, restore the streams into it with \`${recover}\`. Newer messages will be kept. If ${account} is still in use, back it up with its own credentials. If its backups are no longer needed, clear the alarm with \`${accept}\`.`;
 }
 
-/** `isRequested`: an audit event shows that a client caused it. */
-function incidentHint({ recover, accept }: LossRemedy, { kind, streams }: Incident, isRequested: boolean): Hint {
+/** For streams that were lost together, unless an audit event shows that a client caused it. */
+const restartGuess = (isEmptied: boolean): string =>
+  `. A server may have ${isEmptied ? "restarted with an empty disk" : "lost power, or restarted with an older copy of its disk"}`;
+
+function incidentHint({ recover, accept }: LossRemedy, { kind, streams }: Incident, guess: string): Hint {
   if (kind === "tail")
     return hintWith`Restore the older messages with \`${recover}\`. The merge pauses each stream, so run it off-peak. ${ifUnneeded} \`${accept}\`.`;
-  const guess = isRequested ? "" : ". A server may have restarted with an empty disk";
   const what = kind === "gone" ? `were lost at the same time${guess}` : "lost messages at the same time";
   return hintWith`${countText(streams, "stream")} ${what}. Restore the lost messages with \`${recover}\`. Newer messages will be kept. ${ifIntended} \`${accept}\`.`;
 }

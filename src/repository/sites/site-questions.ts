@@ -47,8 +47,8 @@ export async function withContents(
 }
 
 /** "first seen 2026-12-18 09:00:00 UTC, with 5 messages in 1 stream at 2026-12-18 10:00:00 UTC". */
-function runText({ id, stays }: KnownSite, { contents, since }: OpenQuestion): string {
-  const running = `first seen ${timeText(stays.at(-1)?.since ?? since)}`;
+function runText({ id, stays }: KnownSite, { asker, displacedAt, contents, since }: OpenQuestion): string {
+  const running = `${displacedAt && id === asker.id ? "back since" : "first seen"} ${timeText(stays.at(-1)?.since ?? since)}`;
   return contents?.[id] ? `${running}, with ${contents[id]}` : running;
 }
 
