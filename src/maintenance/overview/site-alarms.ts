@@ -56,10 +56,14 @@ export function siteAlarms(facts: RepositoryFacts): readonly Alarm[] {
 }
 
 /** A running agent refuses to follow its user into another account, so that account gets no backups. Pure. */
-export function redirectedAlarms({ streams, newest }: RepositoryFacts, account: string | null): readonly Alarm[] {
+export function redirectedAlarms(
+  { streams, newest, withoutAgent }: RepositoryFacts,
+  account: string | null,
+): readonly Alarm[] {
   const successor = successorOf(streams, account);
   const { accounts = [], allAccounts } = newest.targets?.content ?? {};
-  if (successor === undefined || allAccounts || accounts.some(({ name }) => name === successor)) return [];
+  if (successor === undefined || withoutAgent || allAccounts || accounts.some(({ name }) => name === successor))
+    return [];
   return [
     {
       id: `no-backup account ${successor}`,
