@@ -194,7 +194,11 @@ function withoutRoom(facts: StreamFacts): Part[] {
   const unresolved = losses.filter(({ isRead, lacksRoom }) => lacksRoom || (isRead && !isRecorded));
   if (unresolved.length === 0 || !source.canUndo) return [{ reason: "limits", count, backup, command: copyCommand }];
   const isOpen = isRecorded || unresolved.some(({ seenAt }) => seenAt !== undefined);
-  return [{ reason: "limits", count, backup, isOpen, command: suggested`relight undo ${typedName}`, copyCommand }];
+  const isExpired = removedAgain.every(({ limit }) => limit === "max_age");
+  const command = isExpired
+    ? suggested`relight undo ${typedName} --lift-max-age`
+    : suggested`relight undo ${typedName}`;
+  return [{ reason: "limits", count, backup, isOpen, command, copyCommand }];
 }
 
 function lowered({ source: { state }, typedName }: StreamFacts): Part[] {
