@@ -66,7 +66,7 @@ function announcementOf(
     redeliveries.map(({ consumer, atMost }) => [consumer, atMost] as const);
   return {
     removesMessages: action === "replace" || (keys !== undefined && args.includes("--at")),
-    changesSettings: changes.length > 0 || action === "replace",
+    changesSettings: changes.length > 0 || action === "replace" || args.includes("--lift-max-age"),
     returning: merge?.returning.messages ?? (action === "create" ? expected.messages : undefined),
     isDelivery: args.includes("--missed"),
     maxRepeats: new Map(bounds),
