@@ -15,10 +15,11 @@ export async function readLossStatus(repository: Repository, after: readonly Str
  * Throws the repository's read errors.
  */
 export async function readRestartPin(repository: Repository, last: StreamEntry): Promise<RestartPin | undefined> {
-  const { before, config } = await repository.readRecord(last.record);
-  const pin = before.find(({ isRestart }) => isRestart);
+  // A damaged record must not hide the deletion of its stream.
+  const record = await repository.readRecord(last.record).catch(unlessDamaged);
+  const pin = record?.before.find(({ isRestart }) => isRestart);
   const pinned = pin && (await repository.readRecord(pin.record).catch(unlessDamaged));
-  if (!pinned || pinned.live.count === 0) return undefined;
+  if (!record || !pinned || pinned.live.count === 0) return undefined;
   const ageNs = (Date.parse(last.takenAt) - Date.parse(pinned.state.last_ts)) * 1e6;
-  return ageNs > limitOf(config.max_age) ? undefined : pin;
+  return ageNs > limitOf(record.config.max_age) ? undefined : pin;
 }
