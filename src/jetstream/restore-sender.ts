@@ -27,6 +27,8 @@ export interface SenderOptions extends Context {
    */
   readonly finishTimeoutMs?: number;
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined;
+  /** Called before each chunk is sent. `isWindowFull`: it has to wait for an acknowledgement. */
+  readonly onChunk?: ((bytes: number, isWindowFull: boolean) => void) | undefined;
   /** Prefix of the inbox that the server answers to. Default `_INBOX`. */
   readonly inboxPrefix?: string | undefined;
 }
@@ -96,6 +98,7 @@ export class RestoreSender {
     // chunk is lost, the second must not be taken for it.
     const room = (): boolean =>
       this.#answered === 0 ? this.#sent === 0 : this.#sent - this.#answered < this.#inFlight;
+    this.#options.onChunk?.(chunk.length, !room());
     await this.#until(room, this.#idleMs, "to accept data");
     if (this.#sent === 0) this.#first = chunk;
     this.#sizes.push(chunk.length);

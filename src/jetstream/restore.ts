@@ -44,7 +44,7 @@ const defaultChunkSize = 512 * 1024;
 /** The NATS client copies what it sends, so chunks are small where that is fast enough. */
 const nearClientChunkSize = 128 * 1024;
 /** Above this round-trip time, in milliseconds, the link needs more unacknowledged bytes. */
-export const farAwayMs = 4;
+const farAwayMs = 4;
 
 /**
  * Sends an archive to the server, which restores the stream, and returns the stream's information.

@@ -6,13 +6,17 @@ import { V2Writer } from "../formats/archive/v2-writer.ts";
 import type { ArchiveEdit, EditTarget } from "../formats/edit/archive-edit.ts";
 import { ConsumerEditor } from "../formats/edit/consumer-editor.ts";
 import { describeHead, type EditedStream } from "../formats/edit/stream-editor.ts";
+import type { Compress } from "../formats/s2/s2-encoder.ts";
 import type { Context } from "../system/context.ts";
 import { copyBytes } from "../system/workers/shared-pipe.ts";
 import type { BackupSource } from "./backup-source.ts";
 import { drain, type ReadEditedOptions, readEdited } from "./read-edited.ts";
 
-export interface EncodeOptions extends Context, EditTarget, Pick<ReadEditedOptions, "cut" | "onRead"> {
-  readonly compress: boolean;
+export interface EncodeOptions
+  extends Context,
+    Omit<EditTarget, "compress">,
+    Pick<ReadEditedOptions, "cut" | "onRead"> {
+  readonly compress: Compress;
   /** v1 only: compress the message blocks as a server does on disk. */
   readonly compressBlocks?: boolean | undefined;
   readonly consumerEdit?: Pick<ArchiveEdit, "leaveOutConsumers" | "changeConsumers"> | undefined;
@@ -88,7 +92,7 @@ const spare: Uint8Array[] = [];
 const maxSpare = 40;
 
 /** Collects bytes that are valid only during a call, and hands them out in pieces whose memory is reused. */
-class PieceQueue {
+export class PieceQueue {
   readonly #inUse: number;
   readonly #full: Uint8Array[] = [];
   /** The memory of the pieces that were handed out last. Undefined stands for a copy. */

@@ -4,7 +4,7 @@ import { encodeConsumerState } from "../filestore/consumer-state.ts";
 import { blockKey, checksumText, consumerKey, streamHashKey } from "../filestore/highway-keys.ts";
 import { serverJson } from "../json/server-json.ts";
 import type { Kernels } from "../kernels/kernels.ts";
-import { S2Encoder } from "../s2/s2-encoder.ts";
+import { type Compress, S2Encoder } from "../s2/s2-encoder.ts";
 import { tarPadding } from "../tar/tar-header.ts";
 import { tarEnd, tarFileHeader } from "../tar/tar-writer.ts";
 import type { ArchivedConsumer } from "./archive-report.ts";
@@ -18,7 +18,7 @@ export interface V1WriterOptions {
   /** RFC 3339. */
   readonly created: string;
   /** False stores S2 blocks uncompressed, for links that are faster than compression. Default true. */
-  readonly compress?: boolean | undefined;
+  readonly compress?: Compress | undefined;
   /** Compress the message blocks as a server does on disk. Only servers can read such an archive. Default false. */
   readonly compressBlocks?: boolean | undefined;
   /** Store the last sequence of an empty stream as nats-server 2.9 does, which cannot read it from a record. */

@@ -1,12 +1,12 @@
 import { ByteWriter } from "../byte-writer.ts";
 import type { Kernels } from "../kernels/kernels.ts";
 import { type Description, descriptionBytes, natsarcHead } from "../natsarc/encode-natsarc.ts";
-import { S2Encoder } from "../s2/s2-encoder.ts";
+import { type Compress, S2Encoder } from "../s2/s2-encoder.ts";
 import type { EntryBatch } from "./archive-sink.ts";
 
 export interface V2WriterOptions {
   /** False stores S2 blocks uncompressed. Default true. */
-  readonly compress?: boolean | undefined;
+  readonly compress?: Compress | undefined;
   /** Receives the archive in pieces, each valid only during the call. */
   readonly write: (piece: Uint8Array) => void;
   /** Receives the output of `begin` instead of `write`. It is valid until `end`. */

@@ -2,11 +2,14 @@ import { Kernels } from "../kernels/kernels.ts";
 import { blockHeadBytes, packBlock, packedRoom } from "./pack-block.ts";
 import { ChunkType, identifierChunk, maskCrc, maxBlockBytes } from "./s2-frames.ts";
 
+/** False stores blocks uncompressed, which every reader accepts. A function is asked once about the next so many bytes. */
+export type Compress = boolean | ((bytes: number) => boolean);
+
 export interface S2EncoderOptions {
   /** Decompressed size of a block, 1 byte to 4 MiB. Default 1 MiB, like the server's. */
   readonly blockSize?: number;
-  /** False stores blocks uncompressed, which every reader accepts. Default true. */
-  readonly compress?: boolean;
+  /** Default true. */
+  readonly compress?: Compress;
 }
 
 /** From this size on, an uncompressed piece is stored in chunks of its own, without copying. */
@@ -20,7 +23,7 @@ const ownChunkBytes = 64 * 1024;
 export class S2Encoder {
   readonly #kernels: Kernels;
   readonly #blockSize: number;
-  readonly #compress: boolean;
+  readonly #compress: (bytes: number) => boolean;
   /** Address of the block's bytes, with room for a header before them. */
   readonly #block: number;
   /** Address of the compressed chunk. */
@@ -39,7 +42,7 @@ export class S2Encoder {
     }
     this.#kernels = kernels;
     this.#blockSize = blockSize;
-    this.#compress = compress;
+    this.#compress = typeof compress === "function" ? compress : () => compress;
     this.#block = kernels.allocate(64 + blockSize) + 64;
     this.#packed = compress ? kernels.allocate(packedRoom(blockSize)) : 0;
   }
@@ -51,7 +54,7 @@ export class S2Encoder {
 
   /** Adds bytes and passes the complete chunks to `write`. */
   pushTo(bytes: Uint8Array, write: (chunk: Uint8Array) => void): void {
-    if (!this.#compress && bytes.length >= ownChunkBytes && this.#isOurs(bytes)) {
+    if (bytes.length >= ownChunkBytes && this.#isOurs(bytes) && !this.#compress(bytes.length)) {
       this.flushTo(write);
       this.#storeInPlace(bytes, write);
       return;
@@ -105,7 +108,7 @@ export class S2Encoder {
     const size = this.#have;
     const { bytes, view } = kernels;
     let begin = this.#packed;
-    let end = this.#compress ? packBlock(kernels, this.#block, size, begin) : 0;
+    let end = this.#compress(size) ? packBlock(kernels, this.#block, size, begin) : 0;
     if (end === 0) {
       begin = this.#block - blockHeadBytes;
       end = this.#block + size;

@@ -142,10 +142,6 @@ export class WireConnection implements Wire {
     return this.#socket instanceof TLSSocket;
   }
 
-  get local(): boolean {
-    return /^(127\.|::1$|::ffff:127\.)/.test(this.#socket?.remoteAddress ?? "");
-  }
-
   isClosed(): boolean {
     return this.#isClosed;
   }

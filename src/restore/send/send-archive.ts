@@ -1,17 +1,17 @@
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { defaultInFlight, restoreStream } from "../../jetstream/restore.ts";
-import { isWireNear } from "../../jetstream/server-proximity.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupDescription } from "../../source/backup-source.ts";
-import type { Context } from "../../system/context.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
+import { AdaptiveCompression } from "./adaptive-compression.ts";
 import { type Connections, Turn } from "./connections.ts";
 import { PaddedArchive } from "./padded-archive.ts";
 
 /** What an archive is made for. */
 export interface Link {
-  /** Sending is faster than compressing. */
-  readonly isNear: boolean;
+  /** Whether to compress the next so many bytes. */
+  readonly compress: (bytes: number) => boolean;
   /** A piece must stay valid until so many further ones were taken. */
   readonly inUse: number;
   /** An archive in chunks must wait for this before it yields its end. */
@@ -42,6 +42,8 @@ export interface SendOptions extends Context {
   readonly chunkSize?: number | undefined;
   readonly inFlight?: number | undefined;
   readonly connections?: Connections | undefined;
+  /** Must be unused. Default: one without a limit. */
+  readonly compression?: AdaptiveCompression | undefined;
   /** Frees the name at the last moment, when the first piece is ready. */
   readonly beforeRequest?: (() => Promise<void>) | undefined;
 }
@@ -55,7 +57,7 @@ const begunBytes = 2 * 1024 * 1024;
  */
 export async function sendArchive(session: Session, toSend: ToSend, options: SendOptions): Promise<void> {
   const { config, isInChunks } = toSend;
-  const { connections, signal } = options;
+  const { connections, signal, compression = new AdaptiveCompression(clockOf(options)) } = options;
   const connection = connections?.take() ?? (await session.dedicate());
   const turn = new Turn(session.api.topology === "cluster" ? undefined : connections);
   let isEnding = !isInChunks;
@@ -67,10 +69,9 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
   let acknowledged = 0;
   let failure: { readonly error: unknown } | undefined;
   try {
-    const isNear = await isWireNear(connection);
     // Enough to fill a link of 3 Gbit/s with a round trip of 50 ms.
-    const { inFlight = isNear ? defaultInFlight : 2 * defaultInFlight } = options;
-    const pieces = toSend.archive({ isNear, inUse: inFlight + 1, beforeEnd });
+    const { inFlight = 2 * defaultInFlight } = options;
+    const pieces = toSend.archive({ compress: compression.shouldCompress, inUse: inFlight + 1, beforeEnd });
     archive = new PaddedArchive(options, pieces, { stream: config.name, isInChunks });
     await archive.ready();
     await turn.take();
@@ -84,7 +85,9 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
       inFlight,
       signal,
       finishTimeoutMs: finishMs(toSend.size),
+      onChunk: compression.onChunk,
       onProgress: ({ bytes }) => {
+        compression.onAcknowledged(bytes);
         garbage?.used(bytes - acknowledged);
         acknowledged = bytes;
         if (bytes > begunBytes && !isEnding) turn.pass();

@@ -66,15 +66,13 @@ export async function sendBackup(
   const verification = backup.archive && !isVerified ? startFileVerification(prepared, options) : undefined;
   const onProgress = throttledProgress(prepared, options);
 
-  // `sendArchive` calls one of the next two functions once it has a connection. `isNear`: sending is faster than
-  // compressing. `inUse`: how many pieces the connection may still be reading, whose buffers must not be reused.
-  const encode = ({ isNear, inUse, beforeEnd }: Link): AsyncIterable<Uint8Array> => {
+  // `sendArchive` calls one of the next two functions once it has a connection.
+  const encode = ({ compress, inUse, beforeEnd }: Link): AsyncIterable<Uint8Array> => {
     // A backup without an archive file is verified from the messages that pass through the encoder.
     const survey = backup.archive || isVerified ? undefined : new ContentSurvey(prepared);
     return encodeArchive(source, {
       ...encodingOf(session, prepared, config, options.restored),
-      // A million small messages take 2.4 s less CPU time without compression.
-      compress: !isNear,
+      compress,
       inUse,
       signal: options.signal,
       onRead: onProgress,

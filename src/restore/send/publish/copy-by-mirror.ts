@@ -88,7 +88,7 @@ async function restoreFileStream(
   }));
   const created = new Date(clockOf({ clock }).now()).toISOString();
   const encoding = { format: "v1", config, created, cut, watch, signal, consumerEdit: { leaveOutConsumers } } as const;
-  const archive = ({ isNear, inUse }: Link) => encodeArchive(source, { ...encoding, inUse, compress: !isNear });
+  const archive = ({ compress, inUse }: Link) => encodeArchive(source, { ...encoding, inUse, compress });
   await sendArchive(
     session,
     { config, archive, size: await source.describe(signal), isInChunks: true },
