@@ -1,6 +1,7 @@
 // npm run bench -- repository: measures repositories beside the `nats` CLI and restic, each figure with its goal.
 // Name cases to run only those; --list shows them. --size N sets how much of what a case counts there is. --rounds N
 // sets how often a comparison with the CLI is repeated. --build path/bin/relight.js measures another build.
+// The cases on-2.x run the server in a network namespace, which needs root. --loopback runs it beside the clients.
 // --release d20d8b36 builds that commit from git, and lets it take turns with this build in the usual cases.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -22,9 +23,9 @@ import { smallCommands } from "./repository/small-commands.ts";
 
 /** These run if no case is named. Together they take ten minutes. */
 const usual: ReadonlyMap<string, BenchCase> = new Map([
-  ["on-2.10", besideRestic("2.10", 1e6, { backup: 0.8, next: 0.1, restore: 1 })],
-  ["on-2.14", besideRestic("2.14", 1e6, { restore: 0.85 })],
-  ["on-2.15", besideRestic("2.15", 1e6, { backup: 0.8, next: 0.1, restore: 0.3 })],
+  ["on-2.10", besideRestic("2.10", 1e6, { backup: 0.8, next: 0.1, restore: 1.15 })],
+  ["on-2.14", besideRestic("2.14", 1e6, { backup: 0.8, restore: 1.15 })],
+  ["on-2.15", besideRestic("2.15", 1e6, { backup: 0.8, next: 0.1, restore: 0.4 })],
   ["small-commands", smallCommands],
 ]);
 const cases: ReadonlyMap<string, BenchCase> = new Map([
@@ -50,6 +51,7 @@ const { values, positionals } = parseArgs({
     rounds: { type: "string", default: "3" },
     build: { type: "string" },
     release: { type: "string" },
+    loopback: { type: "boolean", default: false },
     list: { type: "boolean" },
   },
   allowPositionals: true,
@@ -79,7 +81,15 @@ for (const name of positionals.length > 0 ? positionals : usual.keys()) {
     const release = commit
       ? { commit, program: await buildReleased(commit, await mkdtemp(join(scratch, "release-"))) }
       : undefined;
-    const bench = new Bench({ program, release, nats, size, rounds: Number(values.rounds), scratch });
+    const bench = new Bench({
+      program,
+      release,
+      nats,
+      size,
+      rounds: Number(values.rounds),
+      scratch,
+      isLoopback: values.loopback,
+    });
     await one.run(bench);
     ratios.push(...bench.ratios);
   } finally {

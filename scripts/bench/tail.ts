@@ -124,7 +124,7 @@ const nats = (await NatsCli.find(tmpdir(), console.error)).path;
 let reference: FirstUse | undefined;
 for (const size of sizes) {
   await using scratch = await scratchDirectory();
-  const bench = new Bench({ program: builtRelight, nats, size, rounds, scratch: scratch.path });
+  const bench = new Bench({ program: builtRelight, nats, size, rounds, scratch: scratch.path, isLoopback: true });
   const tail = await measureSize(bench);
   if (reference !== undefined) {
     console.log(`the tail beside that of ${sizes[0]} MB`);

@@ -1,7 +1,8 @@
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { readdir, readlink, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { build } from "esbuild";
 import { type Measured, measure, median, usageOf } from "../measure-command.ts";
 import { findRestic } from "./find-restic.ts";
 
@@ -31,6 +32,8 @@ export interface BenchOptions {
   readonly size: number;
   /** How often a comparison is repeated. */
   readonly rounds: number;
+  /** Runs the server on loopback in the cases that would use a separate host. */
+  readonly isLoopback: boolean;
   /** A directory that is removed afterwards. */
   readonly scratch: string;
 }
@@ -94,6 +97,7 @@ export class Bench {
   readonly size: number;
   readonly rounds: number;
   readonly scratch: string;
+  readonly isLoopback: boolean;
   readonly release: Release | undefined;
   readonly ratios: Ratio[] = [];
   readonly #options: BenchOptions;
@@ -104,6 +108,7 @@ export class Bench {
     this.size = options.size;
     this.rounds = options.rounds;
     this.scratch = options.scratch;
+    this.isLoopback = options.isLoopback;
     this.release = options.release;
     this.#temporary = join(options.scratch, "tmp");
     mkdirSync(this.#temporary);
@@ -112,6 +117,17 @@ export class Bench {
   /** Runs `relight`, and prints nothing. Throws if it fails. */
   relight(args: readonly string[], options: RunOptions = {}): Promise<Run> {
     return this.#measure([process.execPath, options.program ?? this.#options.program, ...args], options);
+  }
+
+  /** Bundles `floor.ts`, so that loading its modules does not count. */
+  async floorProgram(): Promise<string> {
+    const outfile = join(this.scratch, "floor.mjs");
+    const js = 'import { createRequire as toRequire } from "node:module"; const require = toRequire(import.meta.url);';
+    const entryPoints = [join(import.meta.dirname, "floor.ts")];
+    const external = ["@aws-sdk/*", "@azure/*", "@google-cloud/*", "@smithy/*"];
+    const forNode = { bundle: true, minify: true, platform: "node", format: "esm", target: "node22" } as const;
+    if (!existsSync(outfile)) await build({ ...forNode, entryPoints, outfile, external, banner: { js } });
+    return outfile;
   }
 
   /** Runs the `nats` CLI, and prints nothing. Throws if it fails. */

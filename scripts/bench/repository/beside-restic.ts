@@ -1,8 +1,9 @@
 // For an encrypted backup with history, users would run the `nats` CLI and then restic. These cases compare with both.
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { type Bench, type BenchCase, middle, type Run, sizeOf } from "./bench.ts";
+import { type Bench, type BenchCase, middle, type Ratio, type Run, sizeOf } from "./bench.ts";
 import { restoreGoals } from "./restores.ts";
+import { SeparateHost } from "./separate-host.ts";
 import { Site } from "./site.ts";
 
 /** The most that each job may take, as a multiple of the CLI and restic. */
@@ -12,11 +13,12 @@ type RatioGoals = Partial<Record<"backup" | "next" | "restore", number>>;
 interface Turns {
   readonly ours: Run[];
   readonly released: Run[];
+  readonly floor: Run[];
   readonly cli: Run[];
   readonly restic: Run[];
 }
 
-const noTurns = (): Turns => ({ ours: [], released: [], cli: [], restic: [] });
+const noTurns = (): Turns => ({ ours: [], released: [], floor: [], cli: [], restic: [] });
 
 /** A build of Relight, with a repository of its own. */
 interface Build {
@@ -42,18 +44,21 @@ export const besideRestic = (version: string, size: number, goals: RatioGoals): 
   size,
   async run(bench) {
     await warmUp(bench, version);
-    await using site = await Site.start(bench, version);
+    using host = bench.isLoopback ? undefined : new SeparateHost();
+    await using site = await (host ? Site.startOn(host, bench, version) : Site.start(bench, version));
     await site.addEvents(bench.size);
     const at = (name: string): string => join(bench.scratch, name);
     const remove = (name: string): Promise<void> => rm(at(name), { recursive: true, force: true });
     const restic = (...args: string[]): Promise<Run> => bench.restic(["--repo", at("restic"), ...args]);
     const names = ["relight", "nats", "restic"];
+    const ownRepository = ["--repository", at("relight")];
 
     const backups = noTurns();
     for (let round = 0; round < bench.rounds; round++) {
       await Promise.all([...names, "relight-released"].map(remove));
       for (const { name, repository, program } of buildsOf(bench, "relight", round))
         backups[name].push(await site.backUp(repository, program));
+      backups.floor.push(await site.runFloor("backup", ownRepository));
       backups.cli.push(await site.backUpByCli(at("nats")));
       await restic("init");
       backups.restic.push(await restic("backup", at("nats")));
@@ -66,11 +71,12 @@ export const besideRestic = (version: string, size: number, goals: RatioGoals): 
     for (let round = 0; round < bench.rounds; round++) {
       for (const { name, repository, program } of buildsOf(bench, "relight", round))
         restores[name].push(await site.restore(repository, program));
+      restores.floor.push(await site.runFloor("restore", ownRepository));
       await remove("nats");
       restores.restic.push(await restic("restore", `latest:${at("nats")}`, "--target", at("nats")));
       restores.cli.push(await site.restoreByCli(at("nats")));
     }
-    bench.compare("restore", restores.ours, restores.cli, restoreGoals);
+    bench.compare("restore", restores.ours, restores.cli, { ...restoreGoals, mebibytes: 200 });
     report(bench, `restore, ${version}`, restores, goals.restore);
 
     // The restores have made the stream anew, which the first backup after them has to find out.
@@ -101,7 +107,12 @@ async function warmUp(bench: Bench, version: string): Promise<void> {
   }
 }
 
-function report(bench: Bench, job: string, { ours, released, cli, restic }: Turns, goal: number | undefined): void {
+function report(
+  bench: Bench,
+  job: string,
+  { ours, released, floor, cli, restic }: Turns,
+  goal: number | undefined,
+): void {
   const own = middle(ours, "seconds");
   const peer = middle(cli, "seconds");
   const second = middle(restic, "seconds");
@@ -113,9 +124,16 @@ function report(bench: Bench, job: string, { ours, released, cli, restic }: Turn
     { what: "", beside: "the CLI alone", ratio: own / peer },
     { what: "  the server's processor time", beside: "the CLI alone", ratio: server },
   );
+  const besidePair = (who: string, runs: readonly Run[]): Ratio => ({
+    what: `  ${who}`,
+    beside: "the CLI and restic",
+    ratio: middle(runs, "seconds") / (peer + second),
+  });
+  if (floor.length > 0) bench.ratios.push(besidePair("the floor", floor));
   if (!bench.release) return;
   const beside = bench.release.commit;
   bench.ratios.push(
+    besidePair(beside, released),
     { what: "  wall time", beside, ratio: own / middle(released, "seconds") },
     { what: "  processor time", beside, ratio: middle(ours, "cpu") / middle(released, "cpu") },
   );

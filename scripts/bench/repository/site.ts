@@ -12,6 +12,7 @@ import { readStream, type StreamContents } from "../../../test/support/read-stre
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { TcpProxy, type TcpProxyOptions } from "../../../test/support/tcp-proxy.ts";
 import type { Bench, Goals, Run, RunOptions } from "./bench.ts";
+import type { SeparateHost } from "./separate-host.ts";
 
 const concurrency = 8;
 
@@ -27,8 +28,8 @@ export class Site implements AsyncDisposable {
   readonly #contents = new Map<string, StreamContents>();
   #proxy: TcpProxy | undefined;
 
-  private constructor(bench: Bench, running: LocalServer | LocalCluster, connection: NatsConnection) {
-    this.url = running.url;
+  private constructor(bench: Bench, running: LocalServer | LocalCluster, url: string, connection: NatsConnection) {
+    this.url = url;
     this.#bench = bench;
     this.#running = running;
     this.#servers = running instanceof LocalCluster ? running.servers : [running];
@@ -38,7 +39,13 @@ export class Site implements AsyncDisposable {
 
   static async start(bench: Bench, version: string, { isCluster = false } = {}): Promise<Site> {
     const running = isCluster ? await LocalCluster.start({ version }) : await LocalServer.start({ version });
-    return new Site(bench, running, await connect({ servers: running.url }));
+    return new Site(bench, running, running.url, await connect({ servers: running.url }));
+  }
+
+  static async startOn(host: SeparateHost, bench: Bench, version: string): Promise<Site> {
+    const server = await host.startServer(version, bench.scratch);
+    const url = `nats://${host.address}:${server.port}`;
+    return new Site(bench, server, url, await connect({ servers: url }));
   }
 
   /** Adds one stream with messages of 0.5 KB, and a replica on every server. */
@@ -79,6 +86,14 @@ export class Site implements AsyncDisposable {
 
   backUpAgain(repository: readonly string[], program?: string): Promise<Run> {
     return this.#relight(["backup", ...repository], { program });
+  }
+
+  /** Measures the bare pipeline of `floor.ts`. Throws if a restore lacks messages. */
+  async runFloor(job: "backup" | "restore", repository: readonly string[]): Promise<Run> {
+    if (job === "restore") await this.deleteStreams();
+    const run = await this.#relight([job, ...repository], { program: await this.#bench.floorProgram() });
+    if (job === "restore") await this.#requireAllMessages("the floor");
+    return run;
   }
 
   backUpByCli(directory: string): Promise<Run> {
@@ -131,11 +146,15 @@ export class Site implements AsyncDisposable {
     await this.deleteStreams();
     const what = this.#streams.length > 1 ? ["account", directory] : ["stream", directory, "--no-progress"];
     const run = await this.#nats(["backup", "restore", ...what], () => this.#replicated());
+    await this.#requireAllMessages("the CLI");
+    return run;
+  }
+
+  async #requireAllMessages(peer: string): Promise<void> {
     await inParallel([...this.#contents], concurrency, async ([name, before]) => {
       const { messages } = (await this.#api.streamInfo(name)).state;
-      if (messages !== before.messages.length) throw new Error(`the CLI restored ${messages} messages of ${name}`);
+      if (messages !== before.messages.length) throw new Error(`${peer} restored ${messages} messages of ${name}`);
     });
-    return run;
   }
 
   /** Waits until each server of a cluster has all messages. The leader calls a replica current before that. */
