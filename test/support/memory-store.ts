@@ -33,7 +33,7 @@ export class MemoryStore implements Store {
 
   async put(name: string, bytes: Uint8Array): Promise<void> {
     if (this.#objects.has(name)) throw objectExists(this, name);
-    this.#objects.set(name, { bytes, modified: new Date() });
+    this.#objects.set(name, { bytes: Buffer.from(bytes), modified: new Date() });
   }
 
   async delete(name: string): Promise<void> {

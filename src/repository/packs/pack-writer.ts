@@ -55,6 +55,8 @@ export class PackWriter {
   readonly #getKey: () => Promise<KeyPair>;
   #currentPack: Promise<ObjectWriter> | undefined;
   readonly #uploads = new Set<Promise<void>>();
+  /** The memory of uploaded packs. Allocating it for each pack would cost a full garbage collection each time. */
+  readonly #spareBlocks: Buffer[] = [];
   /** The total size of all packs, including unfinished ones. */
   storedBytes = 0;
   /** Low-memory mode, which is slower: compress on the main thread, and hold one pack at a time. */
@@ -75,7 +77,7 @@ export class PackWriter {
     while (this.#uploads.size >= maxUploads) await Promise.race(this.#uploads);
     for (;;) {
       this.#currentPack ??= this.#getKey().then((key) =>
-        ObjectWriter.begin(packPrefix + randomBytes(16).toString("hex"), key),
+        ObjectWriter.begin(packPrefix + randomBytes(16).toString("hex"), key, this.#spareBlocks),
       );
       const opening = this.#currentPack;
       const pack = await opening;
@@ -95,6 +97,7 @@ export class PackWriter {
     // A concurrent call may have closed the pack.
     if (pack && this.#currentPack === opening) this.#startUpload(pack);
     await Promise.all(this.#uploads);
+    this.#spareBlocks.length = 0;
   }
 
   #startUpload(pack: ObjectWriter): void {
@@ -104,7 +107,10 @@ export class PackWriter {
     this.#uploads.add(upload);
     // A failed upload stays in the set, so that it rejects the next call that waits, and every `finish`.
     upload.then(
-      () => this.#uploads.delete(upload),
+      () => {
+        this.#uploads.delete(upload);
+        pack.recycle();
+      },
       () => {},
     );
   }

@@ -27,23 +27,26 @@ export class ObjectWriter {
   readonly name: string;
   readonly #key: KeyObject;
   readonly #parts: Uint8Array[];
+  readonly #spareBlocks: Buffer[];
   #bytes: number;
   /** The start of a large object. The parts follow its first `used` bytes. */
   #block: { readonly memory: Buffer; used: number } | undefined;
 
-  private constructor(name: string, key: Uint8Array, head: Uint8Array) {
+  private constructor(name: string, key: Uint8Array, head: Uint8Array, spareBlocks: Buffer[]) {
     this.name = name;
+    this.#spareBlocks = spareBlocks;
     this.#key = createSecretKey(key);
     this.#parts = [head];
     this.#bytes = head.length;
   }
 
-  static async begin(name: string, keyPair: KeyPair): Promise<ObjectWriter> {
+  /** `spareBlocks`: a pool of memory for large objects, which {@link recycle} fills. */
+  static async begin(name: string, keyPair: KeyPair, spareBlocks: Buffer[] = []): Promise<ObjectWriter> {
     const key = randomBytes(32);
     const wrapped = await wrapDataKey(key, keyPair);
     const size = Buffer.alloc(2);
     size.writeUInt16LE(wrapped.length);
-    return new ObjectWriter(name, key, Buffer.concat([magic, size, wrapped, checksumOf(name, wrapped)]));
+    return new ObjectWriter(name, key, Buffer.concat([magic, size, wrapped, checksumOf(name, wrapped)]), spareBlocks);
   }
 
   get bytes(): number {
@@ -63,7 +66,7 @@ export class ObjectWriter {
   }
 
   #gather(): void {
-    this.#block ??= { memory: Buffer.allocUnsafeSlow(blockBytes), used: 0 };
+    this.#block ??= { memory: this.#spareBlocks.pop() ?? Buffer.allocUnsafeSlow(blockBytes), used: 0 };
     for (const part of this.#parts.splice(0)) {
       this.#block.memory.set(part, this.#block.used);
       this.#block.used += part.length;
@@ -79,6 +82,12 @@ export class ObjectWriter {
     const whole = Buffer.concat(start ? [start, ...rest] : rest);
     for (const part of this.#parts) freeMemory(part);
     return whole;
+  }
+
+  /** Lets another object overwrite the result of `finish`. */
+  recycle(): void {
+    if (this.#block) this.#spareBlocks.push(this.#block.memory);
+    this.#block = undefined;
   }
 }
 

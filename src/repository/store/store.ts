@@ -103,6 +103,7 @@ export interface Store {
   /**
    * Writes an object whole and durably, or not at all. Throws OBJECT_EXISTS if the name is taken. Two writers of one
    * name at the same moment may both succeed if the store has no conditional writes, so no caller may rely on that.
+   * After a success the caller may overwrite `bytes`, so a store must not keep them, nor finish an abandoned attempt.
    */
   put(name: string, bytes: Uint8Array, pace?: Pace): Promise<void>;
   /**
