@@ -1,5 +1,5 @@
 // npm run bench -- follow [cases] [--rounds 100] [--moments 1000] [--seconds 30] [--rate 20000] [--streams 1]
-// [--idle 1000]
+// [--idle 1000] [--server 2.15]
 // Measures what `relight backup --follow` promises. It fails if a promise does not hold.
 // The keys of `cases` name the cases. Without a name, all of them run.
 import { parseArgs } from "node:util";
@@ -8,6 +8,7 @@ import { busy, idle, publishers, requests } from "./follow/costs.ts";
 import { kills } from "./follow/kills.ts";
 import { moments } from "./follow/moments.ts";
 import { quiet } from "./follow/quiet.ts";
+import { trace } from "./follow/trace.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -18,6 +19,7 @@ const { values, positionals } = parseArgs({
     rate: { type: "string", default: "20000" },
     streams: { type: "string", default: "1" },
     idle: { type: "string", default: "1000" },
+    server: { type: "string", default: "2.15" },
   },
 });
 const numbers = [values.rounds, values.moments, values.seconds, values.rate, values.streams, values.idle].map(Number);
@@ -34,6 +36,7 @@ const cases: Readonly<Record<string, () => Promise<boolean>>> = {
   quiet: () => quiet(idleStreams),
   publishers: () => publishers(traffic, seconds),
   requests,
+  trace: () => trace(values.server, seconds),
 };
 if (!numbers.every((one) => Number.isSafeInteger(one) && one > 0) || positionals.some((name) => !(name in cases))) {
   console.error(`The flags take whole numbers. The cases are: ${Object.keys(cases).join(", ")}`);

@@ -1,3 +1,6 @@
+import { subjectsOverlap } from "../formats/subjects/subject-pattern.ts";
+import type { StreamConfig } from "./api-types.ts";
+
 /**
  * The advisories about streams and consumers that a follower hears. None reports new messages or purges.
  * Source: nats-server server/jetstream_api.go.
@@ -11,6 +14,9 @@ export const advisorySubjects: readonly string[] = [
 
 /** Repeats every JetStream API request and its response. It is the only advisory that reports purges. */
 export const auditSubject = "$JS.EVENT.ADVISORY.API";
+
+export const recordsAudit = ({ subjects }: StreamConfig): boolean =>
+  subjects?.some((subject) => subjectsOverlap(subject, auditSubject)) === true;
 
 /** Each server responds with its statistics of the user's own account, which count the leaf node connections. */
 export const statisticsSubject = "$SYS.REQ.ACCOUNT.PING.STATZ";

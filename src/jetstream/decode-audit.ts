@@ -50,6 +50,7 @@ const maxClientFieldLength = 128;
 const subjectKey = Buffer.from('"subject":"$JS.API.STREAM.');
 const operations = [Buffer.from("PURGE."), Buffer.from("DELETE.")];
 const requestSubject = /^\$JS\.API\.STREAM\.(PURGE|DELETE)\.([^.*>/\\ \t\r\n\f]+)$/;
+const readSubject = /^\$JS\.API\.(?:(?:STREAM|CONSUMER)\.)?(?:INFO|LIST|NAMES|MSG\.GET)(?:\.|$)/;
 const userPublicKey = /^U[A-Z2-7]{55}$/;
 
 /** Returns undefined for other requests, failed requests and malformed events. Never throws. */
@@ -82,6 +83,13 @@ export function decodeAudit(payload: Buffer, tokenRisk: () => TokenRisk): Audite
     isByRelight: client.lang === relightLanguage,
     client: decodeClient(client, tokenRisk),
   };
+}
+
+/** Whether the event reports a request by which Relight has only read something. Never throws. */
+export function isRelightRead(payload: Buffer): boolean {
+  const event = parseObject(payload.toString());
+  const isByRelight = event?.type === eventType && asObject(event.client)?.lang === relightLanguage;
+  return isByRelight && readSubject.test(stringOf(event.subject));
 }
 
 function decodeClient(client: JsonObject, tokenRisk: () => TokenRisk): AuditedRequest["client"] {

@@ -13,7 +13,7 @@ export type FollowEventJson =
       readonly by: "consumer" | "poll";
       /** A polled stream gets a consumer while it is busy. */
       readonly may_get_consumer: boolean;
-      /** A change is noticed after at most this time. */
+      /** A change is noticed after at most this time. Where a stream records audit events, a removal can take 30 s. */
       readonly within_ms: number;
       /** The same for a change that alters the size of the account, as a new message mostly does. */
       readonly size_within_ms: number;

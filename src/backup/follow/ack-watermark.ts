@@ -17,10 +17,21 @@ export class AckWatermark {
   /** Rounds that wait for their second confirmation, oldest first. */
   #rounds: { readonly confirmedAt: number; readonly endedAt: number }[] = [];
   #time = Number.NEGATIVE_INFINITY;
+  #awaitedTime = Number.NEGATIVE_INFINITY;
 
   /** By the monotonic clock. It never goes back. */
   get time(): number {
     return this.#time;
+  }
+
+  /** Whether some acknowledgement, in any account, is not covered yet. */
+  get isAwaited(): boolean {
+    return this.#time < this.#awaitedTime;
+  }
+
+  /** An acknowledgement waits for the watermark to reach this time. */
+  expect(time: number): void {
+    this.#awaitedTime = Math.max(this.#awaitedTime, time);
   }
 
   advance(now: number, outputs: Iterable<Output>, hasQueues: boolean): void {

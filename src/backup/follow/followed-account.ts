@@ -20,7 +20,8 @@ import { askConsumers, byLatestActivity, wakeRecent } from "./due-streams.ts";
 import { type EarlyRoom, EarlyTails } from "./early-tails.ts";
 import type { FollowContext, FollowedStream } from "./followed-stream.ts";
 import { ListPace, promisedMs } from "./list-pace.ts";
-import { maxTails, placeTails } from "./place-tails.ts";
+import { maxTails, placeTails, quietMs } from "./place-tails.ts";
+import { SilentPoll } from "./silent-poll.ts";
 
 /** The account's size is compared after this time at the latest, even if streams have not answered. */
 const answersMs = 100;
@@ -42,7 +43,7 @@ export interface StreamPromise {
   readonly sizeWithinMs: number;
 }
 
-export interface AccountOptions extends Pick<FollowContext, "writer" | "now" | "clock"> {
+export interface AccountOptions extends Pick<FollowContext, "writer" | "watermark" | "now" | "clock"> {
   /** The streams that are listed. Default: all. */
   readonly only?: ((stream: string) => boolean) | undefined;
   readonly earlyRoom: EarlyRoom;
@@ -62,6 +63,9 @@ export class FollowedAccount {
   readonly #early: EarlyTails;
   readonly #pace: ListPace;
   readonly #size = new AccountSize();
+  readonly #silent: SilentPoll;
+  /** When silent polls last stood in for a list, by the monotonic clock. */
+  #polledAt = Number.NEGATIVE_INFINITY;
   readonly standing: AccountStanding;
   /** Of the last list: the wanted streams that had no chain, or were not the stream of their chain any more. */
   #unknown: ReadonlyMap<string, StreamInfo> = new Map();
@@ -71,6 +75,8 @@ export class FollowedAccount {
   #sizes = new Map<string, number>();
   #tailed: ReadonlySet<FollowedStream> = new Set();
   #advisories: { readonly session: Session; readonly stop: () => void } | undefined;
+  /** The session whose user may not subscribe to advisories. */
+  #withoutAdvisories: Session | undefined;
   #updates: { readonly session: Session; readonly stop: () => void } | undefined;
   #ticks = 0;
   /** How many lists are under way, and when the last one was asked for. */
@@ -90,6 +96,7 @@ export class FollowedAccount {
     this.#clock = clockOf(options);
     this.standing = new AccountStanding(this.#clock);
     this.#pace = new ListPace(options.pollWithinMs);
+    this.#silent = new SilentPoll(this.#clock);
     this.#early = new EarlyTails(options.earlyRoom, this.#clock);
     this.#server = session.api.connection.info?.server_id;
   }
@@ -112,7 +119,7 @@ export class FollowedAccount {
   /** Whether a stream that seems at rest can be taken to be so. */
   get isListedInTime(): boolean {
     const { listedAt, listError } = this.standing;
-    const dueAt = listedAt + this.listIntervalMs + lateListMs;
+    const dueAt = Math.max(listedAt, this.#polledAt) + this.listIntervalMs + lateListMs;
     return this.isConnected && !listError && this.#clock.monotonic() <= dueAt;
   }
 
@@ -184,7 +191,8 @@ export class FollowedAccount {
       await this.#glance;
       const size = isListedRarely ? await this.#compareSize(steps) : undefined;
       if (this.#isListing || !this.#pace.isDue) return;
-      await this.#list(size);
+      const isPolled = this.#mayPollSilently && !this.#needsList && (await this.#pollSilently(false));
+      if (!isPolled && !this.#isListing) await this.#list(size);
       this.#placeTails();
       await this.#stepAll(stepped);
     };
@@ -235,11 +243,52 @@ export class FollowedAccount {
   glance(): void {
     if (this.#state === "new" || !this.isConnected || this.#isListing || this.#isStoreAway) return;
     this.#noteConnection();
-    this.#glance = this.#list(undefined).then(() => {
-      this.#placeTails();
-      // Its last messages may soon be overwritten, and then prove nothing.
-      for (const stream of this.#tailed) if (stream.feed.needsProof) void this.#step(stream);
-    });
+    this.#glance = this.#lookBetweenTicks();
+  }
+
+  async #lookBetweenTicks(): Promise<void> {
+    const isPolled = this.#mayPollSilently && (await this.#pollSilently(true));
+    if (!isPolled) await this.#list(undefined);
+    this.#placeTails();
+    // Its last messages may soon be overwritten, and then prove nothing.
+    for (const stream of this.#tailed) if (stream.feed.needsProof) void this.#step(stream);
+  }
+
+  /** Only while all is well, and while advisories tell of new streams and settings. */
+  get #mayPollSilently(): boolean {
+    if (!this.#silent.isNeeded || this.#pace.quietTicks > 1 || this.#pace.isWanted || this.#isStoreAway) return false;
+    const hearsAdvisories = this.#advisories?.session === this.session && this.#withoutAdvisories !== this.session;
+    const isInDoubt = [...this.streams.values()].some(({ feed }) => feed.needsProof);
+    return hearsAdvisories && !isInDoubt && this.withoutChain.length === 0;
+  }
+
+  /** Only a list shows that no new stream has the results of acknowledged messages. */
+  get #needsList(): boolean {
+    const dueAt = this.standing.listedAt + this.#silent.listEveryMs;
+    return this.#options.watermark.isAwaited || this.#clock.monotonic() >= dueAt;
+  }
+
+  /** Returns whether that has made a list unnecessary. Streams with news are left to their steps. */
+  async #pollSilently(isGlance: boolean): Promise<boolean> {
+    const askedAt = this.#clock.monotonic();
+    const asked = { ms: this.#clock.now(), at: this.#options.now() };
+    const resting = [...this.streams.values()].filter(({ isDue, isStepping }) => !isStepping && (isGlance || !isDue));
+    const findings = await this.#silent.poll(this.session.api, resting, isGlance);
+    if (!findings || !this.isConnected) return false;
+    const { pollWithinMs = Number.POSITIVE_INFINITY } = this.#options;
+    let isEnough = true;
+    for (const [stream, finding] of findings) {
+      if (finding === "unchanged") {
+        if (stream.noticeSameEnd(asked)) this.standing.confirm(stream, askedAt);
+      } else if (finding === "own-events") {
+        // The stream is not confirmed while it has unsaved messages, so a strict RPO needs a step sooner.
+        if (askedAt + 500 >= this.standing.sureAt(stream) + pollWithinMs) stream.wake();
+      } else if (askedAt - stream.activity.at < quietMs) stream.wake();
+      // The list gets a stream that has become busy its consumer before its first step.
+      else isEnough = false;
+    }
+    if (isEnough && !isGlance) this.#polledAt = askedAt;
+    return isEnough;
   }
 
   #placeTails(): void {
@@ -280,16 +329,22 @@ export class FollowedAccount {
     this.#server = server;
     if (this.#advisories?.session === session) return;
     // A server logs each subscription that it refuses. A list in every second shows all but which messages are deleted.
-    if (this.#pace.quietTicks === 1 && ![...this.streams.values()].some(({ info }) => hasGaps(info.state))) return;
+    const listsEverySecond = this.#pace.quietTicks === 1 && !this.#silent.isNeeded;
+    if (listsEverySecond && ![...this.streams.values()].some(({ info }) => hasGaps(info.state))) return;
     this.#advisories?.stop();
-    const stop = hearAdvisories(session, (name, isReplaced) => {
+    const heard = (name: string, isReplaced: boolean): void => {
       const stream = this.streams.get(name);
       if (isReplaced) stream?.doubt();
       stream?.wake();
       stream?.consumers.wake();
       if (!stream && this.#options.isWanted(name)) this.#pace.want();
+    };
+    const stop = hearAdvisories(session, heard, () => {
+      this.#withoutAdvisories = session;
     });
     this.#advisories = { session, stop };
+    // No advisory will tell what has happened since the last list.
+    if (this.#silent.isNeeded) this.#pace.want();
   }
 
   /** The size is asked together with the streams that are known to change, so that those can explain it. */
@@ -377,6 +432,7 @@ export class FollowedAccount {
     this.#unknown = new Map(unknown.map((info) => [info.config.name, info]));
     this.listed = new Set([...streams.map(({ config }) => config.name), ...missing]);
     this.standing.listed(askedAt, list);
+    this.#silent.learn(this.session.api, streams);
     this.#pace.streams = Math.max(this.listed.size, this.streams.size);
     this.#sizes = new Map(streams.map((info) => [info.config.name, streamUsageBytes(info)]));
     if (this.isConnected) this.#early.update(this.session, unknown.filter(isWaiting), maxTails - this.#tailed.size);

@@ -69,6 +69,10 @@ export class FollowedStream {
   #sameUntil: number | undefined;
   /** The same by the store's clock, if the leader said so. */
   #confirmedAt = "";
+  /** When a silent poll last found no new message, in ms by this host's clock. */
+  #sameEndMs = Number.NEGATIVE_INFINITY;
+  /** Up to this sequence, the messages after the last state are audit events of Relight's reads. They cause no step. */
+  ownEventsThrough = 0;
   /** How far the server's clock was ahead of this host's at its last answer. */
   #serverAheadMs: number;
   /** The messages of the last state were there before this time, in ms by the server's clock. */
@@ -111,7 +115,7 @@ export class FollowedStream {
   /** Whether a step has something to do. */
   get isDue(): boolean {
     const hasAckNews = this.consumers.news !== undefined || this.uncoveredAcks.hasNews;
-    const hasNews = this.#buffer.last > this.#live.through || hasAckNews;
+    const hasNews = this.#buffer.last > Math.max(this.#live.through, this.ownEventsThrough) || hasAckNews;
     return !this.isStepping && !this.end && (this.#hasChanged || hasNews || this.#live.isBehind);
   }
 
@@ -171,6 +175,20 @@ export class FollowedStream {
       this.info = { ...this.info, state: info.state };
       this.consumers.wake();
     }
+  }
+
+  /** Whether the leader has sent this, and it equals the last state. */
+  isUnchangedIn(info: StreamInfo): boolean {
+    return isLeaderResponse(info) && this.#hasSameCounts(info);
+  }
+
+  /** Takes the leader's word that no message has been added since the last state. Returns whether that confirms it. */
+  noticeSameEnd(asked: Asked): boolean {
+    const isAtRest = !this.end && !this.isDue && !this.isStepping && !this.feed.needsProof;
+    if (!isAtRest || this.info.state.last_seq > this.#live.through) return false;
+    this.#sameEndMs = asked.ms;
+    this.#confirmedAt = newestTime([this.#confirmedAt, asked.at]);
+    return true;
   }
 
   /**
@@ -235,9 +253,12 @@ export class FollowedStream {
     if (isNew || (through === info.state.last_seq && !this.#hasSameCounts(info))) {
       const at = takenAt > this.#at ? takenAt : new Date(Date.parse(this.#at) + 1).toISOString();
       const since = this.#sameUntil ?? from - (Date.parse(at) - Date.parse(this.#at));
+      // A silent poll shows no removals, so it narrows the time only of a change that has none.
+      const onlyAdds = through > before && messages.gone.count === 0 && messages.exactThrough === undefined;
+      const addedSince = onlyAdds ? from - (askedMs - this.#sameEndMs) : since;
       const seen = {
         at,
-        from: Math.min(since, to),
+        from: Math.min(Math.max(since, addedSince), to),
         to,
         state: extractStreamState(info),
         ...messages,

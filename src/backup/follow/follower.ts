@@ -334,6 +334,7 @@ export class Follower {
       this.#accounts.get(account) ??
       new FollowedAccount(session, {
         writer: this.#context.writer,
+        watermark: this.#context.watermark,
         only: inShard(account, this.#options.shard),
         now: this.#context.now,
         clock: this.#clock,

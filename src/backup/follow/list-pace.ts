@@ -42,6 +42,10 @@ export class ListPace {
     this.#isWanted = true;
   }
 
+  get isWanted(): boolean {
+    return this.#isWanted;
+  }
+
   get isDue(): boolean {
     return this.#sinceList >= this.quietTicks || (this.#isWanted && this.#saved >= this.busyTicks);
   }

@@ -2,11 +2,11 @@ import type { AckWatermark } from "./ack-watermark.ts";
 
 /** The changes of one chain that record acknowledgements which the {@link AckWatermark} has not passed. */
 export class UncoveredAcks {
-  readonly #watermark: Pick<AckWatermark, "time">;
+  readonly #watermark: Pick<AckWatermark, "time" | "expect">;
   /** Oldest first, as of the chain's last state. */
   #changes: { readonly number: number; readonly seenAt: number }[] = [];
 
-  constructor(watermark: Pick<AckWatermark, "time">) {
+  constructor(watermark: Pick<AckWatermark, "time" | "expect">) {
     this.#watermark = watermark;
   }
 
@@ -23,6 +23,7 @@ export class UncoveredAcks {
   /** `seenAt`: after the server has reported the acknowledgements, by the monotonic clock. */
   add(number: number, seenAt: number): void {
     this.#changes.push({ number, seenAt });
+    this.#watermark.expect(seenAt);
   }
 
   /** Returns `uncoveredFrom` for the next state, which the caller must add to the log. */
