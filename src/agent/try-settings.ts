@@ -9,7 +9,13 @@ import { formatStreamNames, oneFileHint, outsideTargets } from "../maintenance/o
 import { lockOutWarning } from "../maintenance/retention/describe-rules.ts";
 import { hasStreamRules, mayHaveStreamRules } from "../maintenance/retention/recorded-policy.ts";
 import { unmatchedPatternHint } from "../maintenance/retention/unmatched-patterns.ts";
-import { coverage, readTargets, streamMatcher } from "../repository/reports/targets.ts";
+import {
+  coverage,
+  followedBelowMs,
+  readTargets,
+  streamMatcher,
+  strictestLossMs,
+} from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { expiryAdvice } from "../repository/store/bucket-rules.ts";
 import { nearMisses } from "../source/select-streams.ts";
@@ -111,6 +117,7 @@ export async function trySettings(
   const ofSite = checks.flatMap(({ name, text, error }) => (name === "site" ? { what: name, text, error } : []));
   const ofPermissions = checks
     .filter(({ name, warning }) => name === "purges" || (name === "permissions" && warning !== undefined))
+    .concat(recordedAuditChecks(checks, settings))
     .map(({ name, text, warning }) => ({ what: name, text, warning, error: undefined }));
   const ownSite = source && (await findOwnSite(context, source, settings));
   const tried = [
@@ -129,6 +136,10 @@ export async function trySettings(
   ];
   return tried.map((one) => ({ ...one, text: seen?.names.inText(one.text) ?? one.text }));
 }
+
+/** The warning about a stream that records audit events concerns only an agent that uses continuous backup. */
+export const recordedAuditChecks = (checks: readonly CheckResult[], { targets }: AgentSettings): CheckResult[] =>
+  strictestLossMs(targets) < followedBelowMs ? checks.filter(({ name }) => name === "advisories") : [];
 
 /** Undefined if the site cannot be identified. Throws only CANCELLED. */
 async function findOwnSite(

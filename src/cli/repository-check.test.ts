@@ -5,6 +5,7 @@ import { inbox, restricted } from "../../test/support/documented-permissions.ts"
 import { runRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
 
 interface Check {
   readonly name: string;
@@ -57,6 +58,33 @@ describe("relight check", () => {
       ["repository", "key", "store", "server", "permissions", "purges", "clocks"],
     );
     assert.deepEqual(await readdir(story.path("repository"), { recursive: true }), there);
+  });
+
+  it("warns, like setup with an RPO that needs continuous backup, if a stream records audit events", async () => {
+    await using recording = await StoryServer.start("2.15");
+    await createStream(recording.nc, { name: "EVENTS", subjects: ["$JS.EVENT.>"] });
+    const server = ["--server", recording.server.url];
+    const warned = (await check(0, ...server)).find(({ name }) => name === "advisories");
+    assert.match(
+      warned?.text ?? "",
+      /^stream EVENTS records audit events\. Continuous backup can add [\d.]+ MiB a day/,
+    );
+    const setUp = async (rpo: string): Promise<string> => {
+      const files = ["-r", recording.path("backups"), "--agent-config", recording.path("relight.yaml")];
+      const run = await runRelight(recording.directory, [
+        "setup",
+        "--dry-run",
+        "--yes",
+        "--rpo",
+        rpo,
+        ...server,
+        ...files,
+      ]);
+      assert.equal(run.code, 0, run.stdout + run.stderr);
+      return run.stdout;
+    };
+    assert.match(await setUp("30s"), /NOTE +advisories: stream EVENTS records audit events/);
+    assert.doesNotMatch(await setUp("15m"), /advisories/);
   });
 
   it("names the permissions that are missing, and accepts a user who has just enough", async () => {

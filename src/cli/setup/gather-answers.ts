@@ -92,8 +92,8 @@ export async function gatherAnswers(
   };
 }
 
-/** Runs one step and reports its `text`. An interactive setup repeats the step, with its last failure, until it works. */
-async function untilValid<Result extends { readonly text: string }>(
+/** Runs one step and reports its `text` and `notes`. An interactive setup repeats the step, with its last failure, until it works. */
+async function untilValid<Result extends { readonly text: string; readonly notes?: readonly Tried[] }>(
   { context, questions }: Interview,
   what: string,
   attempt: (failure: RelightError | undefined) => Promise<Result>,
@@ -103,6 +103,7 @@ async function untilValid<Result extends { readonly text: string }>(
     try {
       const result = await attempt(failure);
       if (result.text) context.onEvent?.({ what, text: result.text, error: undefined });
+      for (const note of result.notes ?? []) context.onEvent?.(note);
       return result;
     } catch (error) {
       failure = asRelightError(error);
@@ -135,7 +136,7 @@ function chooseServer(interview: Interview) {
   return untilValid(interview, "server", async (failure) => {
     if (questions && (failure || !isSpecified)) connection = await questions.server(connection, failure);
     const server = serverKeys(connection, request.wishes);
-    return { server, text: await tryServer(context, connectionSettings(request, server, request.wishes)) };
+    return { server, ...(await tryServer(context, connectionSettings(request, server, request.wishes))) };
   });
 }
 
@@ -162,7 +163,7 @@ function chooseAccounts(interview: Interview, server: Keys, earlierWishes: Wishe
     return {
       wishes,
       isCluster: await isCluster(context, connectionSettings(request, server, wishes)),
-      text: answer?.allAccounts ? await tryServer(context, connectionSettings(request, server, wishes)) : note,
+      ...(answer?.allAccounts ? await tryServer(context, connectionSettings(request, server, wishes)) : { text: note }),
     };
   });
 }

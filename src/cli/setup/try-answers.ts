@@ -3,7 +3,8 @@ import { existsSync } from "node:fs";
 import { agentLogins, userOf } from "../../agent/agent-logins.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { withIdentities } from "../../agent/named-targets.ts";
-import { receiverChecks } from "../../agent/try-receivers.ts";
+import { receiverChecks, type Tried } from "../../agent/try-receivers.ts";
+import { recordedAuditChecks } from "../../agent/try-settings.ts";
 import { ignoring, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { OpenAccounts } from "../../jetstream/accounts/open-accounts.ts";
@@ -20,8 +21,13 @@ import type { Context } from "../../system/context.ts";
 import { givenUnlock, storeOf } from "../options/repository-options.ts";
 import { normalizeLocation } from "../options/take-from-configuration.ts";
 
+interface TriedServer {
+  readonly text: string;
+  readonly notes?: readonly Tried[];
+}
+
 /** Makes the checks of `relight check` for the accounts, and describes them. Throws the first failure. */
-export async function tryServer(context: Context, settings: AgentSettings): Promise<string> {
+export async function tryServer(context: Context, settings: AgentSettings): Promise<TriedServer> {
   const logins = settings.site?.allAccounts ? agentLogins(settings) : { users: settings.accounts.map(userOf) };
   await using open = await OpenAccounts.open(context, logins, {
     purpose: "backup",
@@ -43,8 +49,12 @@ export async function tryServer(context: Context, settings: AgentSettings): Prom
   }
   if (settings.accounts.length > 1 && !settings.site?.allAccounts) refuseAmongSeveral(checks);
   if (failed) throw failed.error;
-  if (settings.site?.allAccounts) return "all accounts are accessible";
-  return checks.flatMap(({ name, text }) => (name === "server" ? text : [])).join("; ") || "connected";
+  const notes = recordedAuditChecks(checks, settings).map(({ name, text, warning }) => {
+    return { what: name, text: open.site?.names.inText(text) ?? text, warning, error: undefined };
+  });
+  if (settings.site?.allAccounts) return { text: "all accounts are accessible", notes };
+  const servers = checks.flatMap(({ name, text }) => (name === "server" ? text : []));
+  return { text: servers.join("; ") || "connected", notes };
 }
 
 /** Throws the first fault of one of several contexts, with its name. */

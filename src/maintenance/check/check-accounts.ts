@@ -13,6 +13,7 @@ import { readAhead } from "../../system/in-parallel.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { describePurgeDetection, findPurgeDetection, type PurgeDetection } from "./check-audit.ts";
 import { canUseSnapshot, checkPermissions } from "./check-permissions.ts";
+import { checkRecordedAudit } from "./check-recorded-audit.ts";
 import type { ClockReading } from "./clocks.ts";
 import { attempt, type CheckResult } from "./setup-check.ts";
 
@@ -89,6 +90,7 @@ async function checkAccount(
   const account = accountNameOf(as);
   let listed: CheckResult["listed"];
   let streams: readonly StreamInfo[] = [];
+  let advisories: readonly CheckResult[] = [];
   const server = await attempt(context, async () => {
     const before = clock.now();
     const list = await api.streams();
@@ -96,6 +98,7 @@ async function checkAccount(
     if (ts) clocks.push({ of: "the server", time: Date.parse(ts), before, after: clock.now() });
     listed = { account, streams: [...list.streams.map(({ config }) => config.name), ...list.missing] };
     streams = list.streams.filter(({ config }) => isCovered({ account, stream: config.name }));
+    advisories = checkRecordedAudit(list.streams);
     const silent = list.missing.find((stream) => isCovered({ account, stream }));
     if (silent !== undefined) throw silentStream(silent, list.offline[silent]);
     if (list.streams.length === 0 && !allowEmpty) throw await noStreams(api);
@@ -111,8 +114,5 @@ async function checkAccount(
     }
     return `sufficient to back up ${countText(streams.length, "stream")}`;
   });
-  return [
-    { name: "server", listed, ...server },
-    { name: "permissions", listed, ...permissions },
-  ];
+  return [{ name: "server", listed, ...server }, { name: "permissions", listed, ...permissions }, ...advisories];
 }

@@ -11,6 +11,7 @@ export interface SetupCheck {
     | "server"
     | "permissions"
     | "purges"
+    | "advisories"
     | "site"
     | "clocks";
   /** The result as readable text. */
