@@ -1,6 +1,7 @@
 import { RelightError } from "../errors.ts";
 import { hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
+import { successorOf } from "../repository/losses/unreachable-accounts.ts";
 import { streamMatcher } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { lastBackups } from "../repository/retention/backup-histories.ts";
@@ -26,6 +27,12 @@ export interface StreamSelection extends Moment {
   readonly onExpired?: ((streams: readonly StreamName[]) => void) | undefined;
   /** The command that the hint of BACKUP_EXPIRED suggests. Default: `relight ls`. */
   readonly backupCommand?: BackupCommand | undefined;
+}
+
+/** The account that a restore is connected to, and the `logins` of its session. */
+export interface ConnectedAccount {
+  readonly account?: string | undefined;
+  readonly logins?: readonly string[] | undefined;
 }
 
 /** The streams that a selection means. */
@@ -141,11 +148,12 @@ async function reportExpired(
 
 /**
  * Like {@link findStreams}, but limited to one account for a restore. If the names do not select one of several
- * accounts, `account` does. Throws USAGE if the account is still ambiguous, STREAM_NOT_FOUND and NO_STREAMS.
+ * accounts, `account` does, or the one that it has replaced. Throws USAGE if the account is still ambiguous,
+ * STREAM_NOT_FOUND and NO_STREAMS.
  */
 export async function selectStreams(
   repository: Repository,
-  { account, ...selection }: StreamSelection & { readonly account?: string | undefined },
+  { account, logins, ...selection }: StreamSelection & ConnectedAccount,
 ): Promise<readonly StreamState[]> {
   const { states, expired, names, available } = await matchStreams(repository, selection);
   if (states.length + expired.length === 0) {
@@ -160,7 +168,8 @@ export async function selectStreams(
   // A released stream has left `latest`, but its name still belongs to its account.
   const released = isLatest && hasOtherAccount ? await readReleases(repository) : [];
   const ownStreams = [...available, ...released].filter((stream) => stream.account === account);
-  const chosen = inOneAccount(withoutOtherTenants(candidates, names, ownStreams), selection.streams);
+  const preferred = ownStreams.length > 0 ? ownStreams : streamsOfPredecessor(states, { account, logins });
+  const chosen = inOneAccount(withoutOtherTenants(candidates, names, preferred), selection.streams);
   const statesByKey = new Map(states.map((state) => [keyOf(state.entry), state]));
   const matches = {
     states: chosen.flatMap(({ entry }) => statesByKey.get(keyOf(entry)) ?? []),
@@ -169,6 +178,21 @@ export async function selectStreams(
   };
   await reportExpired(repository, matches, selection);
   return matches.states;
+}
+
+/** The streams of the account that the connected one has replaced, as in a rename. None if it has replaced several. Pure. */
+function streamsOfPredecessor(
+  states: readonly StreamState[],
+  { account, logins = [] }: ConnectedAccount,
+): readonly StreamName[] {
+  if (account === undefined) return [];
+  const byAccount = Map.groupBy(
+    states.map(({ entry }) => entry),
+    (entry) => entry.account,
+  );
+  const reached = new Map([[account, logins]]);
+  const [only, ...others] = [...byAccount].filter(([name, entries]) => successorOf(entries, name, reached) === account);
+  return only && others.length === 0 ? only[1] : [];
 }
 
 /**

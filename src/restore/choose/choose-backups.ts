@@ -50,6 +50,8 @@ export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks"
   readonly streams: readonly string[];
   /** Disambiguates stream names that exist in several accounts. {@link chooseBackups} defaults to the session's. */
   readonly account?: string | undefined;
+  /** Those of the session. After a rename, they show under which name the account was backed up. */
+  readonly logins?: Session["logins"];
   /** For the undo of a bucket: patterns of the keys or objects to revert. */
   readonly keys?: readonly string[] | undefined;
   /** Limits an undo to this consumer. `at` is then the time of the position to return to. */
@@ -108,7 +110,11 @@ export async function chooseBackups(
 ): Promise<ChosenBackups> {
   const selected =
     preselected ??
-    (await selectBackups(repository, { ...request, account: request.account ?? (await accountName(session.api)) }));
+    (await selectBackups(repository, {
+      ...request,
+      account: request.account ?? (await accountName(session.api)),
+      logins: session.logins,
+    }));
   const { states } = selected;
   const base: ChosenBackups = { request, selected, states, accidents: [], maybeNotLoaded: [], choices: {} };
   if (request.purpose === "restore") return base;
@@ -146,7 +152,7 @@ export const statesToMerge = (
  * BACKUP_EXPIRED, USAGE if the names are ambiguous, and the repository's read errors.
  */
 export async function selectBackups(repository: Repository, request: BackupRequest): Promise<SelectedBackups> {
-  const { purpose, snapshot, at, streams, account } = request;
+  const { purpose, snapshot, at, streams, account, logins } = request;
   // Pin "latest" to a time, because concurrent backups record the streams that are not restored yet as deleted.
   const latestAt = request.latestAt ?? (await findLatestTime(repository));
   const withGone = isLatestMerge(request) || (await isEmptied(repository, { ...request, latestAt }));
@@ -159,6 +165,7 @@ export async function selectBackups(repository: Repository, request: BackupReque
     latestAt,
     streams,
     account,
+    logins,
     withGone,
     withSafety: purpose !== "restore",
     withAllAcks: purpose === "undo",

@@ -100,7 +100,7 @@ export async function restoreAccount(
     site: siteOf(api),
     findStream: ({ name }) => api.findStream(name),
     existing: (states) => existingNames(session, request, states),
-    choose: (times) => choose(repository, request, times),
+    choose: (times) => choose(repository, { ...backupRequest(request, times), logins: session.logins }, times),
     share: async ({ states, facts }) => ({ streams: await sizeStates(repository, states), facts }),
   });
   const { gone, expired = [], times } = run.facts;
@@ -241,8 +241,8 @@ function backupRequest(request: AccountRequest, { at, latestAt }: Times): Backup
   return { purpose, snapshot, streams, at: dateOf(at), latestAt: dateOf(latestAt), account: accountNameOf(connected) };
 }
 
-async function choose(repository: Repository, request: AccountRequest, pinned: Times): Promise<Chosen<AccountFacts>> {
-  const { states, gone = [], expired, latestAt } = await selectBackups(repository, backupRequest(request, pinned));
+async function choose(repository: Repository, request: BackupRequest, pinned: Times): Promise<Chosen<AccountFacts>> {
+  const { states, gone = [], expired, latestAt } = await selectBackups(repository, request);
   const times = { ...pinned, latestAt: latestAt?.toISOString() };
   return { states, facts: { times, gone: gone.map(({ stream }) => ({ stream })), expired } };
 }
