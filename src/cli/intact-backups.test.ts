@@ -136,6 +136,26 @@ describe("a damaged backup", { concurrency: 2 }, () => {
     assert.doesNotMatch((await site.run("status", ...site.repository)).output, /relight (?:undo|release)/);
   });
 
+  for (const ending of ["undo", "release"]) {
+    it(`RP-110: offers the backup before the substitute's own loss only if that was undone (${ending})`, async () => {
+      await using site = await start();
+      await site.backUp();
+      const purgedCount = (await site.count("A")) ?? 0;
+      await site.story.server.nc.request("$JS.API.STREAM.PURGE.A");
+      await site.backUp("A");
+      const flags = ending === "undo" ? ["--yes", ...site.locations] : site.repository;
+      const ended = await site.run(ending, "A", ...flags);
+      assert.equal(ended.code, 0, ended.output);
+      await site.losePack(entryOf(await site.backUp("A"), "A").record.pack);
+      await site.api.deleteStream("A");
+
+      const { code, output } = await site.run("undo", "A", "--yes", ...site.locations);
+      assert.equal(code, 13, output);
+      await site.paste(output);
+      assert.equal(await site.count("A"), ending === "undo" ? purgedCount + 10 : 10);
+    });
+  }
+
   it("undo lists the other streams, and names those that it cannot check", async () => {
     await using site = await start();
     await site.backUp();

@@ -4,6 +4,7 @@ import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import { findSnapshot } from "../../repository/snapshots/find-snapshot.ts";
 import { readLastBackups } from "../../repository/snapshots/last-backups.ts";
 import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
+import { isReleased, readReleases } from "../../repository/snapshots/releases.ts";
 import { type StreamEntry, wasMissing, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
 import { withinSite } from "../../repository/store/site-folder.ts";
@@ -54,7 +55,29 @@ export async function planFallback(
   if (purpose === "restore" && !isLatest) return await withLaterBackups(repository, fallbacks, options);
   // The backup after a loss lacks what an undo is looking for.
   const damaged = fallbacks.filter(({ isDamaged }) => isDamaged);
-  return purpose === "undo" && damaged.length > 0 ? damaged : fallbacks;
+  const offered = purpose === "undo" && damaged.length > 0 ? damaged : fallbacks;
+  return undoesLosses ? [...offered, ...(await findBeforeSubstitutes(repository, fallbacks, options))] : offered;
+}
+
+/**
+ * A substitute may be from between a loss and its undo. The damaged backup then had the restored messages, the substitute
+ * lacks them, and the backup before that loss still has them.
+ */
+async function findBeforeSubstitutes(
+  repository: Repository,
+  fallbacks: readonly Fallback[],
+  options: SearchOptions,
+): Promise<readonly Fallback[]> {
+  const idOf = (backup: WantedBackup): string => `${keyOf(backup)} ${backup.takenAt}`;
+  const covered = new Set(fallbacks.flatMap((fallback) => [fallback, fallback.usable?.entry ?? fallback]).map(idOf));
+  const substitutes = fallbacks.flatMap(({ isDamaged, usable }) => (isDamaged && usable ? usable.entry : []));
+  const candidates = substitutes.flatMap(withBackupsBeforeLosses).filter((backup) => !covered.has(idOf(backup)));
+  // The operator has accepted a released loss, and may not want its messages back.
+  const releases = candidates.length > 0 ? await readReleases(repository) : [];
+  const earlier = candidates.filter((backup) => !isReleased(releases, backup));
+  // Their losses are closed, so no alarm waits for them.
+  const needed = new Map(earlier.map((backup) => [idOf(backup), { ...backup, precedesLoss: false }]));
+  return (await findFallbacks(repository, [...needed.values()], options)).filter(({ usable }) => usable);
 }
 
 /** The same for the streams whose latest backups need a damaged object. Throws CANCELLED and the store's errors. */
