@@ -81,7 +81,12 @@ function withOperatorChoice(state: StreamState, { snapshot, at, withAllAcks }: M
   const snapshotTime = snapshot === "latest" ? undefined : state.entry.takenAt;
   const chosenAt = at?.toISOString() ?? snapshotTime;
   const omitsLatestAcks = state.entry.record.followed !== undefined && !withAllAcks;
-  return { ...state, ...(chosenAt && { chosenAt }), ...(omitsLatestAcks && { coveredAcksOnly: true }) };
+  return {
+    ...state,
+    ...(chosenAt && { chosenAt }),
+    ...(snapshotTime && !at && { chosenSnapshot: snapshot }),
+    ...(omitsLatestAcks && { coveredAcksOnly: true }),
+  };
 }
 
 type KeyedStates = readonly (readonly [string, StreamState])[];

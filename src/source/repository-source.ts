@@ -282,3 +282,10 @@ export const toMessageSource = (reader: StreamReader, only?: SequenceRanges): Me
   isPart: only !== undefined,
   read: (take, options) => reader.read(take, { ...options, only }),
 });
+
+/** Whether it is from the snapshots that `site move` has taken out of the target site's history. */
+export function isSetAside(backup: BackupSource): boolean {
+  if (!(backup instanceof RepositorySource)) return false;
+  const { repository } = backup;
+  return repository !== repository.target && repository.site?.number === repository.target.site?.number;
+}

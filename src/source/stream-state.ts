@@ -46,6 +46,8 @@ export interface StreamState {
   readonly withRemoved?: true | undefined;
   /** The operator chose this time or its snapshot, and so accepts that later messages are left out; RFC 3339. */
   readonly chosenAt?: string | undefined;
+  /** The snapshot's id, if the operator chose the state by that. */
+  readonly chosenSnapshot?: string | undefined;
   /** The filters of earlier partial restores of this backup. */
   readonly restoredParts?: readonly RestoredPart[] | undefined;
   /** An earlier backup of this queue has jobs that were purged or finished, and nothing tells which. */

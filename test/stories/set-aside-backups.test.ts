@@ -3,7 +3,7 @@ import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { pasteIntoShell } from "../support/relight-process.ts";
-import { read, SharedRepository, write } from "../support/sites.ts";
+import { type Place, read, SharedRepository, withConnection, write } from "../support/sites.ts";
 import { failOver, later, named, real } from "../support/two-sites/fail-over.ts";
 
 /** Production returns to east, which lacks what west has acknowledged. Returns the output of the move. */
@@ -17,10 +17,11 @@ async function moveBack(shared: SharedRepository) {
   return { east, moved };
 }
 
-async function pasteCommand(shared: SharedRepository, text: string, verb: string, flags = ""): Promise<void> {
+async function pasteCommand(shared: SharedRepository, text: string, verb: string, flags = ""): Promise<string> {
   const [command] = new RegExp(`relight ${verb} [^\`\n]*`).exec(text) ?? assert.fail(`no ${verb} in: ${text}`);
   const run = await pasteIntoShell(shared.directory, `${command} ${flags}`, {});
   assert.equal(run.code, 0, command + run.stdout + run.stderr);
+  return run.stdout;
 }
 
 describe("snapshots that a move has set aside", () => {
@@ -45,6 +46,30 @@ describe("snapshots that a move has set aside", () => {
     await shared.ends(0, undefined, "site move prod --to east");
     await pasteCommand(shared, await shared.ends(3, east, `status ${named}`), "restore", "--yes");
     assert.deepEqual(await read(east.url), [...real, ...later]);
+  });
+
+  it("ST-34: stay a warning if the merge keeps other values of their keys, until the printed command restores them", async () => {
+    await using shared = await SharedRepository.start();
+    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    const put = (place: Place, value: string): Promise<unknown> =>
+      withConnection(place.url, (connection) => connection.request("$KV.FLAGS.mode", value));
+    await east.api("STREAM.CREATE.KV_FLAGS", { name: "KV_FLAGS", subjects: ["$KV.FLAGS.>"], max_msgs_per_subject: 1 });
+    await put(east, "old");
+    await shared.backUp(east, named);
+    await east.restart();
+    await shared.ends(0, west, `restore latest ${named}`);
+    await put(west, "new");
+    await shared.backUp(west, named);
+    await shared.ends(16, east, `backup ${named}`);
+    await shared.ends(0, undefined, "site move prod --to east");
+
+    const report = await pasteCommand(shared, await shared.ends(3, east, `status ${named}`), "restore", "--yes");
+    assert.match(report, /kept the current value of 1 key \(mode\).*will show a warning/s);
+    assert.deepEqual(await read(east.url, "KV_FLAGS"), ["old"]);
+    await shared.ends(3, undefined, `status ${named}`);
+    await pasteCommand(shared, report, "restore", "--yes");
+    assert.deepEqual(await read(east.url, "KV_FLAGS"), ["new"]);
+    await shared.ends(0, undefined, `status ${named}`);
   });
 
   it("ST-34: are no warning after a release, and still restore", async () => {

@@ -108,6 +108,41 @@ describe("an account that can no longer be reached", () => {
     );
   });
 
+  it("is what a restore of all streams means after a rename, also beside other accounts", async () => {
+    await using scene = await startScene({ APP: "app", BILL: "bill" }, ["context: [app, bill]"]);
+    await write(scene.urlOf("bill"), ["invoice"]);
+    await scene.paste(0, "relight backup");
+    await scene.restart({ SHOP: "app", BILL: "bill" });
+    await scene.paste(0, "relight restore latest --context app");
+    assert.deepEqual(await read(scene.urlOf("app")), orders);
+  });
+
+  it("stays lost if the new stream is full, and the merge prints commands that get the messages", async () => {
+    await using scene = await startScene({ APP: "app" });
+    const limit = (max_msgs: number): Promise<unknown> =>
+      withConnection(scene.urlOf("app"), (connection) =>
+        jsRequest(connection, "STREAM.UPDATE.ORDERS", { name: "ORDERS", subjects: ["ORDERS"], max_msgs }),
+      );
+    await scene.paste(0, "relight backup");
+    await scene.restart({ SHOP: "app" });
+    await write(scene.urlOf("app"), ["new"]);
+    await limit(1);
+    const merge = commandIn(await scene.paste(16, "relight backup"), "restore");
+    const { loss_report: report } = JSON.parse(
+      (await scene.paste(0, `${merge} --yes --json`)).trim().split("\n").at(-1) ?? "",
+    ) as Summary<"restore">;
+    const [left = assert.fail("nothing is reported")] = report?.only_in_backup ?? [];
+    assert.deepEqual([left.reason, left.count, left.open], ["limits", 20, true]);
+    await scene.status(1);
+
+    await scene.paste(0, `${left.copy_command} --as COPY`);
+    assert.deepEqual(await read(scene.urlOf("app"), "COPY"), orders);
+    await limit(-1);
+    await scene.paste(0, `${left.command} --yes`);
+    assert.deepEqual(await read(scene.urlOf("app")), [...orders, "new"]);
+    await scene.status(0);
+  });
+
   it("CU-14: hands the warning about an expired backlog over to the new account", async () => {
     await using scene = await startScene({ APP: "app" });
     const request = (subject: string, body: object): Promise<unknown> =>

@@ -4,7 +4,7 @@ import { noTime } from "../../jetstream/config-fields.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { ComparedBackup } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import { RepositorySource } from "../../source/repository-source.ts";
+import { isSetAside, RepositorySource, repositoryStates } from "../../source/repository-source.ts";
 import { currentDate } from "../../system/context.ts";
 import type { EndedStream, LossReview, ReviewedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
@@ -179,9 +179,10 @@ export class LossCheck implements LossReview {
   }
 
   async #describeSource(
-    { newestSource, repositoryBackup, isLocal }: RestoreOrigin,
-    [oldest]: readonly BackupSource[],
+    { newestSource, repositoryBackup, isLocal, isFromOtherAccount }: RestoreOrigin,
+    sources: readonly BackupSource[],
   ): Promise<StreamFacts["source"]> {
+    const [oldest] = sources;
     const directory = repositoryBackup ? undefined : await newestSource.describe().catch(ignoring());
     const lastTime = directory?.facts.lastTime ?? null;
     return {
@@ -191,15 +192,18 @@ export class LossCheck implements LossReview {
       // A server reports the year 1 as the last time of a stream that has never had a message.
       lastTime: lastTime === noTime ? null : lastTime,
       canUndo: isLocal,
+      isSetAside: isSetAside(newestSource),
+      isLostInOtherAccount:
+        isFromOtherAccount && repositoryStates(sources).some(({ relation }) => relation === "before"),
       sites: repositoryBackup && crossSiteNames(repositoryBackup.repository),
       isAlone: !repositoryBackup && this.#backups.kind !== "read",
     };
   }
 
-  /** Credentials for a whole site reach every account, so a suggested command has to name the account. */
-  #nameInCommands(stream: string, { repositoryBackup }: RestoreOrigin): string {
-    const hasSiteCredentials = this.#job.session.api.account !== undefined;
-    return repositoryBackup && hasSiteCredentials ? `${repositoryBackup.state.entry.account}/${stream}` : stream;
+  /** A plain name means the connected account's stream, and credentials for a whole site reach every account. */
+  #nameInCommands(stream: string, { repositoryBackup, isFromOtherAccount }: RestoreOrigin): string {
+    const needsAccount = isFromOtherAccount || this.#job.session.api.account !== undefined;
+    return repositoryBackup && needsAccount ? `${repositoryBackup.state.entry.account}/${stream}` : stream;
   }
 }
 

@@ -82,6 +82,8 @@ function inBackupItems(all: readonly PlainDataInBackup[], fullListHint: string):
 
 /** A tail restore was the operator's choice, so its missing history is a warning and not data loss. */
 function reminderText({ reason, expiresAt }: PlainDataInBackup): string {
+  if (reason === "rewritten")
+    return "Relight will show a warning until you restore the set-aside snapshot or discard it with relight release.";
   const expiry = expiresAt ? `, or until max_age expires the messages on ${timeText(expiresAt)}` : "";
   return reason === "history"
     ? `Relight will show a warning until you restore the older messages or discard them with relight release${expiry}.`

@@ -70,6 +70,10 @@ export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "do
     readonly lastTime: string | null;
     /** It is a backup of these very servers and this account. */
     readonly canUndo: boolean;
+    /** It is from the servers that `site move` has displaced. */
+    readonly isSetAside?: boolean | undefined;
+    /** It is of another account, such as this one before a rename, and precedes an open loss there. */
+    readonly isLostInOtherAccount?: boolean | undefined;
     /** Set if it is of another site than the servers: the names of both. */
     readonly sites?: { readonly from: string; readonly to: string } | undefined;
     /** It is a directory, and no repository was looked at. */
@@ -168,9 +172,11 @@ function asHistory(facts: StreamFacts, part: Part, tail: TailOfBackup | undefine
 function restoreCommand({ source, typedName }: StreamFacts, time: string | null, how: string): SuggestedCommand {
   // Once the servers have backups of their own, a command without these names would read those.
   const typed = source.sites ? [Flag.site, source.sites.from, Flag.toSite, source.sites.to] : [];
+  // A time selects among the site's own backups, so only its id reaches a set-aside snapshot.
+  const moment = (source.isSetAside ? source.state?.chosenSnapshot : undefined) ?? source.state?.chosenAt ?? time;
   return time === null
     ? suggested`relight stream restore ${source.location} --if-exists ${how}`
-    : suggested`relight restore ${source.state?.chosenAt ?? time} ${typedName} --if-exists ${how} ${{ typed }}`;
+    : suggested`relight restore ${moment} ${typedName} --if-exists ${how} ${{ typed }}`;
 }
 
 /** What an unchanged `max_age` removes would be gone without the loss too, and so would overwritten values. */
@@ -192,6 +198,10 @@ function withoutRoom(facts: StreamFacts): Part[] {
   const { losses, isRecorded, source, typedName } = facts;
   // A merge that has room for nothing is not recorded, so it resolves no loss.
   const unresolved = losses.filter(({ isRead, lacksRoom }) => lacksRoom || (isRead && !isRecorded));
+  if (source.isLostInOtherAccount && !isRecorded)
+    return [
+      { reason: "limits", count, backup, isOpen: true, command: restoreCommand(facts, "latest", "merge"), copyCommand },
+    ];
   if (unresolved.length === 0 || !source.canUndo) return [{ reason: "limits", count, backup, command: copyCommand }];
   const isOpen = isRecorded || unresolved.some(({ seenAt }) => seenAt !== undefined);
   const isExpired = removedAgain.every(({ limit }) => limit === "max_age");
@@ -211,7 +221,7 @@ const typedKeys = 10;
 
 function rewritten(facts: StreamFacts): Part[] {
   const { plan, source, typedName } = facts;
-  if (!plan.keys?.rewritten || !hadLoss(facts)) return [];
+  if (!plan.keys?.rewritten || !(hadLoss(facts) || source.isSetAside)) return [];
   const { count, names } = plan.keys.rewritten;
   const backup = backupTime(facts);
   // A star in the name of an object would select others too.
@@ -220,7 +230,8 @@ function rewritten(facts: StreamFacts): Part[] {
   const command = source.canUndo
     ? suggested`relight undo ${typedName} --at ${backup} ${keys}`
     : restoreCommand(facts, backup, "replace");
-  return [{ reason: "rewritten", count, names, backup, command, isOfWholeBucket: !isNamed || !source.canUndo }];
+  const isOfWholeBucket = !isNamed || !source.canUndo;
+  return [{ reason: "rewritten", count, names, backup, command, isOfWholeBucket, isOpen: source.isSetAside === true }];
 }
 
 function replaced({ plan: { leaving }, done, typedName }: StreamFacts): Part[] {

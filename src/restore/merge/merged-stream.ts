@@ -2,7 +2,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Appended } from "../../repository/restores/appended.ts";
 import { restoredState } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import { RepositorySource, repositoryStates } from "../../source/repository-source.ts";
+import { isSetAside, repositoryStates } from "../../source/repository-source.ts";
 import type { LoggedStream } from "../job/restore-log.ts";
 import { sourceText } from "../job/restored-stream.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
@@ -15,17 +15,13 @@ export interface MergeEnd {
   readonly appended?: readonly Appended[] | undefined;
 }
 
-/** Whether a merge of these backups is recorded although it brings nothing back. Pure. */
+/**
+ * Whether a merge of these backups is recorded although it brings nothing back. Only that record ends the warning about
+ * a set-aside backup, also if the site lacks nothing. Pure.
+ */
 export const endsLoss = (choices: Choices, backups: readonly BackupSource[]): boolean =>
   choices.endsLoss ??
   (repositoryStates(backups).some(({ relation }) => relation === "before") || backups.some(isSetAside));
-
-/** Only the record of its merge ends the warning about such a backup, also if the site lacks nothing. */
-function isSetAside(backup: BackupSource): boolean {
-  if (!(backup instanceof RepositorySource)) return false;
-  const { repository } = backup;
-  return repository !== repository.target && repository.site?.number === repository.target.site?.number;
-}
 
 /** Whether all that a merge leaves out would be gone without the accident too. Throws what its backups throw. */
 export async function lacksOnlyExpired(

@@ -3,6 +3,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { restoredState } from "../../repository/restores/restore-records.ts";
 import { placeSafetyHold } from "../../repository/retention/holds.ts";
+import { isSetAside } from "../../source/repository-source.ts";
 import { clockOf } from "../../system/context.ts";
 import type { RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
 import type { LoggedStream } from "../job/restore-log.ts";
@@ -132,7 +133,9 @@ export function writtenBucket(
   { changedBack, broughtBack, left }: KeysOutcome,
   { cut, bucket }: Choices,
 ): LoggedStream {
-  const isPart = cut || bucket?.keys?.length || left.some(({ outcome }) => outcome === "failed");
+  // Two sets of servers have written these keys, and nothing tells which value is right. So the warning has to stay.
+  const hasConflicts = plan.keys?.rewritten !== undefined && backups.some(({ source }) => isSetAside(source));
+  const isPart = cut || bucket?.keys?.length || hasConflicts || left.some(({ outcome }) => outcome === "failed");
   const used = backups.filter(({ takenAt = "" }) => !bucket?.to || takenAt <= bucket.to.toISOString());
   const whole = isPart ? [] : used.flatMap(({ source }) => source.whole ?? []);
   return {
