@@ -12,8 +12,9 @@ import {
   replayNotifications,
 } from "./oracle/alarms.ts";
 import { isBacklogWarning, judgeBacklogWarnings } from "./oracle/backlog-warnings.ts";
-import { type Finding, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
+import { type Finding, idsOf, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
 import { announcementsOf, printedCommands } from "./read-output.ts";
+import { dayMs } from "./relight.ts";
 
 export interface Status {
   readonly alarms: readonly Alarm[];
@@ -135,7 +136,7 @@ async function mergeSetAside(installation: Installation): Promise<void> {
   const { relight } = installation.parts;
   const readWarnings = async () => (await readStatus(installation)).alarms.filter(({ kind }) => kind === "set-aside");
   const outputs: string[] = [];
-  const withoutRoom = new Set<string>();
+  const leftInBackup = new Set<string>();
   for (const cure of new Set((await readWarnings()).map((warning) => warning.cure))) {
     type Report = { readonly loss_report: { readonly only_in_backup: readonly { stream: string; reason: string }[] } };
     const merged = await relight.run<Report>([...(printedCommands(cure)[0] ?? []), "--yes"]);
@@ -143,23 +144,42 @@ async function mergeSetAside(installation: Installation): Promise<void> {
     await installation.observeCommand(announcementsOf(merged, installation));
     if (JSON.stringify(merged.summary).includes("in a different order")) installation.note("set-aside-reordered");
     for (const { stream, reason } of merged.summary.loss_report?.only_in_backup ?? [])
-      if (reason === "limits") withoutRoom.add(stream);
+      if (reason === "limits" || reason === "rewritten") leftInBackup.add(stream);
     outputs.push(merged.brief);
   }
   if (outputs.length === 0) return;
   await relight.run(["backup", "--allow-empty"]);
   for (const { account, stream, text } of await readWarnings()) {
-    // The merge has said that the limits leave no room, so the warning is still true.
-    if (withoutRoom.has(stream ?? "")) continue;
+    // The merge has said that the limits leave no room, or that both sets have written a key. The warning is still true.
+    if (leftInBackup.has(stream ?? "")) continue;
     const finding = { invariant: 3, code: "alarm-stays", text: `${outputs.join("; ")} left open: ${text}` } as const;
     installation.report([finding], installation.keyOf(account, stream));
   }
 }
 
+const minDeletedKeys = 10;
+
 /** A backup reports a tenth of a stream, or ten deleted keys. Only limits and rewrites leave so few missing. */
 function minReported(installation: Installation, { spec }: StreamLedger): number {
-  if (spec.kind === "kv") return installation.has("delete-keys") ? 10 : 3;
+  if (spec.kind === "kv") return installation.has("delete-keys") ? minDeletedKeys : 3;
   return spec.maxMessages ? 5 : 1;
+}
+
+/** Limit 26: the keys that a bucket has gained within the last day may be a burst, whose deletion does not count. */
+function isEndOfBurst(installation: Installation, key: string): boolean {
+  // Only deletions leave markers. A purge, a rollback or a lost disk leaves none, and must always be reported.
+  const { view } = installation.ledgers.get(key) as StreamLedger;
+  const markerCount = (view?.messageCount ?? 0) - idsOf(view).length;
+  if (!installation.has("delete-keys", key) || markerCount < minDeletedKeys) return false;
+  const dayAgoMs = installation.parts.relight.now() - dayMs;
+  const earlier = installation.backups.slice(0, -1).filter(({ world }) => world.has(key));
+  const sinceDayAgo = earlier.slice(
+    Math.max(
+      0,
+      earlier.findLastIndex(({ time }) => Date.parse(time) < dayAgoMs),
+    ),
+  );
+  return sinceDayAgo.some(({ world }) => idsOf(world.get(key)).length < minDeletedKeys);
 }
 
 function judgeStream(
@@ -174,7 +194,7 @@ function judgeStream(
     status.alarms.some((alarm) => isThis(alarm) && !isBacklogWarning(alarm)) ||
     status.streams.some((row) => isThis(row) && row.state !== "safe" && row.note !== "consumer missed messages");
   const lost = ledger.missing("lost");
-  if (!isNamed && lost.length >= minReported(installation, ledger))
+  if (!isNamed && lost.length >= minReported(installation, ledger) && !isEndOfBurst(installation, key))
     findings.push({
       invariant: 2,
       code: "missing-silently",
@@ -195,6 +215,16 @@ function judgeStream(
   return findings;
 }
 
+export function reportFalseAlarm(
+  installation: Installation,
+  { account, stream, text }: Pick<Alarm, "account" | "stream" | "text">,
+): void {
+  const key = installation.keyOf(account, stream);
+  const spec = installation.ledgers.get(key ?? "")?.spec;
+  const isAmbiguous = spec && isQueue(spec) && text.includes("two server restarts");
+  installation.report([{ invariant: 7, code: isAmbiguous ? "false-queue-recreation" : "false-alarm", text }], key);
+}
+
 async function judgeAlarms(installation: Installation, status: Status): Promise<void> {
   const { agent } = installation.parts;
   const critical = status.alarms.filter((alarm) => isCritical(alarm) && !installation.ignoredAlarms.has(alarm.id));
@@ -203,12 +233,8 @@ async function judgeAlarms(installation: Installation, status: Status): Promise<
     const isRealDamage = alarm.kind === "damaged" && installation.has("lost-packs");
     const isExplained =
       installation.isDisturbed || isRealDamage || (isAboutLateBackups(alarm) && installation.has("pause"));
-    const key = installation.keyOf(alarm.account, alarm.stream);
-    const spec = installation.ledgers.get(key ?? "")?.spec;
-    const isAmbiguous = spec && isQueue(spec) && alarm.text.includes("two server restarts");
-    const code = isAmbiguous ? "false-queue-recreation" : "false-alarm";
     if (!isExplained && !installation.explainedAlarms.has(alarm.id))
-      installation.report([{ invariant: 7, code, text: `${alarm.kind}: ${alarm.text}` }], key);
+      reportFalseAlarm(installation, { ...alarm, text: `${alarm.kind}: ${alarm.text}` });
     installation.explainedAlarms.add(alarm.id);
   }
   if (agent) installation.report(await compareViews(installation, status));

@@ -168,9 +168,10 @@ interface NotRestored {
   readonly command?: string | null;
 }
 
+/** The streams of a renamed account have no undo, so their command is a merge. */
 const leftForUndo = ({ summary }: Ran): NotRestored[] =>
   ((summary as { loss_report?: { only_in_backup: NotRestored[] } }).loss_report?.only_in_backup ?? []).filter(
-    ({ command }) => command?.startsWith("relight undo "),
+    ({ command, open }) => command?.startsWith("relight undo ") || (open && command?.includes("--if-exists merge")),
   );
 
 /** An undo deletes no live message to make room. Its summary tells the operator to raise the limit and run it again. */

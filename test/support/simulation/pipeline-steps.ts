@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { backUp } from "./backup-steps.ts";
+import { backUp, reportFalseAlarm } from "./backup-steps.ts";
 import { playAccident } from "./event-steps.ts";
 import { type PipelineStep, streamKey } from "./history.ts";
 import type { Installation } from "./installation.ts";
@@ -12,6 +12,11 @@ interface Pipeline {
   readonly input: StreamLedger;
   readonly consumer: string;
   readonly outputs: readonly StreamLedger[];
+}
+
+interface BackupSummary {
+  readonly snapshot: string;
+  readonly unexpected: readonly { readonly account: string; readonly stream: string; readonly text: string }[];
 }
 
 /** Backs up a running pipeline, deletes its streams, and restores that backup. */
@@ -57,13 +62,17 @@ async function backUpUnderLoad(
     jobs.push({ id, sequence, results });
   };
   await installation.registerRuns();
-  const ran = await during(relight.run<{ snapshot: string }>(["backup"]), async () => {
+  const ran = await during(relight.run<BackupSummary>(["backup"]), async () => {
     // One of two consecutive messages passes a filter.
     input.published(await application.publish(input.spec, 2));
     input.acknowledged(consumer, await application.work(input.spec, consumer, { count: 2, process: publishResults }));
   });
-  if (ran.code !== 0 && !installation.isDisturbed)
-    installation.report([{ invariant: 7, code: "backup-failed", text: ran.brief }]);
+  if (ran.code !== 0 && !installation.isDisturbed) {
+    // The restore that follows can end an alarm before the status is read, so a reported loss is judged here.
+    const reported = ran.code === 16 ? (ran.summary.unexpected ?? []) : [];
+    for (const loss of reported) reportFalseAlarm(installation, loss);
+    if (reported.length === 0) installation.report([{ invariant: 7, code: "backup-failed", text: ran.brief }]);
+  }
   await installation.registerRuns();
   const snapshot = (await installation.snapshotIds()).find((id) => id === ran.summary.snapshot);
   const isComplete = snapshot !== undefined && (ran.code === 0 || ran.code === 16);

@@ -148,7 +148,9 @@ async function judgeRetention(
 
 export async function copy(installation: Installation): Promise<void> {
   const { relight } = installation.parts;
-  const ran = await relight.run(["copy", "--to", relight.copy]);
+  type Damage = { readonly partial_snapshot?: string };
+  type Summary = { readonly snapshots: readonly { snapshot: string; error?: { context: Damage } }[] };
+  const ran = await relight.run<Summary>(["copy", "--to", relight.copy]);
   if (ran.code !== 0 && !reportsOnlyLostPacks(installation, ran))
     return installation.report([{ invariant: 5, code: "copy-failed", text: ran.brief }]);
   const last = installation.backups.at(-1);
@@ -156,7 +158,10 @@ export async function copy(installation: Installation): Promise<void> {
   const [key] = last?.world.keys() ?? [];
   const address = last?.addresses.get(key ?? "");
   if (!last || !address || !installation.retention.isRequired(key as string, last.snapshot)) return;
-  if (!(await listBackups(installation, address, relight.copy)).includes(last.snapshot))
+  // A deleted stream's last backup may need an earlier lost pack. The other streams are then copied under a new id.
+  const damage = ran.summary.snapshots?.find(({ snapshot }) => snapshot === last.snapshot)?.error?.context;
+  const expected = damage?.partial_snapshot ?? last.snapshot;
+  if (!(await listBackups(installation, address, relight.copy)).includes(expected))
     installation.report([{ invariant: 6, code: "copy-behind", text: `the copy lacks ${last.snapshot}` }], key);
 }
 
