@@ -139,7 +139,7 @@ describe("a damaged backup", { concurrency: 2 }, () => {
   for (const ending of ["undo", "release"]) {
     it(`RP-110: offers the backup before the substitute's own loss only if that was undone (${ending})`, async () => {
       await using site = await start();
-      await site.backUp();
+      const beforePurge = await site.backUp();
       const purgedCount = (await site.count("A")) ?? 0;
       await site.story.server.nc.request("$JS.API.STREAM.PURGE.A");
       await site.backUp("A");
@@ -151,6 +151,8 @@ describe("a damaged backup", { concurrency: 2 }, () => {
 
       const { code, output } = await site.run("undo", "A", "--yes", ...site.locations);
       assert.equal(code, 13, output);
+      const [, ...afterSubstitute] = Array.from(output.matchAll(/relight restore (\S+)/g), ([, id]) => id);
+      assert.deepEqual(afterSubstitute, ending === "undo" ? [beforePurge.id] : []);
       await site.paste(output);
       assert.equal(await site.count("A"), ending === "undo" ? purgedCount + 10 : 10);
     });

@@ -40,10 +40,28 @@ export interface FallbackWords {
 /** With more names than this, a command uses a pattern if that selects the same streams. */
 const maxNames = 5;
 
-/** Groups the streams by the snapshot to restore, oldest first. Pure. */
+/**
+ * Groups the streams by the snapshot to restore, oldest first. The backups that complete a substitute follow, newest
+ * first like repeated undos, because a merge refuses the backup after a rollback once it has restored the one before.
+ * Pure.
+ */
 export function fallbackSteps(fallbacks: readonly Fallback[], words: FallbackWords): readonly FallbackStep[] {
-  const { flags, site } = words;
   const damaged = new Set(namesOf(fallbacks.filter(({ isDamaged }) => isDamaged)));
+  const { main = [], completing = [] } = Object.groupBy(fallbacks, ({ completesSubstitute }) =>
+    completesSubstitute ? "completing" : "main",
+  );
+  // Another command than a merge would take keys or a consumer further back, instead of adding messages.
+  const merges = words.command ? [] : completing;
+  return [...stepsBySnapshot(main, damaged, words), ...stepsBySnapshot(merges, damaged, words).toReversed()];
+}
+
+/** `damaged`: the names of the streams with a damaged backup. */
+function stepsBySnapshot(
+  fallbacks: readonly Fallback[],
+  damaged: ReadonlySet<string>,
+  words: FallbackWords,
+): readonly FallbackStep[] {
+  const { flags, site } = words;
   const isRemainder = (fallback: Fallback): boolean => !fallback.isDamaged && damaged.has(keyOf(fallback));
   const groups = Map.groupBy(
     fallbacks,

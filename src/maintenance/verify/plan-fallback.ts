@@ -34,6 +34,8 @@ export interface Fallback extends WantedBackup {
   readonly isDamaged: boolean;
   /** An alarm stays open until the needed backup is restored or released. */
   readonly precedesLoss: boolean;
+  /** It is needed only for what a substitute lacks, and is merged after that. */
+  readonly completesSubstitute?: true | undefined;
 }
 
 type Needed = Pick<Fallback, keyof WantedBackup | "precedesLoss">;
@@ -77,7 +79,8 @@ async function findBeforeSubstitutes(
   const earlier = candidates.filter((backup) => !isReleased(releases, backup));
   // Their losses are closed, so no alarm waits for them.
   const needed = new Map(earlier.map((backup) => [idOf(backup), { ...backup, precedesLoss: false }]));
-  return (await findFallbacks(repository, [...needed.values()], options)).filter(({ usable }) => usable);
+  const found = await findFallbacks(repository, [...needed.values()], options);
+  return found.filter(({ usable }) => usable).map((fallback) => ({ ...fallback, completesSubstitute: true }));
 }
 
 /** The same for the streams whose latest backups need a damaged object. Throws CANCELLED and the store's errors. */

@@ -365,3 +365,16 @@ describe("the check after a restore from a directory", () => {
     );
   });
 });
+
+it("reports what has no room in a stream that has diverged from another account's backup", async () => {
+  const scene = new MergeScene({});
+  scene.publish(15, "orders.a");
+  const backup = scene.source({ ...(await scene.backUp()), account: "FORMER" });
+  const removedAgain = [{ limit: "max_msgs", messages: 4, firstSequence: 12, lastSequence: 15 }];
+  const plan = planOf(scene, { action: "skip", merge: { way: "swap", found: "went-back", removedAgain } });
+  const { report } = await review(scene, backup, { plan });
+  assert.deepEqual(
+    report?.onlyInBackup.map(({ reason, count }) => [reason, count]),
+    [["limits", 4]],
+  );
+});

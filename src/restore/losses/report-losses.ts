@@ -192,7 +192,9 @@ function withoutRoom(facts: StreamFacts): Part[] {
         (limit === "max_age" && isRefused),
     )
     .reduce((sum, { messages }) => sum + messages, 0);
-  if (count === 0 || !hadLoss(facts)) return [];
+  // A stream that has diverged from the backup has lost messages, also if no loss is recorded in this account.
+  const hasDiverged = facts.plan.merge?.found === "went-back";
+  if (count === 0 || !(hadLoss(facts) || hasDiverged)) return [];
   const backup = backupTime(facts);
   const copyCommand = restoreCommand(facts, backup, "side-by-side");
   const { losses, isRecorded, source, typedName } = facts;

@@ -168,22 +168,27 @@ interface NotRestored {
   readonly command?: string | null;
 }
 
+const notRestored = ({ summary }: Ran): NotRestored[] =>
+  (summary as { loss_report?: { only_in_backup: NotRestored[] } }).loss_report?.only_in_backup ?? [];
+
 /** The streams of a renamed account have no undo, so their command is a merge. */
-const leftForUndo = ({ summary }: Ran): NotRestored[] =>
-  ((summary as { loss_report?: { only_in_backup: NotRestored[] } }).loss_report?.only_in_backup ?? []).filter(
+const leftForUndo = (ran: Ran): NotRestored[] =>
+  notRestored(ran).filter(
     ({ command, open }) => command?.startsWith("relight undo ") || (open && command?.includes("--if-exists merge")),
   );
 
 /** An undo deletes no live message to make room. Its summary tells the operator to raise the limit and run it again. */
 async function undoWithRaisedLimits(installation: Installation, ran: Ran, manner: Manner): Promise<void> {
   const plannedStreams = (ran.summary as { streams?: { plan?: { target?: { account: string } } }[] }).streams;
-  const withoutRoom = leftForUndo(ran).filter(({ reason }) => reason === "limits");
+  // The merge of a snapshot stands in for a damaged backup, so no undo can finish it. The operator repeats it.
+  const isOfSnapshot = ran.args[0] === "restore" && ran.args[1] !== "latest";
+  const withoutRoom = (isOfSnapshot ? notRestored(ran) : leftForUndo(ran)).filter(({ reason }) => reason === "limits");
   for (const { account = plannedStreams?.[0]?.plan?.target?.account, stream, command } of withoutRoom) {
     const ledger = installation.ledgers.get(installation.keyOf(account, stream) ?? "");
     if (!ledger) continue;
     await installation.parts.application.removeLimit(ledger.spec);
     await installation.observe();
-    await changeUntilDone(installation, printedCommands(command)[0] as Command, manner);
+    await changeUntilDone(installation, isOfSnapshot ? ran.args : (printedCommands(command)[0] as Command), manner);
   }
 }
 
