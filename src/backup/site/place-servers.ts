@@ -72,7 +72,10 @@ async function placeInMatchingSite(search: Search, match: Match): Promise<Placem
   const isUncertain = match.kind === "claim" || (await mayBeRestartedCopy(search, match, search.sites));
   if (isUncertain) return { claim: match };
   const mayTakeOverOrigin =
-    search.purpose !== "restore" && !match.site.question && (await isVacant(search, match.site));
+    search.purpose !== "restore" &&
+    search.sites.length > 1 &&
+    !match.site.question &&
+    (await isVacant(search, match.site));
   return mayTakeOverOrigin ? await placeRestoredServers(search, match) : { assigned: match };
 }
 

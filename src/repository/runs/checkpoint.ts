@@ -60,10 +60,11 @@ export async function readCheckpoints(
   catalogue: Catalogue,
   now: Date,
   shard: Shard | undefined,
+  ownNote?: string,
 ): Promise<readonly Checkpoint[]> {
   const checkpoints: Checkpoint[] = [];
   for (const { name, modified } of withoutWithdrawn(await listOwn(catalogue.store, pendingPrefix))) {
-    if (!isNoteFor(name, shard)) continue;
+    if (name === ownNote || !isNoteFor(name, shard)) continue;
     try {
       checkpoints.push(checkpointOf({ name, modified }, (await catalogue.readNote(name)) as StoredCheckpoint, now));
     } catch (error) {

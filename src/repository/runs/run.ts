@@ -123,7 +123,7 @@ export class Run implements AsyncDisposable {
     await repository.writeNote(note, { packs: [], since: storeTime.toISOString() });
 
     // The run can build on committed backups, and on the checkpoints of other runs.
-    const otherCheckpoints = await readCheckpoints(repository, storeTime, shard);
+    const otherCheckpoints = await readCheckpoints(repository, storeTime, shard, note);
     const committed = await latestEntries(repository, undefined, shard);
     // A checkpoint dated in the future by a wrong clock would hide the backups that came after it.
     const resumable = otherCheckpoints.map(({ progress }) =>

@@ -2,7 +2,7 @@
 // alone is not enough: overlapping runs do not see each other's results. So the last few snapshots are merged.
 import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import { readAhead } from "../../system/in-parallel.ts";
-import { isWithheld } from "../store/store.ts";
+import { isWithheld, unlessWithheld } from "../store/store.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
 import { retryIfForgotten } from "./find-snapshot.ts";
 import { withoutReleased } from "./releases.ts";
@@ -19,7 +19,7 @@ export async function latestEntries(
   until?: Date,
   shard?: Shard,
 ): Promise<Map<string, StreamEntry>> {
-  return mergeEntries(await lastRuns(repository, { until, shard }), shard);
+  return mergeEntries(await lastRuns(repository, { until, shard, skipsIncluded: true }), shard);
 }
 
 /** The readable ones among the last snapshots up to a time, oldest first. With shards, those of each shard. */
@@ -39,7 +39,11 @@ async function storedRuns(repository: Catalogue, search: RunSearch): Promise<rea
     const newest = recent.at(-1);
     // Unlike `read`, this throws if the snapshot is damaged.
     if (isExact && newest) await repository.readSnapshot(newest);
-    let snapshots = await readRuns(recent, read);
+    const newestRun = search.skipsIncluded && newest ? await read(newest).catch(unlessWithheld) : undefined;
+    // A snapshot's time is the end of its run, so `mergeEntries` would take nothing from the earlier ones.
+    if (newestRun && recent.slice(0, -1).every(({ time }) => time.toISOString() < newestRun.started))
+      return [newestRun];
+    let snapshots = await readRuns(recent, async (name) => (name === newest && newestRun) || (await read(name)));
     if (snapshots.length > 0 || recent.length < newestRuns) return snapshots;
 
     // All recent snapshots are damaged. Go back in batches until one can be read.

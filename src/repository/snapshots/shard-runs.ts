@@ -10,6 +10,8 @@ import type { Snapshot } from "./snapshot.ts";
 export const newestRuns = 4;
 
 export interface RunSearch {
+  /** May leave out the runs that had ended before the newest one began. */
+  readonly skipsIncluded?: boolean | undefined;
   readonly until?: Date | undefined;
   /** The last snapshot of each stream must be readable. */
   readonly isExact?: boolean | undefined;
