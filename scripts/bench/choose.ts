@@ -13,6 +13,7 @@ await runNamed("bench", import.meta.url, {
   release: ["release.ts", "each kind of restore, beside a release"],
   repack: ["repack.ts", "what it costs that deleted messages leave a repository"],
   repository: ["repository.ts", "backups into repositories and their restores, beside the nats CLI"],
+  requests: ["requests.ts", "the requests that an idle agent makes to a bucket"],
   shards: ["shards.ts", "what shards cost beside one process"],
   tail: ["tail.ts", "how soon applications work again after a restore of a tail, beside the nats CLI and restic"],
   undo: ["undo.ts", "how long an undo holds publishers up"],

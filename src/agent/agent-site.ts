@@ -7,6 +7,7 @@ import type { OfSite, Repository } from "../repository/repository.ts";
 import { sitesWithBackups } from "../repository/sites/pick-sites.ts";
 import { noteName, notePrefix } from "../repository/sites/site-list.ts";
 import { listOwn } from "../repository/store/object-names.ts";
+import { siteListPrefix } from "../repository/store/site-folder.ts";
 import { unlessCancelled } from "../system/context.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { siteAtStart, withConfiguredServers } from "./configured-site.ts";
@@ -30,6 +31,8 @@ export class AgentSite {
   readonly #settings: AgentSettings;
   readonly #listeners: Listeners;
   #lastNote: string | undefined;
+  /** The names of the notes of all sites, at the last look. */
+  #lastListing: string | undefined;
 
   private constructor(
     context: AgentContext,
@@ -87,12 +90,16 @@ export class AgentSite {
 
   /**
    * For the time between backups. The agent of a site that looks like ours may wait for our lease, or we for its. The one
-   * that works looks only when somebody has changed what is known of the site. It never throws.
+   * that works looks only when somebody has changed what is known of the site. It calls `onNewNotes` after a change
+   * to any site. It never throws.
    */
-  async lookAgain(isWorking: boolean): Promise<void> {
+  async lookAgain(isWorking: boolean, onNewNotes: () => void): Promise<void> {
     const look = async (): Promise<void> => {
       const { store, site } = this.unleased;
-      const note = isWorking ? (await listOwn(store, notePrefix(site))).at(-1)?.name : undefined;
+      const notes = isWorking ? (await listOwn(store, siteListPrefix)).map(({ name }) => name) : [];
+      if (isWorking && notes.join() !== this.#lastListing) onNewNotes();
+      this.#lastListing = notes.join();
+      const note = notes.findLast((name) => name.startsWith(notePrefix(site)));
       if (isWorking && note === this.#lastNote) return;
       await withConfiguredServers(this.#context, this.#settings, (servers) =>
         this.confirm(servers, { dryRun: !isWorking }),

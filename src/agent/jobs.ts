@@ -88,7 +88,8 @@ export class Jobs {
         this.#running.delete(called);
         this.#justEnded.add(called);
         onEnd?.(ok);
-        view.outdate();
+        if (job === "backup" && ok) view.outdateByBackup();
+        else view.outdate();
         // Collect garbage now. Otherwise the buffers of several jobs pile up.
         new GarbageNudge({ everyBytes: 1 }).used(1);
         if (!signal.aborted) onDone(job, (clock.monotonic() - began) / 1_000, ok);

@@ -1,4 +1,4 @@
-import { asRelightError, type RelightError } from "../errors.ts";
+import { asRelightError, isRelightError, type RelightError } from "../errors.ts";
 import { nowhere, type Whereabouts } from "../hints/suggested-commands.ts";
 import { type Alarm, type Failure, failureOf, type RaisedAlarm } from "../maintenance/overview/alarm.ts";
 import { type AlarmObservation, nextAlarms } from "../maintenance/overview/alarm-life.ts";
@@ -24,6 +24,8 @@ const oldWithLossMs = 5_000;
 const promptMs = 2_000;
 /** Reading the store's clock takes a write, so a routine read does it only this often. */
 const oldClockMs = 600_000;
+/** A quiet repository gets a complete read this often. */
+const oldCompleteReadMs = 900_000;
 
 /** What the repository says, as this process read it last, with the time by the store's clock. */
 export class RepositoryView {
@@ -36,6 +38,8 @@ export class RepositoryView {
   #measured: { readonly now: number; readonly monotonic: number } | undefined;
   #readAt = Number.NEGATIVE_INFINITY;
   #changedAt = Number.NEGATIVE_INFINITY;
+  #backedUpAt = Number.NEGATIVE_INFINITY;
+  #completeReadAt = Number.NEGATIVE_INFINITY;
   #confirmed: ReadonlyMap<string, string> = new Map();
   #trouble: RelightError | undefined;
   /** A read that took too long and has not ended yet. */
@@ -87,8 +91,14 @@ export class RepositoryView {
     this.#changedAt = this.clock.monotonic();
   }
 
+  /** Like `outdate`, after a successful backup, which has checked the repository's configuration and keys itself. */
+  outdateByBackup(): void {
+    this.#backedUpAt = this.clock.monotonic();
+  }
+
   /** Adds a backup that this process made, in case the next read of the repository fails. */
-  learn({ streams }: Snapshot): void {
+  learn({ id, streams }: Snapshot): void {
+    this.#reader.ownSnapshot = id;
     const known = new Map(this.facts.streams.map((entry) => [keyOf(entry), entry]));
     for (const entry of streams) {
       if ((known.get(keyOf(entry))?.takenAt ?? "") <= entry.takenAt) known.set(keyOf(entry), entry);
@@ -121,22 +131,49 @@ export class RepositoryView {
     // A process that does all the work learns of each backup without reading.
     const knowsAll = this.failures !== undefined && !this.facts.shards;
     const maxMs = Math.min(hasLoss ? oldWithLossMs : oldMs, knowsAll ? oldMs : this.freshMs);
-    const isFresh = this.#readAt > this.#changedAt && began - this.#readAt < maxMs;
+    const isOutdated = this.#readAt <= Math.max(this.#changedAt, this.#backedUpAt);
+    const isFresh = !isOutdated && began - this.#readAt < maxMs;
     if (!force && isFresh && !this.#trouble) return;
     try {
-      await this.#repository.checkPlace();
-      const isRoutine = !force && !this.#trouble && this.#readAt > this.#changedAt;
-      if (!isRoutine || !this.#knowsClock) await this.#readClock();
-      const facts = { ...(await this.#reader.read(this.now)), fileTargets: this.#fileTargets };
+      const needsClock = force || isOutdated || this.#trouble !== undefined || !this.#knowsClock;
+      const mayBeQuiet = !force && knowsAll && this.#mayBeQuiet(began);
+      const quietFacts = mayBeQuiet ? await this.#readIfQuiet(needsClock, isOutdated) : undefined;
+      const facts = { ...(quietFacts ?? (await this.#readAll(needsClock))), fileTargets: this.#fileTargets };
       const tailShares = await this.#tails.read(facts, this.now);
       // A read that began later may have finished first.
       if (began < this.#readAt) return;
       this.facts = withConfirmed({ ...facts, tailShares }, this.#confirmed);
       this.#readAt = began;
+      if (!quietFacts) this.#completeReadAt = began;
       this.#trouble = undefined;
     } catch (error) {
       if (began > this.#readAt) this.#trouble = asRelightError(error);
       throw error;
+    }
+  }
+
+  async #readAll(needsClock: boolean): Promise<RepositoryFacts> {
+    await this.#repository.checkPlace();
+    if (needsClock) await this.#readClock();
+    return await this.#reader.read(this.now);
+  }
+
+  /** Anything in the repository may end an open alarm. A new alarm forces a complete read before it is raised. */
+  #mayBeQuiet(now: number): boolean {
+    const hasAlarm = Boolean(this.facts.newest.alarms?.content.lasting.length);
+    const isCompleteReadDue = this.#readAt <= this.#changedAt || now - this.#completeReadAt >= oldCompleteReadMs;
+    return !hasAlarm && !isCompleteReadDue && !this.#trouble && this.#knowsClock && this.#reader.isQuiet(this.now);
+  }
+
+  /** It relies on `AgentSite.lookAgain` to outdate the view when the list of sites changes. */
+  async #readIfQuiet(needsClock: boolean, maySitesDiffer: boolean): Promise<RepositoryFacts | undefined> {
+    try {
+      if (needsClock) await this.#readClock();
+      return await this.#reader.readIfQuiet(this.now, { maySitesDiffer });
+    } catch (error) {
+      // The store has been retried already. A complete read explains other errors, and takes rotated keys over.
+      if (isRelightError(error, "STORE_FAILED")) throw error;
+      return undefined;
     }
   }
 

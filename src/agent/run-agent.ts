@@ -175,7 +175,7 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
       if (!scheduler) await view.refresh().catch(() => {});
       if ((isWaiting || (shard && scheduler)) && !view.trouble) await coverage.look({ isWorking: !isWaiting });
       await clock.sleep(standByMs, signal);
-      if (!signal.aborted) await site.lookAgain(scheduler !== undefined);
+      if (!signal.aborted) await site.lookAgain(scheduler !== undefined, () => view.outdate());
     }
   };
   const standingBy = standBy();

@@ -243,6 +243,25 @@ const isOfAgent = (kind: string): kind is keyof AgentReports =>
   /^(?:copy-|drill-attempts)/.test(kind) ||
   isShardKind(kind);
 
+/** What a read has found, by which the next one tells whether another process has written since. */
+interface LastRead {
+  readonly snapshotIds: ReadonlySet<string>;
+  readonly reportListing: string;
+  /** When a read last found a report or a snapshot that it did not expect, in ms. */
+  readonly changedAtMs: number;
+  readonly hasSiteRecord: boolean;
+  readonly hasFollower: boolean;
+  readonly standing: SiteStanding;
+}
+
+interface QuietRead {
+  /** False only if the caller watches the list of sites itself. */
+  readonly maySitesDiffer: boolean;
+}
+
+/** A follower writes its log only after its first snapshot, so reads stay complete for this long after a change. */
+const quietAfterMs = 600_000;
+
 /** Reads the facts again and again. What was read before is not read again, as no object changes. */
 export class FactReader {
   readonly #repository: Repository;
@@ -251,6 +270,9 @@ export class FactReader {
   readonly #lifecycle: LifecycleReader;
   readonly #losses: LossReader;
   #known = new Map<string, unknown>();
+  #last: LastRead | undefined;
+  /** The id of the last snapshot that this process has written. */
+  ownSnapshot: string | undefined;
 
   constructor(repository: Repository) {
     this.#repository = repository;
@@ -262,7 +284,26 @@ export class FactReader {
 
   /** `now`: by the store's clock. Throws what the repository throws. */
   async read(now = new Date(systemClock.now())): Promise<RepositoryFacts> {
+    return (await this.#read(now)) as RepositoryFacts;
+  }
+
+  /** Whether `readIfQuiet` is worth a try: nobody follows streams, and no other process has written lately. */
+  isQuiet(now: Date): boolean {
+    const last = this.#last;
+    return last !== undefined && !last.hasFollower && now.getTime() - last.changedAtMs >= quietAfterMs;
+  }
+
+  /**
+   * Like `read`, but it does not list the folders that were empty. Whoever begins to use them also writes a snapshot.
+   * Returns undefined if `read` is needed, as after any new report or another process's snapshot.
+   */
+  async readIfQuiet(now: Date, quiet: QuietRead): Promise<RepositoryFacts | undefined> {
+    return this.isQuiet(now) ? await this.#read(now, quiet) : undefined;
+  }
+
+  async #read(now: Date, quiet?: QuietRead): Promise<RepositoryFacts | undefined> {
     const repository = this.#repository;
+    const last = this.#last;
     const needed = new Map<string, unknown>();
     const once = async <Content>(name: string, load: () => Promise<unknown>): Promise<Content> => {
       const content = this.#known.has(name) ? this.#known.get(name) : await load();
@@ -281,6 +322,10 @@ export class FactReader {
 
     const streams = await this.#losses.complete([...mergeEntries(snapshots).values()]);
     const reports = await listReports(repository);
+    const reportListing = `${reports.length} ${reports.at(-1)?.name}`;
+    const isExpected = ({ id }: Snapshot): boolean => last?.snapshotIds.has(id) || id === this.ownSnapshot;
+    const isUnchanged = last?.reportListing === reportListing && snapshots.length > 0 && snapshots.every(isExpected);
+    if (quiet && !isUnchanged) return undefined;
     const contentOf = <Content>(report: ReportName): Promise<Content | undefined> =>
       once(report.name, () => readIntactReport(repository, report));
     const read: Record<string, Reported<unknown>> = {};
@@ -316,7 +361,7 @@ export class FactReader {
       .filter(({ time }, index, all) => index >= all.length - drillsRead || time.getTime() > validFrom);
     const found = await findDrills(ofDrills, covered, contentOf<RestoreDrillReport>);
     const drills = new Map([...found].map(([key, own]) => [key, streamDrills(own)]));
-    const id = (await listSiteRecords(repository)).at(-1);
+    const id = quiet && !last?.hasSiteRecord ? undefined : (await listSiteRecords(repository)).at(-1);
     const backedUp = accountsWithStreams(streams);
     const site =
       id === undefined
@@ -325,14 +370,24 @@ export class FactReader {
     const failedPacks = await once<string[]>(`damage ${reports.at(-1)?.name}`, () =>
       readDamageLog(repository, reports),
     );
-    const standing = await this.#standing.read();
+    const isStandingKnown = quiet?.maySitesDiffer === false && last?.standing.questions.length === 0;
+    const standing = isStandingKnown ? last.standing : await this.#standing.read();
     const spans = standing.site?.setAside?.filter(({ isReleased }) => !isReleased) ?? [];
     const setAside = await once<readonly SetAsideBackup[]>(
       // A merge or a `forget` can end them.
       JSON.stringify([spans, reports.findLast(({ kind }) => kind === restoreKind)?.id, snapshots.at(-1)?.id]),
       () => readSetAsideBackups(repository, standing.site),
     );
+    const followed = quiet ? {} : await followedFacts(repository, streams, targets, now);
     this.#known = needed;
+    this.#last = {
+      snapshotIds: new Set(snapshots.map((snapshot) => snapshot.id)),
+      reportListing,
+      changedAtMs: isUnchanged ? last.changedAtMs : now.getTime(),
+      hasSiteRecord: id !== undefined,
+      hasFollower: Object.keys(followed).length > 0,
+      standing,
+    };
     return {
       failedPacks,
       streams,
@@ -346,7 +401,7 @@ export class FactReader {
         ? undefined
         : { shards: await lateShards(repository, now), faults: faultsOfRuns(snapshots) },
       shards: await this.#shards.read(newest, now),
-      ...(await followedFacts(repository, streams, targets, now)),
+      ...followed,
       restores: await readRestores(repository, { after: streams, withOpenLosses: true, reports }),
       ...(await unendedRestores(repository, reports, now)),
       blocked: newestCover(snapshots.filter(({ blocked }) => blocked)).items.flatMap(({ blocked = [], started }) =>
