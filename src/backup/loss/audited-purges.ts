@@ -28,15 +28,16 @@ export function uncheckedPurges(
 
 /**
  * Whether the operator has already restored the stream because of this purge. A restore that ends an earlier loss was
- * about that one. Pure.
+ * about that one, and a restore of backups from after the purge has returned none of its messages. Pure.
  */
 export function isHandledByRestore(
   { receivedAt }: AuditEvent,
   { beforeLosses = [] }: Pick<StreamEntry, "beforeLosses">,
   restores: readonly RestoreRecord[],
 ): boolean {
-  return restores.some(({ at, action, returned, undoes, isElsewhere }) => {
+  return restores.some(({ at, action, backups, returned, undoes, isElsewhere }) => {
     if (at <= receivedAt || isElsewhere) return false;
+    if (backups.length > 0 && backups.every((takenAt) => takenAt > receivedAt)) return false;
     if (action === "create" || action === "replace") return true;
     return returned > 0 && !undoes.some((time) => beforeLosses.includes(time));
   });

@@ -220,6 +220,22 @@ describe("the purge of a queue, with its audit event", () => {
     assert.deepEqual((await story.backUp()).losses, []);
   });
 
+  it("is a loss although the queue was restored since, from a backup after the purge", async () => {
+    await using story = await startQueue();
+    await story.publish("JOBS", 30);
+    await story.backUp();
+    const event = await purge(story);
+    await story.publish("JOBS", 2);
+    await story.backUp();
+    await recordAuditEvents(story.repository, [event]);
+    await story.server.nc.request("$JS.API.STREAM.DELETE.JOBS");
+    assert.equal((await relight(story, "restore", "latest", "JOBS", "--yes")).code, 0);
+    assert.deepEqual(await lossCodes(story), ["messages-lost"]);
+    await undo(story);
+    assert.equal((await finishJobs(story)).length, 32);
+    assert.deepEqual((await story.backUp()).losses, []);
+  });
+
   it("ends with an undo even if no backup has the jobs", widens, async () => {
     await using story = await startQueue();
     await story.backUp();
