@@ -128,10 +128,10 @@ export class MergeSteps {
     // A mirror that is behind its backup can catch up at any time, and what it copies must not be renumbered.
     if (config.mirror && step === "last" && newerShift > 0) this.isSettled = false;
 
+    await this.#noteRenumbering(merge, newer, step);
     this.#hasRenumberedBackup = step === "backup" && (this.#hasRenumberedBackup || renumbersNewer);
     this.#hasRenumbered ||= newerShift + olderShift > 0;
     if (step === "backup" && merge.returning.count > 0) this.endBeforeLoss ??= older.lastSequence;
-    await this.#noteRenumbering(merge, newer, step);
 
     // After a rollback, new messages must not reuse sequences that a copy has seen. A shift has skipped those already.
     const mayBeBehindCopies = step === "last" && !config.mirror && newerShift === 0;
@@ -143,7 +143,9 @@ export class MergeSteps {
     const { live, isRestoredSince } = this.#options;
     const ofBackups = this.#backupRenumbering;
     const by = merge.alignment.newer.last;
-    const isUnchanged = (step === "last" && !live) || by === ofBackups?.by;
+    // A backup from just after a rollback has the shift, but no message that dates it. Then this step has to.
+    const isDatedHere = !this.#hasRenumberedBackup && renumbersMessages(merge, newer);
+    const isUnchanged = (step === "last" && !live) || (by === ofBackups?.by && !isDatedHere);
     const renumbering = isUnchanged ? ofBackups : by > 0 && (await renumberingOf(merge, newer));
     this.#backupRenumbering = (step === "backup" && !isRestoredSince && renumbering) || undefined;
     if (step !== "backup" && renumbering) this.renumbering ??= renumbering;
@@ -230,12 +232,16 @@ async function isContinuedBy(older: History, live: History, options: MergeOption
 }
 
 /** Describes a shift for the copies: sequences `first` to `last`, if stored at `since` or later, increase by `by`. */
-async function renumberingOf({ alignment }: Merge, newer: History): Promise<Renumbering> {
+async function renumberingOf({ alignment, older }: Merge, newer: History): Promise<Renumbering> {
   const { firstMoved, last: by } = alignment.newer;
   const isWhole = alignment.relation === "created-anew" || firstMoved === 0;
   const first = isWhole ? 1 : firstMoved;
   const created = isWhole ? parseRfc3339(newer.description.created ?? "") : undefined;
-  const since = created ?? (await firstFrom(newer, first))?.time ?? BigInt(systemClock.now()) * 1_000_000n;
+  const firstTime = (await firstFrom(newer, first))?.time;
+  // Before nats-server 2.14, restarts can move the creation time past the stream's own messages.
+  const isCreatedLate = created !== undefined && firstTime !== undefined && firstTime < created;
+  const isDatedByMessage = isCreatedLate && firstTime > ((await firstFrom(older, older.sequences.last))?.time ?? 0n);
+  const since = (isDatedByMessage ? firstTime : created) ?? firstTime ?? BigInt(systemClock.now()) * 1_000_000n;
   return { first, last: by + first - 1, by, since };
 }
 

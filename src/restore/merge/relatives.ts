@@ -57,7 +57,10 @@ export async function originLastSequence(
   if (name === undefined) return undefined;
   // A busy origin and its mirror may both have passed the end of the origin's plan.
   const info = await fetchLeaderInfo(session, name).catch(ignoreUnlessCancelled);
-  const ends = [info?.state.last_seq, origins.get(name)?.merged?.lastSequence].filter((end) => end !== undefined);
+  const { merged, renumbering } = origins.get(name) ?? {};
+  // Until its swap, the origin's newer messages still have their old sequences.
+  const liveEnd = info && info.state.last_seq + (merged && renumbering ? renumbering.by : 0);
+  const ends = [liveEnd, merged?.lastSequence].filter((end) => end !== undefined);
   return ends.length > 0 ? Math.max(...ends) : undefined;
 }
 

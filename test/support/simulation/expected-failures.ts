@@ -50,9 +50,9 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["stopped-monitor"],
   },
   {
-    cause: "a merge refuses a mirror whose origin was recreated and then rolled back",
+    cause: "a merge refuses a mirror whose origin was both recreated and rolled back",
     codes: ["alarm-stays"],
-    after: ["mirror-not-renumbered", "lose-disk", "rollback"],
+    after: ["mirror-of-recreated-origin", "rollback"],
   },
   {
     cause: "a merge refuses a set-aside backup whose messages the site has in another order",

@@ -256,7 +256,10 @@ function noteRefusedMirrors(installation: Installation, { summary }: Ran): void 
     const origin = streamKey({ place: spec.place, name: spec.origin ?? "" });
     if (message.includes("would corrupt the mirror") && installation.has("revert", origin))
       installation.note("mirror-of-reverted-origin", key);
-    if (message.includes("cannot be renumbered on its own")) installation.note("mirror-not-renumbered", key);
+    const isOriginRecreated =
+      installation.has("delete", origin) || installation.has("lose-disk") || installation.has("rename-account");
+    if (spec.kind === "mirror" && isOriginRecreated && /renumbered on its own|in a different order/.test(message))
+      installation.note("mirror-of-recreated-origin", key);
   }
 }
 
