@@ -34,12 +34,16 @@ export async function fetchMessages(
   });
 }
 
-/** Fetches up to `count` messages that the consumer has now, without acknowledging them. */
+/**
+ * Fetches up to `count` messages that the consumer has now, without acknowledging them. `expiresMs` ends a request that
+ * the server would leave unanswered.
+ */
 export async function fetchAvailable(
   nc: NatsConnection,
   stream: string,
   consumer: string,
   count: number,
+  expiresMs = 0,
 ): Promise<Delivery[]> {
   const inbox = createInbox();
   const deliveries: Delivery[] = [];
@@ -56,7 +60,7 @@ export async function fetchAvailable(
     },
   });
   try {
-    const request = JSON.stringify({ batch: count, no_wait: true });
+    const request = JSON.stringify({ batch: count, no_wait: true, ...(expiresMs > 0 && { expires: expiresMs * 1e6 }) });
     nc.publish(`$JS.API.CONSUMER.MSG.NEXT.${stream}.${consumer}`, request, { reply: inbox });
     await done.promise;
   } finally {

@@ -22,6 +22,7 @@ import { payloadOf, readStreamView, streamNames } from "./read-streams.ts";
 import { type Servers, userOf } from "./servers.ts";
 
 const keyCount = 12;
+const maxStalledPulls = 100;
 
 interface Work {
   readonly count: number;
@@ -131,7 +132,7 @@ export class Application implements AsyncDisposable {
   /** Returns the ids that the worker has acknowledged. */
   async work(stream: StreamSpec, consumer: string, { count, isStuck, process }: Work): Promise<number[]> {
     const nc = this.#nc(stream);
-    const deliveries = await eventually(() => fetchAvailable(nc, stream.name, consumer, count));
+    const deliveries = await eventually(() => this.#fetch(stream, consumer, count));
     const finished = deliveries.slice(isStuck ? 1 : 0);
     const idOf = ({ payload }: Delivery): number => Number.parseInt(Buffer.from(payload).toString().slice(1), 10);
     for (const delivery of finished) {
@@ -139,6 +140,22 @@ export class Application implements AsyncDisposable {
       await answer(nc, [delivery]);
     }
     return finished.map(idOf);
+  }
+
+  /** On 2.10, a `last_per_subject` consumer leaves one pull unanswered for each of its first messages that is gone. */
+  async #fetch(stream: StreamSpec, consumer: string, count: number): Promise<Delivery[]> {
+    const nc = this.#nc(stream);
+    const mayStall =
+      this.#setup.versions.includes("2.10") &&
+      stream.consumers.some(({ name, policy }) => name === consumer && policy === "last_per_subject");
+    if (!mayStall) return await fetchAvailable(nc, stream.name, consumer, count);
+    const deliveries: Delivery[] = [];
+    for (let pull = 0; pull < maxStalledPulls && deliveries.length < count; pull++) {
+      deliveries.push(...(await fetchAvailable(nc, stream.name, consumer, count - deliveries.length, 250)));
+      const info = await jsRequest<{ num_pending: number }>(nc, `CONSUMER.INFO.${stream.name}.${consumer}`);
+      if (info.num_pending === 0) break;
+    }
+    return deliveries;
   }
 
   async request(stream: StreamSpec, verb: "PURGE" | "DELETE" | "INFO" | "UPDATE", body?: object): Promise<void> {

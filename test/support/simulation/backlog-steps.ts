@@ -1,7 +1,7 @@
 import { readStatus } from "./backup-steps.ts";
 import { expiresQuickly } from "./history.ts";
 import type { Installation } from "./installation.ts";
-import { change } from "./operator-steps.ts";
+import { change, checkConsumers } from "./operator-steps.ts";
 import { isCritical } from "./oracle/alarms.ts";
 import { isBacklogWarning, readWarning } from "./oracle/backlog-warnings.ts";
 import { listIds } from "./oracle/stream-ledger.ts";
@@ -40,4 +40,5 @@ export async function deliverMissed(installation: Installation): Promise<void> {
     if (open && !mayReturn && readWarning(open).count >= readWarning(warning).count)
       installation.report([{ invariant: 3, code: "alarm-stays", text: `${ran.brief} left: ${open.text}` }], key);
   }
+  await checkConsumers(installation);
 }

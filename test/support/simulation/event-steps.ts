@@ -247,8 +247,8 @@ async function losePacks(installation: Installation): Promise<void> {
   installation.lostPacks.push(...last.newPacks.map((path) => basename(path)));
   for (const [key, ledger] of ledgers) {
     const inEarlierBackups = new Set(backups.slice(0, -1).flatMap(({ world }) => idsOf(world.get(key))));
-    ledger.unbacked((id) => !inEarlierBackups.has(id));
     const previous = backups.slice(0, -1).findLast(({ world }) => world.has(key));
+    ledger.unbacked((id) => !inEarlierBackups.has(id), previous?.world.get(key));
     const isDamaged = idsOf(last.world.get(key)).some((id) => !inEarlierBackups.has(id));
     // An agent repairs the backup at a time of its own. An earlier accident may have hit the previous one.
     const isCertain = !installation.parts.agent && installation.lostPacks.length === last.newPacks.length;

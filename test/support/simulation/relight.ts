@@ -157,7 +157,10 @@ export class RelightHost {
       this.home,
       "~",
     );
-    if (!isQuiet) this.#transcript.push(`    ${brief}`);
+    const streamErrors = (Array.isArray(summary.streams) ? summary.streams : []).flatMap(({ error }: Ran["summary"]) =>
+      error ? `      ${error.code}: ${error.message}` : [],
+    );
+    if (!isQuiet) this.#transcript.push(`    ${brief}`, ...streamErrors);
     if (process.env.RELIGHT_SHOW_OUTPUT && !isQuiet) this.#transcript.push(`      ${JSON.stringify(summary)}`);
     return { args, code: code ?? -1, lines, summary, brief };
   }

@@ -133,8 +133,9 @@ export class StreamLedger {
     return without(setOf(this.#awaited, consumer), without(idsOf(this.view), inFlight));
   }
 
-  /** The only copies of these messages in the repository are gone. */
-  unbacked(isAffected: (id: number) => boolean): void {
+  /** The only copies of these messages in the repository are gone. `intact`: the backup that is now the last one. */
+  unbacked(isAffected: (id: number) => boolean, intact?: StreamView): void {
+    this.#backedUpConfig = intact?.config ?? this.#backedUpConfig;
     for (const id of this.#backedUp) if (isAffected(id)) this.#backedUp.delete(id);
   }
 
