@@ -149,14 +149,16 @@ export class RestoreSender {
     }
     const isFinal = this.#finishing && message.subject.endsWith(`.${this.#sent - 1}`);
     if (isFinal || message.data.length > 0) {
+      const text = Buffer.from(message.data).toString("utf8");
       let answer: FinalAnswer;
       try {
-        answer = JSON.parse(Buffer.from(message.data).toString("utf8")) as FinalAnswer;
+        answer = JSON.parse(text) as FinalAnswer;
       } catch (error) {
+        // A server before 2.12.6 reports a full disk as "-ERR 'storage failure during restore'".
+        const reason = /^-ERR '([\w ]+)'/.exec(text)?.[1] ?? "invalid JSON in the server response";
+        const hint = reason.includes("storage") ? "Free up disk space on the server, then retry." : undefined;
         this.#fail(
-          new RelightError("RESTORE_FAILED", `failed to restore "${name}": invalid JSON in the server response`, {
-            cause: error,
-          }),
+          new RelightError("RESTORE_FAILED", `failed to restore "${name}": ${reason}`, { cause: error, hint }),
         );
         return;
       }

@@ -8,15 +8,17 @@ import { ConsumerEditor } from "../formats/edit/consumer-editor.ts";
 import { describeHead, type EditedStream } from "../formats/edit/stream-editor.ts";
 import type { Compress } from "../formats/s2/s2-encoder.ts";
 import type { Context } from "../system/context.ts";
-import { copyBytes } from "../system/workers/shared-pipe.ts";
+import { BackgroundPacker } from "./background-packer.ts";
 import type { BackupSource } from "./backup-source.ts";
+import { PieceQueue } from "./piece-queue.ts";
 import { drain, type ReadEditedOptions, readEdited } from "./read-edited.ts";
 
 export interface EncodeOptions
   extends Context,
     Omit<EditTarget, "compress">,
     Pick<ReadEditedOptions, "cut" | "onRead"> {
-  readonly compress: Compress;
+  /** "in-background": everything, and most of a large archive on another thread. */
+  readonly compress: Compress | "in-background";
   /** v1 only: compress the message blocks as a server does on disk. */
   readonly compressBlocks?: boolean | undefined;
   readonly consumerEdit?: Pick<ArchiveEdit, "leaveOutConsumers" | "changeConsumers"> | undefined;
@@ -37,8 +39,13 @@ export interface EncodeOptions
  * Throws what the source throws, and then never yields the end of the archive.
  */
 export async function* encodeArchive(source: BackupSource, options: EncodeOptions): AsyncGenerator<Uint8Array> {
-  const pieces = new PieceQueue(options.inUse ?? 1);
-  const writing = { compress: options.compress, write: (bytes: Uint8Array) => pieces.write(bytes) };
+  const { compress, inUse = 1 } = options;
+  const pieces = compress === "in-background" ? new BackgroundPacker(inUse) : new PieceQueue(inUse);
+  using packer = pieces instanceof BackgroundPacker ? pieces : undefined;
+  const writing = {
+    compress: compress === "in-background" ? () => !packer?.isReady : compress,
+    write: (bytes: Uint8Array) => pieces.write(bytes),
+  };
   const editConsumers = (consumers: readonly ArchivedConsumer[]): readonly ArchivedConsumer[] =>
     new ConsumerEditor(options.consumerEdit ?? {}).result(consumers, undefined).kept;
   const isV2 = options.format === "v2";
@@ -78,69 +85,8 @@ export async function* encodeArchive(source: BackupSource, options: EncodeOption
   }
   // The end of the archive is now queued, and is withheld if this check throws.
   await options.beforeEnd?.(result as EditedStream);
-  yield* pieces.take();
+  yield* packer?.takeAll() ?? pieces.take();
 }
 
 export const changedMeanwhile = ({ location }: BackupSource): RelightError =>
   new RelightError("ARCHIVE_DAMAGED", `the messages in ${location} changed between reads`);
-
-const pieceBytes = 512 * 1024;
-/** A remainder below this size is copied, so that a small archive does not hold a whole pooled buffer. */
-const smallBytes = 64 * 1024;
-/** Pieces that are free. Reusing them saves the garbage collector gigabytes. */
-const spare: Uint8Array[] = [];
-const maxSpare = 40;
-
-/** Collects bytes that are valid only during a call, and hands them out in pieces whose memory is reused. */
-export class PieceQueue {
-  readonly #inUse: number;
-  readonly #full: Uint8Array[] = [];
-  /** The memory of the pieces that were handed out last. Undefined stands for a copy. */
-  readonly #handedOut: (Uint8Array | undefined)[] = [];
-  #open: Uint8Array | undefined;
-  #filled = 0;
-
-  /** A piece stays valid until `inUse` further ones were taken. */
-  constructor(inUse: number) {
-    this.#inUse = inUse;
-  }
-
-  write(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
-      this.#open ??= spare.pop() ?? Buffer.allocUnsafeSlow(pieceBytes);
-      const length = Math.min(pieceBytes - this.#filled, bytes.length - at);
-      copyBytes(bytes.subarray(at, at + length), this.#open, this.#filled);
-      this.#filled += length;
-      at += length;
-      if (this.#filled < pieceBytes) continue;
-      this.#full.push(this.#open);
-      this.#open = undefined;
-      this.#filled = 0;
-    }
-  }
-
-  /** Yields all that was written. */
-  *take(): Generator<Uint8Array> {
-    const open = this.#open;
-    const filled = this.#filled;
-    if (this.#full.length === 0 && !open) return;
-    this.#open = undefined;
-    this.#filled = 0;
-    for (const piece of this.#full.splice(0)) yield* this.#handOut(piece, piece);
-    if (open && filled >= smallBytes) yield* this.#handOut(open.subarray(0, filled), open);
-    else if (open) {
-      const copy = new Uint8Array(open.subarray(0, filled));
-      release(open);
-      yield* this.#handOut(copy, undefined);
-    }
-  }
-
-  *#handOut(piece: Uint8Array, memory: Uint8Array | undefined): Generator<Uint8Array> {
-    yield piece;
-    if (this.#handedOut.push(memory) > this.#inUse) release(this.#handedOut.shift());
-  }
-}
-
-function release(memory: Uint8Array | undefined): void {
-  if (memory && spare.length < maxSpare) spare.push(memory);
-}

@@ -19,7 +19,7 @@ import { Repository } from "../../../src/repository/repository.ts";
 import { SegmentReader } from "../../../src/repository/snapshots/segment-reader.ts";
 import { openStore } from "../../../src/repository/store/store-kinds.ts";
 import { sendsIndex } from "../../../src/restore/plan/store-compression.ts";
-import { PieceQueue } from "../../../src/source/encode-archive.ts";
+import { PieceQueue } from "../../../src/source/piece-queue.ts";
 import { freeMemory } from "../../../src/system/free-memory.ts";
 
 const [job, , location = "", , server] = process.argv.slice(2);

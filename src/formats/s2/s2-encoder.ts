@@ -2,8 +2,8 @@ import { Kernels } from "../kernels/kernels.ts";
 import { blockHeadBytes, packBlock, packedRoom } from "./pack-block.ts";
 import { ChunkType, identifierChunk, maskCrc, maxBlockBytes } from "./s2-frames.ts";
 
-/** False stores blocks uncompressed, which every reader accepts. A function is asked once about the next so many bytes. */
-export type Compress = boolean | ((bytes: number) => boolean);
+/** False stores blocks uncompressed, which every reader accepts. A function chooses for each block. */
+export type Compress = boolean | (() => boolean);
 
 export interface S2EncoderOptions {
   /** Decompressed size of a block, 1 byte to 4 MiB. Default 1 MiB, like the server's. */
@@ -23,7 +23,7 @@ const ownChunkBytes = 64 * 1024;
 export class S2Encoder {
   readonly #kernels: Kernels;
   readonly #blockSize: number;
-  readonly #compress: (bytes: number) => boolean;
+  readonly #compress: () => boolean;
   /** Address of the block's bytes, with room for a header before them. */
   readonly #block: number;
   /** Address of the compressed chunk. */
@@ -54,7 +54,7 @@ export class S2Encoder {
 
   /** Adds bytes and passes the complete chunks to `write`. */
   pushTo(bytes: Uint8Array, write: (chunk: Uint8Array) => void): void {
-    if (bytes.length >= ownChunkBytes && this.#isOurs(bytes) && !this.#compress(bytes.length)) {
+    if (bytes.length >= ownChunkBytes && this.#isOurs(bytes) && !this.#compress()) {
       this.flushTo(write);
       this.#storeInPlace(bytes, write);
       return;
@@ -108,7 +108,7 @@ export class S2Encoder {
     const size = this.#have;
     const { bytes, view } = kernels;
     let begin = this.#packed;
-    let end = this.#compress(size) ? packBlock(kernels, this.#block, size, begin) : 0;
+    let end = this.#compress() ? packBlock(kernels, this.#block, size, begin) : 0;
     if (end === 0) {
       begin = this.#block - blockHeadBytes;
       end = this.#block + size;

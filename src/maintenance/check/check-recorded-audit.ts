@@ -19,8 +19,8 @@ export function checkRecordedAudit(streams: readonly StreamInfo[]): readonly Che
   return [
     {
       name: "advisories",
-      text: `stream ${recorder} records audit events. Continuous backup can add ${perDay} a day or more to it, unless the account is idle and has no empty streams`,
-      warning: `If you use continuous backup, set max_age or max_bytes on that stream, or narrow its subjects so that they do not match "${auditSubject}". See "Streams that record advisories" in docs/backups.md.`,
+      text: `stream ${recorder} records audit events. Continuous backup can add ${perDay} a day or more to it`,
+      warning: `For continuous backup, set max_age or max_bytes on that stream, or narrow its subjects so that they do not match "${auditSubject}". Idle streams cost less if the backup user may subscribe to "$JS.EVENT.ADVISORY.>". See "Streams that record advisories" in docs/backups.md.`,
     },
   ];
 }

@@ -4,7 +4,7 @@ import type { Clock } from "../../system/clock.ts";
 const fastBytesPerMs = 25_000;
 
 /** An uncompressed block of 8 MiB must fit in the window after this backlog, or the compressor would wait for the link. */
-const maxBacklogBytes = 4 * 1024 * 1024;
+const maxBacklogBytes = 6 * 1024 * 1024;
 
 /**
  * Chooses for each block of one transfer whether to compress it. A block is sent uncompressed only while the transfer
@@ -12,18 +12,14 @@ const maxBacklogBytes = 4 * 1024 * 1024;
  * compressor's speed, the choice alternates and keeps both busy. Every server reads both kinds of block.
  */
 export class AdaptiveCompression {
-  /** The bytes that were left uncompressed so far. */
-  uncompressedBytes = 0;
   readonly #clock: Pick<Clock, "monotonic">;
-  readonly #maxUncompressedBytes: number;
   #firstAck: { readonly atMs: number; readonly bytes: number } | undefined;
   #sentBytes = 0;
   #acknowledgedBytes = 0;
   #isWindowFull = true;
 
-  constructor(clock: Pick<Clock, "monotonic">, maxUncompressedBytes = Number.POSITIVE_INFINITY) {
+  constructor(clock: Pick<Clock, "monotonic">) {
     this.#clock = clock;
-    this.#maxUncompressedBytes = maxUncompressedBytes;
   }
 
   /** `bytes`: the total that the server has acknowledged. */
@@ -35,13 +31,6 @@ export class AdaptiveCompression {
   readonly onChunk = (bytes: number, isWindowFull: boolean): void => {
     this.#sentBytes += bytes;
     this.#isWindowFull = isWindowFull;
-  };
-
-  readonly shouldCompress = (blockBytes: number): boolean => {
-    const isWithinBudget = this.uncompressedBytes + blockBytes <= this.#maxUncompressedBytes;
-    if (!isWithinBudget || !this.isLinkIdle()) return true;
-    this.uncompressedBytes += blockBytes;
-    return false;
   };
 
   /** Whether the transfer has been fast so far, and the link is waiting for more. */

@@ -2,7 +2,7 @@ import { RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { mayIgnoreRestoredConsumers, versionRules } from "../../jetstream/version-rules.ts";
+import { mayIgnoreRestoredConsumers } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { configToSend, lateConsumers, setInterestRetention } from "../plan/interest-last.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
@@ -14,9 +14,7 @@ import { remarkText, withRemarkCodes } from "../plan/remarks.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { isSentAsV1 } from "../plan/sent-format.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
-import { AdaptiveCompression } from "./adaptive-compression.ts";
 import { confirmJumps, skippedFault } from "./consumer-faults.ts";
-import { isDiskFull } from "./full-disk.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
 import { recreateConsumers } from "./publish/recreate-consumers.ts";
@@ -85,15 +83,12 @@ export async function executeRestore(
   const clock = clockOf(options);
   const started = clock.now();
   const attempt: RestoreAttempt = { prepared: initial };
-  // Only a swap of a live stream has tested that the server's disk can stage an uncompressed archive.
-  const isStagingUntested = versionRules(initial.target.version).stagesArchive && initial.plan.action === "create";
-  const { compression = new AdaptiveCompression(clock, isStagingUntested ? maxStagedBytes : undefined) } = options;
   try {
     const { route } = initial.plan;
     const isRepublished = route === "by-message" || route === "through-mirror";
     const { info, outcome } = isRepublished
       ? await publish(session, initial, options)
-      : await transfer(session, attempt, { ...options, compression });
+      : await transfer(session, attempt, options);
     const { prepared } = attempt;
     return {
       plan: prepared.plan,
@@ -105,28 +100,8 @@ export async function executeRestore(
   } catch (error) {
     const { prepared } = attempt;
     const left = await removeHalfMade(options, session, prepared, error, started);
-    const mayFitCompressed = isStagingUntested && isDiskFull(error) && compression.uncompressedBytes > 0;
-    if (mayFitCompressed && left === undefined) return await sendCompressed(session, prepared, options);
     throw error instanceof PlanChanged ? error : withLeftover(error, left);
   }
-}
-
-/** Bounds the extra disk space on a server that stores the archive before unpacking it. A full disk stops JetStream. */
-const maxStagedBytes = 1024 ** 3;
-
-/** The fallback after an uncompressed archive has filled the server's disk. */
-function sendCompressed(
-  session: Session,
-  prepared: PreparedRestore,
-  options: ExecuteOptions,
-): Promise<ExecutedRestore> {
-  const text =
-    "retrying with compression, because the server's disk was temporarily full. " +
-    "If publishers of other streams get errors, restart that nats-server";
-  options.onEvent?.({ kind: "notice", stream: prepared.plan.stream, text });
-  const compression = new AdaptiveCompression(clockOf(options), 0);
-  // The first attempt has freed the name.
-  return executeRestore(session, prepared, { ...options, compression, beforeRequest: undefined });
 }
 
 /** Adds a fault for each consumer that skips messages. */

@@ -1,7 +1,9 @@
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { defaultInFlight, restoreStream } from "../../jetstream/restore.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
 import type { BackupDescription } from "../../source/backup-source.ts";
+import type { EncodeOptions } from "../../source/encode-archive.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { AdaptiveCompression } from "./adaptive-compression.ts";
@@ -10,8 +12,7 @@ import { PaddedArchive } from "./padded-archive.ts";
 
 /** What an archive is made for. */
 export interface Link {
-  /** Whether to compress the next so many bytes. */
-  readonly compress: (bytes: number) => boolean;
+  readonly compress: EncodeOptions["compress"];
   /** A piece must stay valid until so many further ones were taken. */
   readonly inUse: number;
   /** An archive in chunks must wait for this before it yields its end. */
@@ -42,8 +43,6 @@ export interface SendOptions extends Context {
   readonly chunkSize?: number | undefined;
   readonly inFlight?: number | undefined;
   readonly connections?: Connections | undefined;
-  /** Must be unused. Default: one without a limit. */
-  readonly compression?: AdaptiveCompression | undefined;
   /** Frees the name at the last moment, when the first piece is ready. */
   readonly beforeRequest?: (() => Promise<void>) | undefined;
 }
@@ -57,7 +56,8 @@ const begunBytes = 2 * 1024 * 1024;
  */
 export async function sendArchive(session: Session, toSend: ToSend, options: SendOptions): Promise<void> {
   const { config, isInChunks } = toSend;
-  const { connections, signal, compression = new AdaptiveCompression(clockOf(options)) } = options;
+  const { connections, signal } = options;
+  const compression = new AdaptiveCompression(clockOf(options));
   const connection = connections?.take() ?? (await session.dedicate());
   const turn = new Turn(session.api.topology === "cluster" ? undefined : connections);
   let isEnding = !isInChunks;
@@ -69,9 +69,12 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
   let acknowledged = 0;
   let failure: { readonly error: unknown } | undefined;
   try {
-    // Enough to fill a link of 3 Gbit/s with a round trip of 50 ms.
-    const { inFlight = 2 * defaultInFlight } = options;
-    const pieces = toSend.archive({ compress: compression.shouldCompress, inUse: inFlight + 1, beforeEnd });
+    // Uncompressed, an archive that the server keeps on disk while unpacking could fill a disk that the stream fits on.
+    const isStaged = versionRules(session.api.hostVersion).stagesArchive;
+    // Either window fills a round trip of 50 ms at the speed of a restore. Compressed chunks need the smaller one.
+    const { inFlight = isStaged && isInChunks ? defaultInFlight : 2 * defaultInFlight } = options;
+    const compress = isStaged ? "in-background" : () => !compression.isLinkIdle();
+    const pieces = toSend.archive({ compress, inUse: inFlight + 1, beforeEnd });
     archive = new PaddedArchive(options, pieces, { stream: config.name, isInChunks });
     await archive.ready();
     await turn.take();
