@@ -16,7 +16,6 @@ const workers = [
   "archive/edit/edit-worker.ts",
   "archive/edit/pack-worker.ts",
   "repository/packs/compress-worker.ts",
-  "source/packer-worker.ts",
 ];
 
 /** The files that a bundle was made of, relative to the project. */

@@ -8,7 +8,6 @@ import { ConsumerEditor } from "../formats/edit/consumer-editor.ts";
 import { describeHead, type EditedStream } from "../formats/edit/stream-editor.ts";
 import type { Compress } from "../formats/s2/s2-encoder.ts";
 import type { Context } from "../system/context.ts";
-import { BackgroundPacker } from "./background-packer.ts";
 import type { BackupSource } from "./backup-source.ts";
 import { PieceQueue } from "./piece-queue.ts";
 import { drain, type ReadEditedOptions, readEdited } from "./read-edited.ts";
@@ -17,8 +16,7 @@ export interface EncodeOptions
   extends Context,
     Omit<EditTarget, "compress">,
     Pick<ReadEditedOptions, "cut" | "onRead"> {
-  /** "in-background": everything, and most of a large archive on another thread. */
-  readonly compress: Compress | "in-background";
+  readonly compress: Compress;
   /** v1 only: compress the message blocks as a server does on disk. */
   readonly compressBlocks?: boolean | undefined;
   readonly consumerEdit?: Pick<ArchiveEdit, "leaveOutConsumers" | "changeConsumers"> | undefined;
@@ -39,13 +37,8 @@ export interface EncodeOptions
  * Throws what the source throws, and then never yields the end of the archive.
  */
 export async function* encodeArchive(source: BackupSource, options: EncodeOptions): AsyncGenerator<Uint8Array> {
-  const { compress, inUse = 1 } = options;
-  const pieces = compress === "in-background" ? new BackgroundPacker(inUse) : new PieceQueue(inUse);
-  using packer = pieces instanceof BackgroundPacker ? pieces : undefined;
-  const writing = {
-    compress: compress === "in-background" ? () => !packer?.isReady : compress,
-    write: (bytes: Uint8Array) => pieces.write(bytes),
-  };
+  const pieces = new PieceQueue(options.inUse ?? 1);
+  const writing = { compress: options.compress, write: (bytes: Uint8Array) => pieces.write(bytes) };
   const editConsumers = (consumers: readonly ArchivedConsumer[]): readonly ArchivedConsumer[] =>
     new ConsumerEditor(options.consumerEdit ?? {}).result(consumers, undefined).kept;
   const isV2 = options.format === "v2";
@@ -85,7 +78,7 @@ export async function* encodeArchive(source: BackupSource, options: EncodeOption
   }
   // The end of the archive is now queued, and is withheld if this check throws.
   await options.beforeEnd?.(result as EditedStream);
-  yield* packer?.takeAll() ?? pieces.take();
+  yield* pieces.take();
 }
 
 export const changedMeanwhile = ({ location }: BackupSource): RelightError =>

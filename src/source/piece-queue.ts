@@ -21,11 +21,6 @@ export class PieceQueue {
     this.#inUse = inUse;
   }
 
-  /** The size of what `take` would yield. */
-  get queuedBytes(): number {
-    return this.#full.length * pieceBytes + this.#filled;
-  }
-
   write(bytes: Uint8Array): void {
     for (let at = 0; at < bytes.length; ) {
       this.#open ??= spare.pop() ?? Buffer.allocUnsafeSlow(pieceBytes);

@@ -1,9 +1,9 @@
+import type { Compress } from "../../formats/s2/s2-encoder.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { defaultInFlight, restoreStream } from "../../jetstream/restore.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { BackupDescription } from "../../source/backup-source.ts";
-import type { EncodeOptions } from "../../source/encode-archive.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { AdaptiveCompression } from "./adaptive-compression.ts";
@@ -12,7 +12,7 @@ import { PaddedArchive } from "./padded-archive.ts";
 
 /** What an archive is made for. */
 export interface Link {
-  readonly compress: EncodeOptions["compress"];
+  readonly compress: Compress;
   /** A piece must stay valid until so many further ones were taken. */
   readonly inUse: number;
   /** An archive in chunks must wait for this before it yields its end. */
@@ -71,9 +71,9 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
   try {
     // Uncompressed, an archive that the server keeps on disk while unpacking could fill a disk that the stream fits on.
     const isStaged = versionRules(session.api.hostVersion).stagesArchive;
-    // Either window fills a round trip of 50 ms at the speed of a restore. Compressed chunks need the smaller one.
-    const { inFlight = isStaged && isInChunks ? defaultInFlight : 2 * defaultInFlight } = options;
-    const compress = isStaged ? "in-background" : () => !compression.isLinkIdle();
+    const compress = isStaged || (() => !compression.isLinkIdle());
+    // Enough to fill a link of 3 Gbit/s with a round trip of 50 ms.
+    const { inFlight = 2 * defaultInFlight } = options;
     const pieces = toSend.archive({ compress, inUse: inFlight + 1, beforeEnd });
     archive = new PaddedArchive(options, pieces, { stream: config.name, isInChunks });
     await archive.ready();
