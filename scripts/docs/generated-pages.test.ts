@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { readProjectFile } from "../../test/support/documented-rules.ts";
+import { readProjectFile } from "../../test/support/project-file.ts";
 import { generatedPages } from "./generated-pages.ts";
 
 for (const [path, render] of Object.entries(generatedPages)) {

@@ -3,7 +3,7 @@ import { globSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { inScratch, runProgram } from "../../src/drill/servers/run-program.ts";
-import { readProjectFile } from "../../test/support/documented-rules.ts";
+import { readProjectFile } from "../../test/support/project-file.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { widens } from "../../test/support/tested-versions.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Command } from "commander";
 import { documentedPages } from "../../test/support/documented-pages.ts";
-import { readProjectFile } from "../../test/support/documented-rules.ts";
+import { readProjectFile } from "../../test/support/project-file.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 
 const program = buildProgram();

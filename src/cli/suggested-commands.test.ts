@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { readProjectFile } from "../../test/support/documented-rules.ts";
+import { readProjectFile } from "../../test/support/project-file.ts";
 import { flagDeclarations } from "../hints/flag.ts";
 import { commandsIn } from "../hints/read-hint.ts";
 import { completed, repositoryWords, withWhereabouts } from "../hints/suggested-commands.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readProjectFile } from "./documented-rules.ts";
+import { readProjectFile } from "./project-file.ts";
 
 /** The blocks of shell commands in a page of docs/, below the heading that begins so. */
 export function commandsBelow(page: string, heading: string): readonly string[] {

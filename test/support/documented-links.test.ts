@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { documentedPages } from "./documented-pages.ts";
-import { readProjectFile } from "./documented-rules.ts";
+import { readProjectFile } from "./project-file.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { UserConfig } from "../../src/drill/servers/server-config.ts";
-import { readProjectFile } from "./documented-rules.ts";
+import { readProjectFile } from "./project-file.ts";
 
 /** A row of a page on permissions: a command, and the subjects that each of its users may publish to. */
 export interface DocumentedPermission {
