@@ -16,10 +16,12 @@ describe("schemas/", () => {
     assert.deepEqual(stale, [], "npm run docs writes them");
   });
 
-  const released = ["schemas.json.gz", "1.1.0/schemas.json.gz", "1.2.0/schemas.json.gz"].map((name): SchemaFiles => {
-    const sample = readFileSync(new URL(`../../testdata/released/${name}`, import.meta.url));
-    return JSON.parse(gunzipSync(sample).toString());
-  });
+  const released = ["schemas.json.gz", "1.1.0/schemas.json.gz", "1.2.0/schemas.json.gz", "1.3.0/schemas.json.gz"].map(
+    (name): SchemaFiles => {
+      const sample = readFileSync(new URL(`../../testdata/released/${name}`, import.meta.url));
+      return JSON.parse(gunzipSync(sample).toString());
+    },
+  );
   const breaksWith = (from: string | RegExp, to: string): readonly string[] => {
     const edited = [...shipped].map(([name, text]) => [name, JSON.parse(text.replaceAll(from, to)) as Schema]);
     return released.flatMap((files) => schemaBreaks(files, Object.fromEntries(edited)));

@@ -14,6 +14,7 @@ const greetings = {
   "0e67dc98": '{ version: "2.15.1", max_payload: 1024, server_name: "n1" }',
   "692f4e61": '{ version: "2.15.1", max_payload: 1024, server_name: "n1" }',
   d20d8b36: '{ version: "2.15.1", max_payload: 1024, server_name: "n1" }',
+  fa5bb589: '{ version: "2.15.1", max_payload: 1024, server_name: "n1" }',
 };
 
 const programFor = (greeting: string): string => `

@@ -1,12 +1,13 @@
 // Makes the samples in testdata/released/ with an earlier version of Relight and real servers. Run it by hand:
-//   node scripts/samples/make-released.ts repository|directory|ledger <that version's bin/relight.js> <its number>
+//   node scripts/samples/make-released.ts repository|retention|directory|ledger <that version's bin/relight.js> <its number>
 // It refuses to replace a sample, because the value of a sample is its age.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { connect } from "@nats-io/transport-node";
+import { identityToRecipient } from "age-encryption";
 import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
 import { LocalServer } from "../../src/drill/servers/local-server.ts";
 import { newKeyPair } from "../../src/repository/packs/keys.ts";
@@ -113,6 +114,32 @@ async function makeRepository(): Promise<void> {
   save("repository.json", snapshots);
 }
 
+/** LOGS keeps two of its five backups and LEDGER all, so the snapshots have expiry notes and the shared packs are trimmed. */
+async function makeRetention(): Promise<void> {
+  await using server = await LocalServer.start({ version: "2.14" });
+  await using nc = await connect({ servers: server.url });
+  const repository = ["-r", "retention", "--identity", "repository.key"];
+  const identity = readFileSync(sample("repository.key"), "utf8").trim();
+  relight(0, "init", "-r", "retention", "--recipient", await identityToRecipient(identity));
+  await createStream(nc, { name: "LOGS", subjects: ["logs.>"], max_msgs: 40 });
+  await createStream(nc, { name: "LEDGER", subjects: ["ledger.>"] });
+  const snapshots: Record<string, Record<string, SampleStream>> = {};
+  for (let run = 0; run < 5; run++) {
+    await publish(nc, "logs", 40, 2);
+    await publish(nc, "ledger", 5, 2);
+    const said = relight(0, "backup", ...repository, "-s", server.url, "--json");
+    const { snapshot } = JSON.parse(said.trim().split("\n").at(-1) ?? "") as { snapshot: string };
+    snapshots[snapshot] = { LEDGER: await readSampleStream(nc, "LEDGER"), LOGS: await readSampleStream(nc, "LOGS") };
+  }
+  writeFileSync(
+    sample("retention.yaml"),
+    "repository: retention\nretention: { keep_last: 9 }\ntargets:\n  LOGS: { retention: { keep_last: 2 } }\n",
+  );
+  relight(0, "forget", ...repository, "--agent-config", "retention.yaml", "--stream", "*", "--prune", "--grace", "0");
+  relight(0, "verify", "--read-data", ...repository);
+  save("retention.json", snapshots);
+}
+
 /** One backup in each archive format. */
 async function makeDirectory(): Promise<void> {
   const expected: Record<string, SampleStream> = {};
@@ -147,10 +174,12 @@ async function makeLedger(): Promise<void> {
   );
 }
 
-const make = { repository: makeRepository, directory: makeDirectory, ledger: makeLedger }[kind];
+const make = { repository: makeRepository, retention: makeRetention, directory: makeDirectory, ledger: makeLedger }[
+  kind
+];
 assert.ok(
   make && existsSync(program) && release,
-  "give repository, directory or ledger, the absolute path of bin/relight.js, and its version",
+  "give repository, retention, directory or ledger, the absolute path of bin/relight.js, and its version",
 );
 mkdirSync(sample(""), { recursive: true });
 assert.ok(!existsSync(sample(kind)), `${sample(kind)} exists`);

@@ -15,6 +15,7 @@ import {
   type SampleStream,
 } from "../../test/support/released-samples.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
+import { packBytes, pruneTwice } from "../../test/support/shared-packs-story.ts";
 import { sketchRequest, three } from "../../test/support/sketch-situation.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { readLedgerFile } from "../cluster/ledger/ledger-file.ts";
@@ -22,6 +23,7 @@ import { planCluster } from "../cluster/plan/plan-cluster.ts";
 import { mergeLedger } from "../cluster/state/merge-ledger.ts";
 import { openRepository } from "../library/index.ts";
 import { Repository } from "../repository/repository.ts";
+import { forgetBackups } from "../repository/retention/forget.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
 
 /** `knowsSites`: the repository has noted its servers, so the test's server becomes a second site. */
@@ -106,3 +108,40 @@ function itReadsSamples(directory: string, { knowsSites }: { readonly knowsSites
 describe("what builds before 1.0.0 wrote", () => itReadsSamples("", { knowsSites: false }));
 describe("what release 1.1.0 wrote", () => itReadsSamples("1.1.0/", { knowsSites: true }));
 describe("what release 1.2.0 wrote", () => itReadsSamples("1.2.0/", { knowsSites: true }));
+describe("what release 1.3.0 wrote", () => {
+  itReadsSamples("1.3.0/", { knowsSites: true });
+
+  it("a repository with retention per stream restores what was kept, refuses what has expired, and prunes again", async () => {
+    await using story = await StoryServer.start("2.14");
+    const server = { server: story.server.url, context: false } as const;
+    const expected: SampleSnapshots = JSON.parse(await readFile(releasedSample("1.3.0/retention.json"), "utf8"));
+    const ids = Object.keys(expected);
+    await cp(releasedSample("1.3.0/retention"), story.path("copy"), { recursive: true });
+    assert.notDeepEqual(globSync(story.path("copy/packs/trimmed-*")), []);
+    const identity = (await readFile(releasedSample("1.3.0/repository.key"), "utf8")).trim();
+    const repository = await openRepository(story.path("copy"), { identities: [identity] });
+    const assertKeeps = async (keptLogs: number): Promise<void> => {
+      assert.deepEqual(await repository.verify({ readData: true }), []);
+      for (const at of ids) {
+        for (const name of ["LEDGER", "LOGS"]) {
+          await story.session.api.deleteStream(name).catch(() => {});
+          const restore = repository.restore(server, { at, streams: [name] });
+          if (name === "LOGS" && !ids.slice(-keptLogs).includes(at)) {
+            await assert.rejects(restore, { code: "BACKUP_EXPIRED" });
+            continue;
+          }
+          await restore;
+          assert.deepEqual(await readSampleStream(story.nc, name), expected[at]?.[name], `${name} of ${at}`);
+        }
+      }
+    };
+    await assertKeeps(2);
+
+    const stored = await Repository.open(new DiskStore(story.path("copy")), { identities: [identity] });
+    const bytesBefore = await packBytes(stored.store);
+    await forgetBackups(stored, { last: 9, perStream: [{ match: "LOGS", last: 1 }] });
+    await pruneTwice(stored);
+    assert.ok((await packBytes(stored.store)) < bytesBefore);
+    await assertKeeps(1);
+  });
+});
