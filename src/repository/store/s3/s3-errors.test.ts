@@ -176,6 +176,12 @@ describe("a rejected upload", () => {
     });
   }
 
+  it("names only the code of an error that has no message", async () => {
+    for (const name of ["QuotaExceeded", "AccessDenied"]) {
+      await assert.rejects(upload(s3Error(403, name, "", "")), { message: new RegExp(`\\(${name}\\)`) });
+    }
+  });
+
   it("keeps using short locks for leases after the quota is raised", async () => {
     await using server = await UnrulyS3.start();
     server.amazon.lockedDays = 1;

@@ -192,25 +192,24 @@ interface Diagnosis {
 
 const diagnosis = (reason: Reason, text: string, hint?: string): Diagnosis => ({ reason, text, hint });
 
+/** The SDK fills in "UnknownError" if a reply has a code but no message. */
+const replyText = ({ name, message }: Failure): string => (message === "UnknownError" ? name : `${name}: ${message}`);
+
 /** The object cannot be addressed, or its state does not allow the request. */
 function diagnoseObject(error: Failure, endpoint: string): Diagnosis | undefined {
-  const { name, message } = error;
+  const { name } = error;
   const status = statusOf(error);
   if (name === "NoSuchKey" || name === "NoSuchVersion") {
     const hint = `The object was deleted, but the bucket is versioned. To read the previous version, pass ${Flag.asOf} with a time before the deletion.`;
-    return diagnosis(
-      "missing",
-      `${name}: ${message}`,
-      headerOf(error, "x-amz-delete-marker") === "true" ? hint : undefined,
-    );
+    return diagnosis("missing", replyText(error), headerOf(error, "x-amz-delete-marker") === "true" ? hint : undefined);
   }
   if (wantsHostName(error)) {
     const hint = "Set --s3-addressing (`s3_addressing` in the configuration file) to virtual.";
-    return diagnosis("unusable", `${endpoint} requires virtual-hosted addressing (${name}: ${message})`, hint);
+    return diagnosis("unusable", `${endpoint} requires virtual-hosted addressing (${replyText(error)})`, hint);
   }
   if (isObjectLockError(error)) return diagnosis("locked", `the object is locked (${name})`);
-  if (status === 412) return diagnosis("exists", `${name}: ${message}`);
-  if (status === 416) return diagnosis("past the end", `${name}: ${message}`);
+  if (status === 412) return diagnosis("exists", replyText(error));
+  if (status === 416) return diagnosis("past the end", replyText(error));
   if (name === "InvalidObjectState") {
     return diagnosis("archived", error.AccessTier ?? error.StorageClass ?? "a cold storage class");
   }
@@ -265,15 +264,15 @@ function diagnoseProxyOrTls(error: Failure, endpoint: string): Diagnosis | undef
 }
 
 function diagnoseEncryption(error: Failure): Diagnosis | undefined {
-  const { name, message } = error;
+  const { message } = error;
   if (isOfKms(error) && !isTransient(error)) {
     const key = error.upload?.SSEKMSKeyId ? `the KMS key set in ${encryptionSetting}` : "the bucket's KMS key";
     const hint = `Check that ${key} exists and is enabled, and grant kms:Decrypt and kms:GenerateDataKey to this user.`;
-    return diagnosis("permission", `cannot use the bucket's KMS key (${name}: ${message})`, hint);
+    return diagnosis("permission", `cannot use the bucket's KMS key (${replyText(error)})`, hint);
   }
   const isRejectedUpload = error.upload && statusOf(error) !== 403 && isDeclined(error);
   if (isRejectedUpload && /encrypt|\bKMS\b|\bSSE\b/i.test(message)) {
-    const text = `upload rejected because of the server-side encryption setting (${name}: ${message})`;
+    const text = `upload rejected because of the server-side encryption setting (${replyText(error)})`;
     return diagnosis(
       "other",
       text,
@@ -289,10 +288,10 @@ function diagnoseRefusal(error: Failure): Diagnosis | undefined {
   if (isOverQuota(error)) {
     const hint =
       "Raise the storage quota of the bucket or account first, because pruning also writes to the bucket. Then delete old snapshots and prune to free up space.";
-    return diagnosis(status === 403 ? "permission" : "other", `storage quota exceeded (${name}: ${message})`, hint);
+    return diagnosis(status === 403 ? "permission" : "other", `storage quota exceeded (${replyText(error)})`, hint);
   }
   if (status === 403 && error.upload) {
-    return diagnosis("permission", `upload denied (${name}: ${message})`, uploadHint(error));
+    return diagnosis("permission", `upload denied (${replyText(error)})`, uploadHint(error));
   }
   if (status === 403) {
     // Amazon names the permission, but only to users of the bucket's own organisation.
@@ -300,7 +299,7 @@ function diagnoseRefusal(error: Failure): Diagnosis | undefined {
     const hint = lacking
       ? `Grant ${lacking} to this user.`
       : "Grant this user s3:ListBucket on the bucket, and s3:GetObject, s3:PutObject and s3:DeleteObject on its objects.";
-    return diagnosis("permission", `access denied (${name}: ${message})`, hint);
+    return diagnosis("permission", `access denied (${replyText(error)})`, hint);
   }
   if (name === "NotImplemented") {
     return diagnosis("other", `the S3 server does not support a required feature: ${message}`);
@@ -323,7 +322,7 @@ function diagnoseConnection(error: Failure, server: string): Diagnosis | undefin
 
 /** The fallback: an overloaded server, one that does not speak S3, or an unknown error. */
 function diagnoseResponse(error: Failure, server: string): Diagnosis {
-  const { name, message, code = "", $response } = error;
+  const { code = "", $response } = error;
   const status = statusOf(error);
   const endpoint = redactUrl(server);
   if (isBusyStatus(status) && isForeign(error)) {
@@ -340,12 +339,12 @@ function diagnoseResponse(error: Failure, server: string): Diagnosis {
   if (isTransient(error)) {
     return diagnosis(
       "transient",
-      `the storage service is unavailable or overloaded (${name}: ${message})`,
+      `the storage service is unavailable or overloaded (${replyText(error)})`,
       "Try again later.",
     );
   }
   const hint = "Check the bucket name, the credentials, --s3-endpoint and the network connection.";
-  return diagnosis("other", `${name}: ${message?.replaceAll(server, endpoint)}`, hint);
+  return diagnosis("other", replyText(error).replaceAll(server, endpoint), hint);
 }
 
 const encryptionSetting = "--s3-encryption (`s3_encryption` in the configuration file)";
