@@ -1,6 +1,5 @@
 import { stallText } from "../backup/follow/follow-text.ts";
-import { unexplained } from "../backup/follow/lagging-streams.ts";
-import type { Stall } from "../backup/follow/watchdog.ts";
+import { type Stall, unexplained } from "../backup/follow/watchdog.ts";
 import { type Whereabouts, withWhereabouts } from "../hints/suggested-commands.ts";
 import { noFacts, type RepositoryFacts } from "../maintenance/overview/facts.ts";
 import { rememberLocation } from "../repository/known-locations.ts";

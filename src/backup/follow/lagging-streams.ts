@@ -6,7 +6,7 @@ import type { FollowedAccount } from "./followed-account.ts";
 import type { FollowedStream } from "./followed-stream.ts";
 import type { LogWriter } from "./log-writer.ts";
 import type { SnapshotAttempts } from "./snapshot-attempts.ts";
-import type { Lagging } from "./watchdog.ts";
+import { type Lagging, unexplained } from "./watchdog.ts";
 
 type Named = Pick<StreamEntry, "account" | "stream">;
 
@@ -18,9 +18,6 @@ export interface FollowerState {
   readonly attempts: SnapshotAttempts;
   readonly writer: LogWriter;
 }
-
-/** The code of the cause of a stall that nothing explains. */
-export const unexplained = "INTERNAL";
 
 /** The streams that are behind, or may be, and have not moved since that time. */
 export function* unmovedSince(state: FollowerState, since: number): Generator<Lagging> {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { RelightError } from "../../errors.ts";
-import { type Lagging, type Stall, Watchdog } from "./watchdog.ts";
+import { type Lagging, type Stall, unexplained, Watchdog } from "./watchdog.ts";
 
 const lagging = (stream: string, error: RelightError, isSlow = false): Lagging => ({
   account: "A",
@@ -36,6 +36,23 @@ describe("the watchdog", () => {
     assert.deepEqual(look(2, lagging("X", refused), lagging("Y", refused)), ["21: X+Y 0 AUTH_FAILED"]);
     assert.deepEqual(look(2, lagging("X", timeout("X"))), []);
     assert.deepEqual(look(2), ["25: over X+Y 0 AUTH_FAILED"]);
+  });
+
+  it("keeps the last cause while a stream recovers from it, and only then calls the stall unexplained", () => {
+    const dog = new Watchdog();
+    const look = looker(dog);
+    const unknown = lagging("X", new RelightError(unexplained, "unknown cause"));
+    assert.deepEqual([...look(8, lagging("X", timeout("X"))), ...look(9, unknown)], ["10: X 0 TIMEOUT"]);
+    assert.deepEqual(dog.stalls.map(brief), ["X 0 TIMEOUT"]);
+    assert.deepEqual(look(2, unknown), [`18: X 0 ${unexplained}`]);
+  });
+
+  it("keeps the cause of a stream that has recovered since the last look", () => {
+    const dog = new Watchdog();
+    let error = timeout("X");
+    looker(dog)(10, { account: "A", stream: "X", cause: () => error });
+    error = new RelightError(unexplained, "unknown cause");
+    assert.deepEqual(dog.suspects.map(brief), ["X 0 TIMEOUT"]);
   });
 
   it("begins to count anew with each move, and gives a snapshot longer", () => {

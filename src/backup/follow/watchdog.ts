@@ -27,6 +27,9 @@ export interface StallNews {
   readonly ended: readonly Stall[];
 }
 
+/** The code of the cause of a stall that nothing explains. */
+export const unexplained = "INTERNAL";
+
 /** A stream is stalled after so many looks. They are counted, because a process that stood still has seen nothing. */
 const looksAllowed = { usual: 10, slow: 30 };
 
@@ -35,6 +38,8 @@ interface Watched extends Lagging {
   readonly looks: number;
   /** The causes that were told; empty: it is not stalled yet. */
   readonly told: Set<string>;
+  /** Its last cause that was not `unexplained`, and the look that found it. */
+  readonly explained: { readonly cause: RelightError; readonly look: number } | undefined;
 }
 
 /** Finds the streams that are behind and have not moved, whatever the cause. */
@@ -49,13 +54,12 @@ export class Watchdog {
     this.#watched = new Map();
     const news: Watched[] = [];
     for (const one of unmoved) {
-      const { since = this.#lookedAt ?? now, looks = 0, told = new Set<string>() } = before.get(keyOf(one)) ?? {};
-      const watched = { ...one, since, looks: looks + 1, told };
+      const watched = nextWatched(before.get(keyOf(one)), one, this.#lookedAt ?? now);
       this.#watched.set(keyOf(one), watched);
       if (watched.looks < (one.isSlow ? looksAllowed.slow : looksAllowed.usual)) continue;
-      const kind = kindOf(one.cause());
-      if (!told.has(kind)) news.push(watched);
-      told.add(kind);
+      const kind = kindOf(watched.cause());
+      if (!watched.told.has(kind)) news.push(watched);
+      watched.told.add(kind);
     }
     this.#lookedAt = now;
     const { open = [], ended = [] } = Object.groupBy(this.#open, ({ streams }) =>
@@ -82,6 +86,23 @@ export class Watchdog {
   stallsOf(streams: readonly Lagging[], now: string): readonly Stall[] {
     return byCause(streams.map((one) => ({ ...one, since: this.#watched.get(keyOf(one))?.since ?? now })));
   }
+}
+
+/**
+ * A cause ends before its stall does: after a server restart, a stream is reachable but has not had its next step yet.
+ * So the last cause stands until the stream has had time to move.
+ */
+function nextWatched(before: Watched | undefined, stream: Lagging, lookedAt: string): Watched {
+  const { since = lookedAt, told = new Set<string>() } = before ?? {};
+  const looks = (before?.looks ?? 0) + 1;
+  const observed = stream.cause();
+  const explained = observed.code === unexplained ? before?.explained : { cause: observed, look: looks };
+  const recentCause = explained && looks - explained.look < looksAllowed.usual ? explained.cause : undefined;
+  const cause = (): RelightError => {
+    const current = stream.cause();
+    return current.code === unexplained ? (recentCause ?? current) : current;
+  };
+  return { ...stream, since, looks, told, explained, cause };
 }
 
 /** Errors of requests name their stream, so only their codes can be compared. */
