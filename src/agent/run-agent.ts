@@ -204,6 +204,7 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
       },
     },
     async (held) => {
+      const isTakeover = isWaiting;
       isWaiting = false;
       report(
         "working",
@@ -229,6 +230,8 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
         onBytesAdded: (bytes) => processMetrics.recordAddedBytes(bytes),
       };
       scheduler = new Scheduler(context);
+      // Nothing has shown yet that this host can back up, and the other agent's failed attempts count for the schedule.
+      if (isTakeover) scheduler.backUpNow();
       const stop = new AbortController();
       const led = leading && lead(leading, scheduler, context, AbortSignal.any([held, stop.signal]));
       try {

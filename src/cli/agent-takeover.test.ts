@@ -8,14 +8,22 @@ describe("several agents on one repository", () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     const { server } = story;
     await createStream(server.nc, { name: "ORDERS", subjects: ["ORDERS.>"] });
-    const settings = [`server: ${server.server.url}`, "repository: repository", "listen: 0", "drill: {every: never}"];
+    const settings = [
+      `server: ${server.server.url}`,
+      "repository: repository",
+      "listen: 0",
+      "drill: {every: never}",
+      "rpo: 1d",
+    ];
     const start = (name: string): AgentProcess => new AgentProcess(server.directory, server.path(name), settings);
     await using first = start("first.yaml");
-    await first.says("working");
+    await first.says("backup");
     await using second = start("second.yaml");
     await second.says("waiting", /another agent is active \(PID \d+ on /);
     first.signal("SIGSTOP");
     await second.says("working");
+    // The next scheduled backup is hours away.
+    await second.says("backup");
     first.signal("SIGCONT");
     const seen = first.lines.length;
     await first.says("waiting");
