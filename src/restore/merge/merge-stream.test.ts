@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { refuse } from "../../../test/support/memory-jetstream/memory-jetstream.ts";
+import { precededBy, refuse } from "../../../test/support/memory-jetstream/memory-jetstream.ts";
 import { errorReply } from "../../../test/support/memory-jetstream/memory-stream.ts";
 import {
   letTimePass,
@@ -134,6 +134,20 @@ describe("the swap of a merge", () => {
     assert.equal(await swap(scene, { sources }), "restored");
     assert.deepEqual(scene.stream.texts, [...all, "late"]);
     assert.ok(scene.stream.consumers.has("ship"));
+  });
+
+  it("resumes if the server discards the stream of the interrupted restore after the plan", async () => {
+    for (let skip = 0; skip < 10; skip++) {
+      const scene = await afterPurge();
+      const { config, messages } = scene.stream;
+      await interruptAfterDeletion(scene);
+      const partial = scene.server.create(setAside(config, "restored"));
+      Object.assign(partial, { messages, lastSequence: 5, lastTime: messages.at(-1)?.time });
+      const discard = precededBy(() => assert.ok(scene.server.streams.delete("ORDERS")));
+      const afterPlan = () => scene.server.intercept(/^\$JS\.API\..*ORDERS/, discard, { skip });
+      assert.equal(await swap(scene, { afterPlan }), "restored", `before request ${skip}`);
+      assert.deepEqual(scene.stream.texts, all);
+    }
   });
 
   it("applies a filter only to the backup when it resumes, and keeps the live configuration", async () => {

@@ -1,5 +1,6 @@
-import { asRelightError, RelightError } from "../../errors.ts";
+import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { holderOf } from "../../jetstream/name-holder.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
 import { verifyMerge } from "../../source/merge/merge-histories.ts";
 import { clockOf, uncancelled } from "../../system/context.ts";
@@ -150,7 +151,10 @@ export class StreamMerges implements Work {
       const onRead = (bytes: number): void => context.onEvent?.({ kind: "checking", stream, bytes, totalBytes });
       try {
         await verifyMerge(merge, { signal: context.signal, onRead });
-        await requireRestorable(session, prepared);
+        // The server may have discarded what an interrupted run had sent. The swap then plans again.
+        await requireRestorable(session, prepared).catch((error: unknown) => {
+          if (!planned.unfinished || !isRelightError(error, "STREAM_NOT_FOUND")) throw error;
+        });
       } catch (error) {
         passed.delete(planned);
         this.#job.fail(stream, withAppendOffer(error, prepared.plan), prepared.plan);
@@ -163,7 +167,10 @@ export class StreamMerges implements Work {
   async #beginSwaps(swaps: readonly PlannedMerge[]): Promise<void> {
     const { session, context } = this.#job;
     const { journal, safety } = this.#swapJob;
-    const toSave = safety.isIncremental ? swaps.filter(deletesLiveStream) : [];
+    // A stream that an interrupted run has left closed has no publishers to spare, and the server may still discard it.
+    // It is saved in the swap, which survives that.
+    const isOpen = ({ live }: PlannedMerge): boolean => holderOf(live?.info).stage !== "restored";
+    const toSave = safety.isIncremental ? swaps.filter(deletesLiveStream).filter(isOpen) : [];
     const infos = await Array.fromAsync(toSave, ({ config }) => session.api.findStream(config.name));
     const liveStreams = infos.filter((info) => info !== undefined);
     try {
