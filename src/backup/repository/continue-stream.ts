@@ -80,6 +80,8 @@ export class ContinuityCheck {
   readonly #marks: ReadonlyMap<number, string>;
   readonly #lastSequenceToCheck: number;
   readonly #hash: KeyedHash;
+  /** The stream when the reading began. */
+  readonly #info: StreamInfo;
   /** No message of the backup was published after this time, in ns. It allows for a wrong clock on the server or the store. */
   readonly #backupTimeNs: bigint;
   /** The server's clock alone. It suffices where the backup had no message, so a store's fast clock hides no rollback. */
@@ -92,8 +94,9 @@ export class ContinuityCheck {
   /** The last marked message that is unchanged, or 0. */
   confirmedSequence = 0;
 
-  constructor(backup: StreamRecord, hash: KeyedHash) {
+  constructor(backup: StreamRecord, info: StreamInfo, hash: KeyedHash) {
     this.#backup = backup;
+    this.#info = info;
     this.#marks = new Map(backup.marks.map(({ sequence, mark }) => [sequence, mark]));
     this.#lastSequenceToCheck = Math.max(backup.through, ...this.#marks.keys());
     this.#hash = hash;
@@ -109,7 +112,7 @@ export class ContinuityCheck {
       const sequence = sequences[row] as number;
       const mark = this.#marks.get(sequence);
       if (mark !== undefined && hashMessage(batch, row, this.#hash) !== mark) {
-        throw new RelightError("HISTORY_DIVERGED", changedMessageText(stream, sequence), {
+        throw new RelightError("HISTORY_DIVERGED", changedMessageText(this.#backup, this.#info, sequence), {
           context: { stream, sequence },
         });
       }
@@ -122,11 +125,11 @@ export class ContinuityCheck {
 
   /** After the reading: why the stream is not the stored one; undefined if it can be. Throws if a request fails. */
   async verdict(session: Session, info: StreamInfo): Promise<string | undefined> {
-    const { stream, live } = this.#backup;
+    const { live } = this.#backup;
     // A timestamp is weaker evidence than a mark, so it counts only after the last confirmed one.
     const hasUnconfirmedMessages = live.above(this.confirmedSequence).count > 0;
     if (hasUnconfirmedMessages && this.#lastReplacedSequence > this.confirmedSequence)
-      return changedMessageText(stream, this.#lastReplacedSequence);
+      return changedMessageText(this.#backup, info, this.#lastReplacedSequence);
     // An empty stream has no messages to recognise it by, and nothing to lose.
     if (hasSameCreation(this.#backup, info) || this.confirmedSequence > 0 || live.count === 0) return undefined;
     const evidence = await readCreationEvidence(session, this.#backup, info);
@@ -138,8 +141,13 @@ export class ContinuityCheck {
 
 const restartCaveat = "Before nats-server 2.14, two server restarts can also change the creation time";
 
-const changedMessageText = (stream: string, sequence: number): string =>
-  `the message at sequence ${sequence} of "${stream}" has changed since the last backup`;
+/** A recreated stream that has grown past its old end shows a changed message first, but that is only the symptom. */
+function changedMessageText(backup: StreamRecord, info: StreamInfo, sequence: number): string {
+  const isRecreated = !hasSameCreation(backup, info) && !mayHaveResetCreation(backup, info);
+  return isRecreated
+    ? `the stream was recreated at ${timeText(info.created)}. New messages have reused the sequences of the last backup`
+    : `the message at sequence ${sequence} of "${backup.stream}" has changed since the last backup`;
+}
 
 /** Why the stream with this name cannot be the stored one; undefined if it can be. Pure. */
 export function otherStream(backup: StreamRecord, { created, state }: StreamInfo): string | undefined {
@@ -166,7 +174,7 @@ export async function compareEnd(
   const { marks, through } = record;
   const other = otherStream(record, info);
   if (other !== undefined) return { other, live: record.live };
-  const check = new ContinuityCheck(record, repository.hash);
+  const check = new ContinuityCheck(record, info, repository.hash);
   let live = record.live;
   // The older marks may be far back, so they are read only if the last ones are gone.
   const fromOldestMark = marks[0]?.sequence ?? through + 1;

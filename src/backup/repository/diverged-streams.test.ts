@@ -26,7 +26,7 @@ describe("a stream whose history differs from the last backup", () => {
       snapshot.unexpected.map(({ code, stream }) => [code, stream]),
       [["created-anew", "S"]],
     );
-    assert.match(snapshot.unexpected[0]?.text ?? "", /message at sequence \d+ of .* has changed since the last backup/);
+    assert.match(snapshot.unexpected[0]?.text ?? "", /^the stream was recreated at .* reused the sequences/);
     assert.equal((await story.restored({})).messages.length, 30);
     assert.equal((await story.restored({ snapshot: first.id })).messages.length, 20);
   });

@@ -44,7 +44,7 @@ export async function storeNewMessages(
     const exact = await exactState(context.session, startState, { known: lastBackup, now: context.now });
     const live = exact?.live ?? (await probeSurvivors(context, startState, lastBackup));
     const plan = continuationOf(lastBackup, live);
-    const check = new ContinuityCheck(lastBackup, context.repository.hash);
+    const check = new ContinuityCheck(lastBackup, startState.info, context.repository.hash);
     const openSink = (): StreamSink =>
       new StreamSink(context, startState.info, { lastBackup, plan, check, spare, isIncremental: true });
     const { sink, ...result } = await readIntoSegments(context, exact ?? startState, {
@@ -110,7 +110,7 @@ export async function storeUnconfirmed(
   startState: SeenStream,
   lastBackup: StreamRecord,
 ): Promise<Exclude<NewMessages, { readonly kind: "unconfirmed" }>> {
-  const check = new ContinuityCheck(lastBackup, context.repository.hash);
+  const check = new ContinuityCheck(lastBackup, startState.info, context.repository.hash);
   try {
     const stored = await storeAllMessages(context, startState, lastBackup, check);
     const reason = otherStream(lastBackup, stored.info) ?? (await check.verdict(context.session, stored.info));

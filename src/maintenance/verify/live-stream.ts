@@ -132,7 +132,7 @@ async function compareBySnapshot(context: Comparing, info: StreamInfo): Promise<
   const { session, repository, record, signal } = context;
   const other = otherStream(record, info);
   if (other !== undefined) return { kind: "diverged", reason: other };
-  const check = new ContinuityCheck(record, repository.hash);
+  const check = new ContinuityCheck(record, info, repository.hash);
   const openSink = () => {
     const comparer = new SegmentComparer(context, record, { first: 0, last: record.through });
     const messages = (batch: EntryBatch): void => {
