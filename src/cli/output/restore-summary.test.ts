@@ -51,6 +51,23 @@ describe("the text of a restore of many streams", () => {
     ]);
   });
 
+  it("names the stream of an error that does not", (context) => {
+    const failed = (stream: string, error: RelightError): StreamRestoreResult => ({
+      stream,
+      status: "failed",
+      plan: undefined,
+      error,
+    });
+    const lines = printedLines(context, [
+      failed("A", new RelightError("CONNECT_FAILED", "maximum connections exceeded")),
+      failed("B", new RelightError("STREAM_EXISTS", 'stream "B" already exists', { context: { stream: "B" } })),
+    ]);
+    assert.deepEqual(
+      lines.filter((line) => line.startsWith("relight:")),
+      ["relight: A: maximum connections exceeded", 'relight: stream "B" already exists'],
+    );
+  });
+
   it("keeps each stream's loss and safety backup when it groups by code", (context) => {
     const results = streams.map((stream, index) => {
       const warnings = leavingWarnings({ messages: index + 2, notBackedUp: index + 1 }, stream);

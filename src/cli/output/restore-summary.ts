@@ -1,3 +1,4 @@
+import { hintOf, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { safetyHoldDays } from "../../repository/retention/holds.ts";
@@ -31,7 +32,8 @@ export class RestoreSummary {
     return this.#deferred.length > 0;
   }
 
-  printResult(result: StreamRestoreResult, { isOfMany }: { readonly isOfMany: boolean }): void {
+  printResult(settled: StreamRestoreResult, { isOfMany }: { readonly isOfMany: boolean }): void {
+    const result = isOfMany ? withStreamInError(settled) : settled;
     if (!isOfMany || hasMergePlan(result)) {
       printRestoreResult(result);
       return;
@@ -56,6 +58,14 @@ export class RestoreSummary {
     printSnapshotHolds(deferred);
     printText(totalsText(results));
   }
+}
+
+/** An error of a connection or a store does not say which of the streams has failed. */
+function withStreamInError(result: StreamRestoreResult): StreamRestoreResult {
+  if (result.status !== "failed" || result.error.context.stream === result.stream) return result;
+  const { code, message, context } = result.error;
+  const error = new RelightError(code, `${result.stream}: ${message}`, { context, hint: hintOf(result.error) });
+  return { ...result, error };
 }
 
 function printBriefResult(result: StreamRestoreResult): void {
