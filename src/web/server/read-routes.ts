@@ -1,8 +1,9 @@
 import type { PageAgent } from "../../agent/agent-host.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { signatureOf } from "../../drill/restore/sign-report.ts";
-import { RelightError } from "../../errors.ts";
+import { ignoring, RelightError } from "../../errors.ts";
 import { readRecordedPolicy } from "../../maintenance/retention/recorded-policy.ts";
+import { LeaseObjects } from "../../repository/leases/lease-objects.ts";
 import { followedBelowMs, strictestLossMs } from "../../repository/reports/targets.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -31,6 +32,7 @@ import {
   recordedSettingsDocument,
   type SettingsDocument,
 } from "./documents/settings-document.ts";
+import { startAgentHint, stoppedAgent } from "./documents/stopped-agent.ts";
 import { streamDocument } from "./documents/stream-document.ts";
 import { valueDownload, valuesDocument, type WantedValues } from "./documents/values-document.ts";
 import type { Download } from "./http/respond.ts";
@@ -71,12 +73,24 @@ export const readRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "GET", path: "/api/drills/:id", answer: drill },
 ];
 
-async function overview({ session, view, access }: Ask): Promise<OverviewDocument> {
+async function overview({ session, view, access, work }: Ask): Promise<OverviewDocument> {
   await view.refresh();
-  const document = { ...session, ...view.overview(), site: view.repository.site?.name, storedBytes: view.storedBytes };
+  const stored = { ...session, ...view.overview(), site: view.repository.site?.name, storedBytes: view.storedBytes };
+  const document = work ? stored : await withStoppedAgent(stored, view);
   const warning = certificateWarning(access, view.now.getTime());
   if (!warning) return document;
   return { ...document, notices: [...document.notices, { title: "The TLS certificate needs renewal.", ...warning }] };
+}
+
+/** A page that no agent serves outlives the agent, so it reads the lease as `relight status` does. */
+async function withStoppedAgent(document: OverviewDocument, view: PageView): Promise<OverviewDocument> {
+  const { facts, now, repository } = view;
+  if (document.trouble || facts.standing?.retired || !facts.newest.targets) return document;
+  const lease = await new LeaseObjects(repository.store).lastHeld(now).catch(ignoring());
+  const stopped = stoppedAgent(lease, facts, document.alarms);
+  if (!stopped) return document;
+  const notices = [{ title: stopped.notice, hint: startAgentHint }, ...document.notices];
+  return { ...document, alarms: stopped.alarms, notices };
 }
 
 async function retention({ words: [account = "", name = ""], view }: Ask): Promise<RetentionDocument> {

@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { eventually } from "../../../test/support/eventually.ts";
+import { MergeScene } from "../../../test/support/memory-jetstream/merge-scene.ts";
 import { PageClient } from "../../../test/support/page-client.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { objectBytes, objectName, openShop, orders, user } from "../../../test/support/shop.ts";
 import { drillRestore } from "../../drill/restore/drill-restore.ts";
 import { signedReport } from "../../drill/restore/sign-report.ts";
 import { isRelightError } from "../../errors.ts";
+import { reportOf } from "../../maintenance/overview/facts.ts";
+import { leaseName } from "../../repository/leases/lease-objects.ts";
 import type {
   ClusterDocument,
   DrillDocument,
@@ -88,5 +91,26 @@ describe("the page's server", () => {
     await story.backUp();
     assert.match(Buffer.from((await reader.read()).value ?? []).toString(), /^event: overview\n/);
     assert.equal((await ask<OverviewDocument>("/api/overview")).streams[2]?.messages, 151);
+  });
+
+  it("says that the agent has stopped, if no agent serves it", async () => {
+    const scene = new MergeScene();
+    await scene.backUp();
+    const { repository } = scene;
+    const targets = { accounts: [], streams: null, exclude: [], exceptions: [], loseAtMostMs: 900_000 };
+    await reportOf(repository, "targets", {
+      ...targets,
+      backWithinMs: null,
+      verifiedWithinMs: null,
+      provenWithinMs: null,
+    });
+    await using page = await PageClient.open(repository, {});
+    const notices = async (): Promise<string> =>
+      (await page.get<OverviewDocument>("/api/overview")).notices.map(({ title }) => title).join();
+    await repository.store.put(leaseName(1), Buffer.from("held"));
+    assert.equal(await notices(), "");
+    // An agent releases its lease with an empty object.
+    await repository.store.put(leaseName(2), Buffer.alloc(0));
+    assert.match(await notices(), /^The agent is not running\. It was last seen at /);
   });
 });

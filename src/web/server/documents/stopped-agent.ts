@@ -8,6 +8,8 @@ import type { AlarmRow } from "../api.ts";
 const ofBackups: readonly AlarmKind[] = ["no-backup", "no-access", "stream-not-backed-up"];
 const ofJobs: readonly AlarmKind[] = [...ofBackups, "no-copy", "no-drill", "no-verification", "no-retention"];
 
+export const startAgentHint = `Start the agent's service or pod, or run: ${shellCommand`relight agent`}`;
+
 /**
  * The sentence for an agent that has stopped, and the alarms without the errors that it had before. Undefined if it
  * runs, or if commands have taken over its backups. Pure.
@@ -27,10 +29,9 @@ export function stoppedAgent(
   // The errors of later commands are still news.
   if (isBackedUpSince || unexpected.some(({ at }) => isLater(at))) return { notice, alarms };
   const cause = "the agent is not running";
-  const cure = `Start the agent's service or pod, or run: ${shellCommand`relight agent`}`;
   const blamed = (alarm: AlarmRow): AlarmRow =>
     ofJobs.includes(alarm.kind) && alarm.code === undefined
-      ? { ...alarm, text: `${withoutCause(alarm)}. Cause: ${cause}`, cause, cure }
+      ? { ...alarm, text: `${withoutCause(alarm)}. Cause: ${cause}`, cause, cure: startAgentHint }
       : alarm;
   return { notice, alarms: alarms.map(blamed) };
 }
