@@ -7,6 +7,8 @@ import { storeFlagsOf } from "../repository/store/store-kinds.ts";
 import type { AccountSettings } from "./configuration/accounts.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 
+type FileConnections = Pick<AgentSettings, "file" | "accounts" | "site">;
+
 /** The settings of the account that has this name in the repository. Pure. */
 export function accountSettings(
   { accounts }: AgentSettings,
@@ -33,6 +35,15 @@ export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts
   // An alarm may come before the names of the accounts are stored. With the file, a command finds the user by itself.
   const isUserUnknown = account !== null && !connection && settings.accounts.length > 1;
   return { file, repository, connection: isUserUnknown ? [Flag.agentConfig, file] : wordsFor(settings, connection) };
+}
+
+/**
+ * The connection and site flags of {@link agentWhereabouts}, if the file alone leads to the same account. Undefined if
+ * it lists several users, because a flag then chooses among them. Pure.
+ */
+export function soleConnectionWords(settings: FileConnections): readonly string[] | undefined {
+  if (settings.site?.allAccounts) return [...firstWords(settings), Flag.allAccounts, ...furtherWords(settings)];
+  return settings.accounts.length === 1 ? firstWords(settings) : undefined;
 }
 
 function placeWords(settings: AgentSettings): readonly string[] {
@@ -64,21 +75,21 @@ export const agentSiteArgs = (settings: AgentSettings): readonly string[] => [
   ...furtherWords(settings),
 ];
 
-const firstWords = (settings: AgentSettings): readonly string[] =>
+const firstWords = (settings: FileConnections): readonly string[] =>
   wordsFor(settings, settings.accounts[0]?.connection ?? settings.site?.connection);
 
 /** The arguments of a command may be secret. */
 const isPlain = (command: string): boolean => /^[\w./~-]+$/.test(command);
 
 /** Alarms go to others, so a command that needs a secret reads it from the agent's file. */
-function wordsFor({ file, site }: AgentSettings, connection: ConnectionFlags = {}): readonly string[] {
+function wordsFor({ file, site }: FileConnections, connection: ConnectionFlags = {}): readonly string[] {
   const { server = "", user, password, token, context, creds } = connection;
   const hasSecret = server.includes("@") || user || password || token || !isPlain(site?.credentialsCommand ?? "none");
   if (!hasSecret) return connectionWords({ ...connection });
   return optionWords({ agentConfig: file, context: context || undefined, creds });
 }
 
-function furtherWords({ accounts, site }: AgentSettings): readonly string[] {
+function furtherWords({ accounts, site }: FileConnections): readonly string[] {
   const others = accounts.slice(1).map(({ connection }) => connection);
   const further = others.map(({ context, creds }) => ({ accountContext: context || undefined, accountCreds: creds }));
   const { systemContext, systemCreds, signingKeys, credentialsCommand: command } = site ?? {};

@@ -89,7 +89,7 @@ describe("commands with RELIGHT_CONFIG", () => {
     writeFileSync(join(home, "relight", "relight.yaml"), own);
     const said = async (...words: string[]): Promise<string> =>
       (await runRelight(home, ["cluster", "plan", ...words])).stderr;
-    assert.match(await said(), /using settings from \S+relight.yaml \(repository \S+backups/);
+    assert.match(await said(), /^Using ~\/relight\/relight.yaml \(~\/backups/m);
     assert.doesNotMatch(await said("--context", join(home, "SHOP.json")), /relight.yaml/);
     assert.match(await said("--system-context", join(home, "SHOP.json")), /relight.yaml/);
     const [port] = await freePorts(1);

@@ -23,6 +23,7 @@ import {
   reportError,
   terminalText,
 } from "./output/print-text.ts";
+import { settingsLine } from "./output/settings-line.ts";
 import { showNames } from "./output/shown-names.ts";
 import { lastCommand } from "./run-command.ts";
 import { Verbosity } from "./verbosity.ts";
@@ -101,8 +102,8 @@ async function useConfiguration(command: Command): Promise<void> {
     if (!path || /^(?:setup|agent)\b/.test(commandPath(command))) return;
     const { meansOwnFile, takeFromConfiguration } = await import("./options/take-from-configuration.ts");
     if (!named && !(await meansOwnFile(command, path))) return;
-    const taken = await takeFromConfiguration(command, path);
-    if (taken.length > 0 && !json) printMessage(`relight: using settings from ${path} (${taken.join(", ")})\n`);
+    const used = await takeFromConfiguration(command, path, { isNamed: Boolean(named) });
+    if (used && !json) printMessage(`${settingsLine(path, used)}\n`);
   } catch (error) {
     if (json) printJson(failureJson(commandPath(command), asRelightError(error)));
     throw error;

@@ -11,7 +11,7 @@ import { didYouMean } from "../text/nearest-name.ts";
 import { commandPath } from "./command-path.ts";
 import type { StreamsToRestore } from "./open-account.ts";
 import { connectionFlags } from "./options/connection-options.ts";
-import { whereaboutsOf } from "./options/hint-args.ts";
+import { whereaboutsInShell } from "./options/hint-args.ts";
 import { printMoments } from "./options/moments.ts";
 import { checkSiteFlags, usesSite } from "./options/site-options.ts";
 import { isHoldingText, printJson, releaseText, reportError, terminalText } from "./output/print-text.ts";
@@ -58,7 +58,7 @@ export async function runCommand(
   const { storesAtStop } = settings;
   const name = commandPath(command);
   lastCommand.endsWithReader = settings.endsWithReader ?? false;
-  noteWhereabouts(whereaboutsOf(command));
+  noteWhereabouts(whereaboutsInShell(command));
   const controller = new AbortController();
   let interruptedAt = Number.NEGATIVE_INFINITY;
   const interrupt = (): void => {

@@ -9,7 +9,7 @@ import { pasteIntoShell, runRelight } from "../../test/support/relight-process.t
 import { addStream } from "../../test/support/site/fill-site.ts";
 import { TestSite } from "../../test/support/site/test-site.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
-import { purgeStream } from "../../test/support/stream-setup.ts";
+import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { widens } from "../../test/support/tested-versions.ts";
 import { loadSettings } from "../agent/configuration/settings.ts";
 import { isPassword, readUsers } from "../web/server/access/passwords.ts";
@@ -88,7 +88,10 @@ describe("relight setup", () => {
 
     await purgeStream(story.nc, "ORDERS", {});
     const undone = await runRelight(story.directory, ["undo", "ORDERS", "--yes"]);
-    assert.ok(undone.stderr.includes(`using settings from ${pathOf("relight.yaml")}`), undone.stderr);
+    assert.ok(
+      undone.stderr.startsWith(`Using ~/relight/relight.yaml (~/backups, ${story.server.url})\n`),
+      undone.stderr,
+    );
     assert.equal((await story.session.api.streamInfo("ORDERS")).state.messages, 64);
 
     assert.match(String(written["relight.yaml"]), /^site: \S+$/m);
@@ -100,8 +103,24 @@ describe("relight setup", () => {
     const second = ["-s", other.server.url, "-r", story.path("other"), "--agent-config", story.path("second/a.yaml")];
     const { code, stdout } = await runRelight(story.directory, ["setup", "--yes", ...second]);
     assert.equal(code, 0, stdout);
+    assert.match(stdout, /web UI is at http:\/\/127.0.0.1:(?!8420)\d+\/\nIt needs no sign-in/);
+    assert.doesNotMatch(stdout, /sample/);
     assert.match(stdout, /sudo cp \S+ \/etc\/systemd\/system\/(relight_\w+.service)\n.*--now \1/);
     assert.match(readFileSync(story.path("second/a.yaml"), "utf8"), /^listen: 127.0.0.1:(?!8420)/m);
+  });
+
+  it("says that the drill was a sample, with a command for all streams, and how to open the web UI", async () => {
+    await using story = await StoryServer.start("2.15");
+    for (let number = 0; number < 21; number++) await createStream(story.nc, { name: `S${number}` });
+    const flags = `-s ${story.server.url} -r backups --agent-config etc/a.yaml --listen 127.0.0.1:8499 --web-user alice`;
+    const paste = (line: string) => pasteIntoShell(story.directory, line, { RELIGHT_REPOSITORY: "unrelated" });
+    const { stdout } = await paste(`relight setup --yes ${flags}`);
+    assert.match(stdout, /drill: passed; restored a sample of 20 of 21 streams/);
+    const [, passwordFile = ""] =
+      /web UI is at http:\/\/127.0.0.1:8499\/\nSign in as alice with the password in (.+)\n$/.exec(stdout) ?? [];
+    assert.ok(!stdout.includes(readFileSync(passwordFile, "utf8").trim()));
+    const [drill = ""] = /relight drill restore.*/.exec(stdout) ?? [];
+    assert.match((await paste(drill)).stdout, /Drill passed.* 21 streams/);
   });
 
   it("sends the test alarm with the service's variables, and names those that it lacks", widens, async () => {

@@ -26,6 +26,12 @@ export interface Whereabouts {
   readonly file?: string | undefined;
   /** `repository` omits what that file says, so a command needs the file whichever connection it gets. */
   readonly reliesOnFile?: boolean | undefined;
+  /** The file of `relight setup`, if nobody has named it and the connection comes from it. */
+  readonly foundFile?: string | undefined;
+  /** The words of `connection` and `site` that the file supplies to every command with a repository. */
+  readonly suppliedConnection?: readonly string[] | undefined;
+  /** The site that the file names. It counts only together with `suppliedConnection`. */
+  readonly suppliedSite?: string | undefined;
   /** The value of `--as-of`. */
   readonly asOf?: string | undefined;
 }
@@ -140,7 +146,8 @@ function withAccount(words: readonly string[], whereabouts: Whereabouts): readon
 function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): SuggestedCommand {
   const { account } = command;
   const words = withAccount(command.words, whereabouts);
-  const { repository, cluster, asOf, siteName, toSiteName, file, site = [] } = whereabouts;
+  const { repository, cluster, asOf, toSiteName, file, foundFile, site = [] } = whereabouts;
+  const siteName = isSiteSupplied(whereabouts) ? undefined : whereabouts.siteName;
   const [, first = "", second = ""] = words;
   const isOneOf = (names: readonly string[]): boolean => names.includes(first) || names.includes(`${first} ${second}`);
   const lacks = (...flags: readonly string[]): boolean => !flags.some((flag) => words.includes(flag));
@@ -167,15 +174,32 @@ function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): S
   // A move to a site that has backups asks no server.
   if (first === "site" && !lacks(Flag.toRepository)) return withFlags({ ...command, words }, typed);
   let placeholder: readonly string[] = [];
+  const isSupplied = isOneOf(completed.repository) && repeatsFile(whereabouts);
   if (isOneOf(completed.connection) && lacks("-s", Flag.server, Flag.context, Flag.creds, Flag.agentConfig)) {
-    const connection = connectionFor(command, whereabouts);
+    const connection = isSupplied ? [] : connectionFor(command, whereabouts);
     if (connection !== undefined) typed.push(...connection);
     else if (lacksSite) placeholder = contextPlaceholder(account);
+    // A command without a repository does not look for the file, and would use the selected context instead.
+    if (first === "stream" && foundFile && connection && !connection.includes(Flag.context))
+      typed.push(Flag.agentConfig, foundFile);
   }
   const lacksFile = whereabouts.reliesOnFile && lacks(Flag.agentConfig) && !typed.includes(Flag.agentConfig);
   if (file && lacksFile && isOneOf(completed.repository)) typed.push(Flag.agentConfig, file);
-  if (isOneOf(completed.site) && lacksSite) typed.push(...siteWordsFor(words, site));
+  // A restore of the whole site needs --all-accounts, whatever the file says.
+  if (isOneOf(completed.site) && lacksSite)
+    typed.push(...siteWordsFor(words, site).filter((word) => !isSupplied || word === Flag.allAccounts));
   return { ...command, words: [...words, ...suggested`${{ typed }}`.words, ...placeholder] };
+}
+
+/** All or nothing: one remaining flag would change how the file's other settings apply. */
+const repeatsFile = ({ connection, site = [], suppliedConnection }: Whereabouts): boolean =>
+  JSON.stringify([...connection, ...site]) === JSON.stringify(suppliedConnection);
+
+/** The file's site counts only for the file's servers. */
+function isSiteSupplied(whereabouts: Whereabouts): boolean {
+  const { siteName, suppliedSite, suppliedConnection, connection } = whereabouts;
+  if (suppliedConnection === undefined || siteName !== suppliedSite) return false;
+  return connection.length === 0 || repeatsFile(whereabouts);
 }
 
 /**

@@ -15,7 +15,7 @@ import { countText, foldByCause, shortNameList, timeText } from "../../text/text
 import { spanText } from "../../time/duration.ts";
 import type { AlarmRow, PageState } from "../../web/server/api.ts";
 import { titleOf } from "../../web/server/documents/problems.ts";
-import { whereaboutsOf } from "../options/hint-args.ts";
+import { whereaboutsInShell } from "../options/hint-args.ts";
 import { withholdAmbiguousConnection } from "../options/hint-connection.ts";
 import { enterSite, type OpenSites, openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
@@ -73,9 +73,11 @@ export function registerStatus(parent: Command): void {
           const view = new RepositoryView(
             repository,
             () => ({
-              ...whereaboutsOf(command),
+              ...whereaboutsInShell(command),
               ...(isWithheld && { connection: [] }),
               ...(site && { siteName: site }),
+              // With several sites, the name tells the reader which one a command changes.
+              suppliedSite: areMany || flags.site ? undefined : flags.siteSigns?.name,
             }),
             { ...context, fileTargets: flags.fileTargets },
           );

@@ -1,6 +1,7 @@
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Command } from "commander";
+import { soleConnectionWords } from "../../agent/agent-hint-args.ts";
 import { withoutUsers } from "../../agent/configuration/accounts.ts";
 import { ConfigurationText } from "../../agent/configuration/configuration-text.ts";
 import {
@@ -20,19 +21,27 @@ import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import { isStoreUrl, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { commandPath } from "../command-path.ts";
 import { warnOnce } from "../output/print-text.ts";
+import type { UsedSettings } from "../output/settings-line.ts";
 import { meansServersOf, namesServer, takeConnection, takeDrillKeys } from "./configured-connection.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
-import { systemFlags } from "./connection-options.ts";
+import { connectionFromVariables, systemFlags, typedConnection } from "./connection-options.ts";
+import type { Supplied } from "./hint-args.ts";
 import { systemConfiguration } from "./own-configuration.ts";
+import { hasPasswordInEnvironment } from "./read-password.ts";
 import type { BackupSourceFlags } from "./recovery-options.ts";
 import { addSiteSigns } from "./site-choice.ts";
 
 /**
  * Gives a command the repository, the key and the connection of the agent's file, as far as flags and variables leave
- * them open. Returns what it took, in words. Throws what reading the file and choosing an account throw.
+ * them open. Returns what it took, if anything. `isNamed`: a flag or RELIGHT_CONFIG names the file. Throws what reading
+ * the file and choosing an account throw.
  */
-export async function takeFromConfiguration(command: Command, path: string): Promise<readonly string[]> {
-  if (path === systemConfiguration && isMissing(path)) return [];
+export async function takeFromConfiguration(
+  command: Command,
+  path: string,
+  { isNamed = true } = {},
+): Promise<UsedSettings | undefined> {
+  if (path === systemConfiguration && isMissing(path)) return undefined;
   const name = commandPath(command);
   const flags = command.optsWithGlobals<BackupSourceFlags & { readonly againstLive?: boolean }>();
   let loading: Promise<ConfigurationText> | undefined;
@@ -78,8 +87,31 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
     }
   }
   if (opens || connection?.isOwnServer) await takeSiteSigns(command, file, connection?.isOwnServer ?? !connects);
-  const place = opens && !named ? command.getOptionValue("repository") : undefined;
-  return [...(place ? [`repository ${place}`] : []), ...(connection?.labels ?? []).map(withoutUsers)];
+  const repository = opens && !named ? command.getOptionValue("repository") : undefined;
+  const connections = (connection?.labels ?? []).map(withoutUsers);
+  if (!isNamed && connections.length > 0) setConfigured(command, { foundFile: path });
+  if (isOwnRepository) setConfigured(command, { supplied: await findSupplied(command, file, path) });
+  return repository || connections.length > 0 ? { repository, connections } : undefined;
+}
+
+/**
+ * The flags that a command pasted into this shell can do without. A variable ranks between a flag and the file, so it
+ * would take the place of an omitted flag.
+ */
+async function findSupplied(command: Command, file: () => Promise<ConfigurationText>, path: string): Promise<Supplied> {
+  const own = readRepository(await file());
+  const { passwordFile, passwordCommand, identity } = command.opts<BackupSourceFlags>();
+  const hasOtherKey = Boolean(passwordCommand || identity || own.passwordCommand || own.identity);
+  const hasSamePassword = passwordFile !== undefined && resolve(expandHome(passwordFile)) === own.passwordFile;
+  const isOverridden = Object.keys({ ...connectionFromVariables(), ...typedConnection(command) }).length > 0;
+  // Only the status shows the flags that an agent has recorded.
+  const readsConnection = command.name() === "status" && !isOverridden;
+  const connections = readsConnection ? await file().then(readConnections).catch(ignoring()) : undefined;
+  return {
+    repository: !process.env.RELIGHT_REPOSITORY,
+    passwordFile: hasSamePassword && !hasOtherKey && !hasPasswordInEnvironment(),
+    connection: connections && soleConnectionWords({ ...connections, file: resolve(path) }),
+  };
 }
 
 /**

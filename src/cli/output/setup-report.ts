@@ -3,11 +3,19 @@ import { dirname } from "node:path";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { optionWords } from "../../hints/suggested-commands.ts";
 import { usersShell } from "../../hints/windows-shells.ts";
 import { isStoreUrl } from "../../repository/store/store-kinds.ts";
 import { printTried, triedJson } from "./check-lines.ts";
 import { printSummary, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
+
+export interface WebUi {
+  readonly address: string;
+  readonly usersFile: string | undefined;
+  /** A user whose password is still in the file that setup wrote. */
+  readonly newUser: { readonly name: string; readonly passwordFile: string } | undefined;
+}
 
 export interface FinishedSetup {
   /** False if the agent's file was there, and was only checked. */
@@ -18,6 +26,9 @@ export interface FinishedSetup {
   readonly files: Readonly<Partial<Record<"unit" | "paths" | "values", string>>>;
   /** The service's file of variables, if it sets any. */
   readonly environment?: { readonly path: string; readonly names: readonly string[] } | undefined;
+  /** The drill has restored only some of the streams. */
+  readonly isSample?: boolean;
+  readonly webUi?: WebUi | undefined;
   /** What systemd is to call the unit. */
   readonly serviceName: string;
 }
@@ -29,7 +40,9 @@ export const setupRenderer = (usualFile: string, dryRun: boolean): Renderer<Fini
     const { file } = setup.settings;
     if (dryRun)
       return printText(`${setup.isNew ? `Would create ${file}` : `${file} already exists`}. No changes were made.\n`);
-    const paragraphs = [toKeep(setup), ofVariables(setup), toRun(setup), outcome(setup, file === usualFile)];
+    const isFound = file === usualFile;
+    const paragraphs = [toKeep(setup), ofVariables(setup), toRun(setup), outcome(setup, isFound)];
+    if (!setup.tried.some(({ error }) => error)) paragraphs.push(toDrill(setup, isFound), toBrowse(setup));
     for (const lines of paragraphs) if (lines.length > 0) printText(`\n${lines.join("\n")}\n`);
   },
   json: ({ isNew, settings: { file, repository }, tried, files: { unit, values } }, exitCode) =>
@@ -94,19 +107,45 @@ function toRun({
   ];
 }
 
-function outcome(
-  { isNew, tried, settings: { file }, files: { unit } }: FinishedSetup,
-  isFound: boolean,
-): readonly string[] {
+/** The packaged service has a user of its own, and only that user can read the configuration. */
+const asServiceUser = ({ settings: { file }, files: { unit } }: FinishedSetup): string =>
+  unit && dirname(unit) !== dirname(file) ? "sudo -u relight " : "";
+
+function outcome(setup: FinishedSetup, isFound: boolean): readonly string[] {
+  const { isNew, tried, settings } = setup;
   const [words, commands] = tried.some(({ error }) => error)
     ? ["One or more steps failed. Fix the errors above, then rerun setup:", ["relight setup"]]
     : ["You can now run commands without connection or repository flags:", ["relight status", "relight undo <stream>"]];
-  const asUser = unit && dirname(unit) !== dirname(file) ? "sudo -u relight " : "";
-  const all = [...(isFound ? [] : [settingOf(file)]), ...commands.map((one) => asUser + one)];
+  const all = [...(isFound ? [] : [settingOf(settings.file)]), ...commands.map((one) => asServiceUser(setup) + one)];
   return [
     ...(isNew ? [] : ["The configuration file already exists. No changes were made."]),
     words,
     ...all.map((one) => `  ${one}`),
+  ];
+}
+
+function toDrill(setup: FinishedSetup, isFound: boolean): readonly string[] {
+  if (!setup.isSample) return [];
+  const { file, repository } = setup.settings;
+  // The variable would override the file.
+  const location = process.env.RELIGHT_REPOSITORY ? repository.repository : undefined;
+  const typed = optionWords({ repository: location, agentConfig: isFound ? undefined : file });
+  return [
+    "The drill tested only a sample. To restore-test all streams, run:",
+    `  ${asServiceUser(setup)}${shellCommand`relight drill restore ${{ typed }}`}`,
+  ];
+}
+
+function toBrowse({ webUi }: FinishedSetup): readonly string[] {
+  if (!webUi) return [];
+  const { address, usersFile, newUser } = webUi;
+  const start = `While the agent runs, the web UI is at ${address}`;
+  if (newUser) return [start, `Sign in as ${newUser.name} with the password in ${newUser.passwordFile}`];
+  return [
+    start,
+    usersFile
+      ? `Sign in as a user listed in ${usersFile}`
+      : "It needs no sign-in, and accepts only connections from this host.",
   ];
 }
 

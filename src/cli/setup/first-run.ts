@@ -26,7 +26,10 @@ import type { CommandContext } from "../perform-command.ts";
 import { tool } from "../version.ts";
 import { isCluster } from "./offer-system.ts";
 
-type SetupContext = CommandContext<Tried>;
+export interface SetupContext extends CommandContext<Tried> {
+  /** Called if the drill has passed, but has left out some streams. */
+  readonly onSample?: () => void;
+}
 
 /** The drill shows that the way back works, and should not take long. The agent drills the other streams. */
 const maxDrilled = { streams: 20, messages: 1_000_000 };
@@ -131,7 +134,7 @@ async function backUp(
   )}`;
 }
 
-async function drill({ signal }: SetupContext, { repository, entries }: BackedUp): Promise<string> {
+async function drill({ signal, onSample }: SetupContext, { repository, entries }: BackedUp): Promise<string> {
   // An empty stream proves the least.
   const sizeOf = ({ messages }: StreamEntry): number => messages || Number.MAX_SAFE_INTEGER;
   let messages = 0;
@@ -156,7 +159,9 @@ async function drill({ signal }: SetupContext, { repository, entries }: BackedUp
     throw new RelightError("RESTORE_MISMATCH", "the restore test failed", {
       hint: "Show the details: relight drill restore",
     });
-  const result = `passed; restored ${chosen.length} of ${countText(entries.length, "stream")} into nats-server ${serverVersion}`;
+  const sample = chosen.length < entries.length ? "a sample of " : "";
+  if (sample) onSample?.();
+  const result = `passed; restored ${sample}${chosen.length} of ${countText(entries.length, "stream")} into nats-server ${serverVersion}`;
   const partial = partialText(streams);
   return partial ? `${result}; ${partial}` : result;
 }

@@ -14,7 +14,7 @@ import { warnOnce } from "../output/print-text.ts";
 import type { FinishedSetup } from "../output/setup-report.ts";
 import type { CommandContext } from "../perform-command.ts";
 import { withPasswordVariables } from "./answers.ts";
-import { expiries, firstRun } from "./first-run.ts";
+import { expiries, firstRun, type SetupContext } from "./first-run.ts";
 import { makeConfiguration, type SetupRequest } from "./make-configuration.ts";
 import { Questions } from "./questions.ts";
 import { refuseOtherAnswers } from "./refuse-other-answers.ts";
@@ -30,6 +30,7 @@ import {
   valuesText,
 } from "./service-files.ts";
 import { type AgentTrial, checkService, testAlarm } from "./try-service.ts";
+import { findWebUi } from "./web-user.ts";
 
 /** Sets Relight up. If the agent's file is there, it only checks that. Throws what an answer's trial throws. */
 export async function runSetup(
@@ -66,7 +67,11 @@ export async function runSetup(
   };
   if (isFirst) await tell(writeServiceFiles(settings, files, text));
   const service = unit && existsSync(unit) ? { unit, environment } : undefined;
-  await tell(trials(context, { settings, service }, { isFirst, testsAlarm: request.testsAlarm }));
+  let isSample = false;
+  const onSample = (): void => {
+    isSample = true;
+  };
+  await tell(trials({ ...context, onSample }, { settings, service }, { isFirst, testsAlarm: request.testsAlarm }));
   if (!tried.some(({ error }) => error)) await rm(files.unfinished, { force: true });
   const own = { ...files, values: fitsPods(settings) ? files.values : undefined };
   const there = Object.entries(own).filter(([, path]) => path && existsSync(path));
@@ -76,6 +81,8 @@ export async function runSetup(
     settings,
     tried,
     files: Object.fromEntries(there),
+    isSample,
+    webUi: await findWebUi(settings),
     environment: names.length > 0 ? { path: environment, names } : undefined,
     serviceName: serviceName(file),
   };
@@ -140,7 +147,7 @@ async function* renew(path: string, text: string | undefined): AsyncGenerator<Tr
 }
 
 async function* trials(
-  context: CommandContext<Tried>,
+  context: SetupContext,
   trial: AgentTrial,
   { isFirst, testsAlarm }: { readonly isFirst: boolean; readonly testsAlarm: boolean },
 ): AsyncGenerator<Tried> {
