@@ -13,13 +13,16 @@ import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { publishOne } from "../../../test/support/publish.ts";
 import { fetchMessages } from "../../../test/support/pull.ts";
 import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
+import { InstantClock } from "../../../test/support/swap-model/instant-clock.ts";
 import { isLong, widens } from "../../../test/support/tested-versions.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import type { LocalServer } from "../../drill/servers/local-server.ts";
 import { isRelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { awaitPublishedReplicas } from "../../restore/send/publish/publish-restore.ts";
+import { leaderOf } from "../diagnose/replica-differences.ts";
 import { readClusterState } from "../observe/observe-cluster.ts";
+import { allStreams } from "../state/cluster-state.ts";
 import { countRunSequences, type VerifiedStream } from "./verified-stream.ts";
 import { type VerifiedCluster, type VerifyClusterOptions, verifyCluster } from "./verify-cluster.ts";
 
@@ -174,6 +177,18 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
         await working;
         await session.api.deleteStream("WORKED");
       }
+    });
+
+    it("CV-15: waits for a leader that stores messages later than its followers", async () => {
+      const probed = await readClusterState({ account: session.api, system, gapMs: 0 });
+      const later = structuredClone(probed.later);
+      const stream = allStreams(later).find(({ name }) => name === "ORDERS");
+      const leader = stream && leaderOf(stream);
+      Object.assign(leader?.state ?? assert.fail("no leader"), { lastSeq: messages / 2 });
+      const options = { clusterState: { ...probed, earlier: later, later }, streams: ["ORDERS"], deep: false };
+      assert.notEqual((await verifyCluster({ ...options, system })).verdict, "damaged");
+      const unanswered = await verifyCluster({ ...options, clock: new InstantClock() });
+      assert.match(streamOf(unanswered, "ORDERS").reason, /ahead of leader/);
     });
 
     it("proves a stream while messages are published, purged and deleted", widens, async () => {

@@ -3,9 +3,20 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { EventContext } from "../../system/context.ts";
+import { type Patience, until } from "../../system/until.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
-import { allStreams, byAccount, type ClusterState, type ObservedStream, type Probe } from "../state/cluster-state.ts";
+import { leaderOf, replicaDifferences } from "../diagnose/replica-differences.ts";
+import { observeCluster } from "../observe/observe-cluster.ts";
+import {
+  allStreams,
+  byAccount,
+  type ClusterState,
+  clusterStateOf,
+  type ObservedStream,
+  type Probe,
+  streamIn,
+} from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { compareCounters } from "./compare-counters.ts";
 import { Pace } from "./read-ranges.ts";
@@ -44,6 +55,8 @@ export interface VerifiedCluster {
   readonly streams: readonly VerifiedStream[];
 }
 
+const slowLeader: Patience = { withinMs: 10_000, everyMs: 2_000 };
+
 /**
  * Verifies a cluster's streams one after the other. Compares their counters, and with `deep` the content of every
  * replica. A stream that cannot be read does not stop the others. Throws STREAM_NOT_FOUND for an unknown name,
@@ -53,8 +66,10 @@ export async function verifyCluster(options: VerifyClusterOptions): Promise<Veri
   const { clusterState, deep, onEvent } = options;
   const pace = new Pace(options.bytesPerSecond ?? 0);
   const streams: VerifiedStream[] = [];
-  for (const stream of selectStreamsToVerify(clusterState.later, options.streams)) {
-    const counted = compareCounters(clusterState, stream);
+  const selected = selectStreamsToVerify(clusterState.later, options.streams);
+  const awaited = await awaitSlowLeaders(selected, options);
+  for (const stream of selected) {
+    const counted = awaited.get(stream) ?? compareCounters(clusterState, stream);
     const result = deep
       ? await withDirectories(await readContent(stream, counted, pace, options), clusterState.later, options.system)
       : counted;
@@ -66,6 +81,34 @@ export async function verifyCluster(options: VerifyClusterOptions): Promise<Veri
     clusterState.later.accounts.some(({ inventory }) => !isKnown(inventory)) && options.streams.length === 0;
   const verdict = worstOf([...streams.map((stream) => stream.verdict), ...(isPartial ? ["unproven" as const] : [])]);
   return { verdict, deep, streams };
+}
+
+/**
+ * An overloaded leader can store committed messages seconds after its followers, and then looks like one that has lost
+ * them. Probes again until such leaders have the messages that their followers had in the first probe, and compares
+ * those streams anew. A stream whose leader does not answer keeps its finding.
+ */
+async function awaitSlowLeaders(
+  streams: readonly ObservedStream[],
+  options: VerifyClusterOptions,
+): Promise<ReadonlyMap<ObservedStream, VerifiedStream>> {
+  const { earlier } = options.clusterState;
+  const isLeaderBehind = (stream: ObservedStream): boolean =>
+    replicaDifferences(streamIn(earlier, stream.account, stream.name), stream).some(({ kind }) => kind === "further");
+  const compared = new Map<ObservedStream, VerifiedStream>();
+  const suspects = new Set(streams.filter(isLeaderBehind));
+  const probeAgain = async (): Promise<boolean> => {
+    const later = await observeCluster(options);
+    for (const stream of suspects) {
+      const current = streamIn(later, stream.account, stream.name);
+      if (!current || !leaderOf(current) || isLeaderBehind(current)) continue;
+      compared.set(stream, compareCounters(clusterStateOf(later, earlier), current));
+      suspects.delete(stream);
+    }
+    return suspects.size === 0;
+  };
+  if (suspects.size > 0) await until(options, slowLeader, probeAgain);
+  return compared;
 }
 
 /** The streams with these names, or all. Throws STREAM_NOT_FOUND for an unknown name. */
