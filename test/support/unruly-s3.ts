@@ -39,6 +39,8 @@ export class UnrulyS3 implements AsyncDisposable {
   isVirtualHosted = false;
   /** Its clock, of which S3 tells whole seconds. */
   clock: () => Date = () => new Date();
+  /** Its answers carry the time of `clock`, and like Amazon it rejects a signature that is 15 minutes off. */
+  checksTime = false;
   readonly #changes: string[] = [];
   readonly #listed = new Map<string, Stored>();
   readonly #server: Server;
@@ -79,6 +81,12 @@ export class UnrulyS3 implements AsyncDisposable {
     const request: S3Request = { method: message.method ?? "", key, query: url.searchParams, headers: message.headers };
     this.requests.push(request);
     if (this.isVirtualHosted && !isInHost) return send(response, s3Error(403, "SecondLevelDomainForbidden"));
+    if (this.checksTime) {
+      response.setHeader("date", this.clock().toUTCString());
+      const signed = String(message.headers["x-amz-date"]).replace(/(....)(..)(..T..)(..)/, "$1-$2-$3:$4:");
+      if (Math.abs(Date.parse(signed) - this.clock().getTime()) > 15 * 60_000)
+        return send(response, s3Error(403, "RequestTimeTooSkewed"));
+    }
     const fault = await this.fault(request);
     const answer = (): Answer => (bucket === this.bucket ? this.#answer(request, body) : s3Error(404, "NoSuchBucket"));
     if (fault === "busy") return send(response, s3Error(503, "SlowDown"));

@@ -17,7 +17,12 @@ class Bucket {
   #requests: string[] = [];
   #versions = 0;
   readonly #objects = new S3BriefObjects(new S3Writer(), { now: () => this.now, monotonic: () => this.now } as Clock);
-  readonly #call = { sdk, Bucket: "bucket", send: async (command: object) => this.#answer(command) } as S3Call;
+  aheadMs = 0;
+
+  get #call(): S3Call {
+    const send = async (command: object): Promise<object> => this.#answer(command);
+    return { sdk, Bucket: "bucket", send, aheadMs: this.aheadMs } as S3Call;
+  }
 
   #answer(command: object): object {
     if (command instanceof sdk.PutObjectCommand) {
@@ -126,4 +131,11 @@ it("falls back to the default retention only if the short lock is refused", asyn
   await bucket.put("e", "f");
   assert.deepEqual(bucket.lastLock, [undefined, undefined]);
   assert.deepEqual(await bucket.delete("f"), ["delete f"]);
+});
+
+it("ends a short lock by the server's clock", async () => {
+  const bucket = await bucketWithLockedVersion();
+  bucket.aheadMs = 600_000;
+  await bucket.put("e");
+  assert.deepEqual(bucket.lastLock, ["COMPLIANCE", 620_000]);
 });

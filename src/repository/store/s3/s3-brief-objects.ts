@@ -47,7 +47,8 @@ export class S3BriefObjects {
   }
 
   async put(call: S3Call, key: string, upload: Upload): Promise<void> {
-    const until = new Date(this.#clock.now() + lockedMs);
+    const serverNow = (): number => this.#clock.now() + call.aheadMs;
+    const until = new Date(serverNow() + lockedMs);
     const lock = this.#isAllowed && this.#rule ? { until, isFinal: this.#rule.isFinal } : undefined;
     try {
       const id = await this.#write(call, key, upload, lock);
@@ -56,7 +57,7 @@ export class S3BriefObjects {
       if (!lock || !isDeclined(error) || statusOf(error) === 412 || statusOf(error) === 404) throw error;
       if (isOverQuota(error)) throw error;
       // A policy demands longer locks, or the permission is missing. But a slow write may just have outlived its lock.
-      if (this.#clock.now() < until.getTime()) this.#isAllowed = false;
+      if (serverNow() < until.getTime()) this.#isAllowed = false;
       await this.#write(call, key, upload);
     }
   }

@@ -32,6 +32,8 @@ export interface S3Call {
   /** Its requests end with the attempt. */
   readonly send: S3Client["send"];
   readonly Bucket: string;
+  /** How far the server's clock is ahead of this host's, to within a second. */
+  readonly aheadMs: number;
 }
 
 /** A request, as the SDK's middleware sees it. */
@@ -46,6 +48,9 @@ interface WireRequest {
 
 /** A connection is dropped after being idle for this long. */
 const idleMs = 60_000;
+
+/** The strictest servers reject a signature that is five minutes off. */
+const toleratedSkewMs = 240_000;
 
 const nothing = (): void => {};
 const silent = { debug: nothing, info: nothing, warn: nothing, error: nothing };
@@ -85,6 +90,7 @@ export async function openClient(settings: ClientSettings, region?: string): Pro
   useCredentials(client);
   useEncryption(client, encryption);
   useMd5(client);
+  markMistimedRequests(client);
   useHttpProxy(client);
   const { accessKeyId, secretAccessKey, sessionToken } = await credentialsOf(client);
   return { sdk, client, region, fingerprint: md5Of(`${accessKeyId} ${secretAccessKey} ${sessionToken}`) };
@@ -142,6 +148,23 @@ function useEncryption(client: S3Client, encryption: Encryption): void {
         });
       },
     { step: "initialize" },
+  );
+}
+
+/**
+ * The SDK adopts the server's clock from each response. Its own mark, `clockSkewCorrected`, is on every failure while
+ * the clocks differ, so a 412 or a 404 would be retried. Only a request that was signed before the correction needs that.
+ */
+function markMistimedRequests(client: S3Client): void {
+  client.middlewareStack.add(
+    (next) => async (args) => {
+      const signedOffsetMs = client.config.systemClockOffset;
+      return await next(args).catch((error: Error) => {
+        const isMistimed = Math.abs(client.config.systemClockOffset - signedOffsetMs) >= toleratedSkewMs;
+        throw isMistimed ? Object.assign(error, { isMistimed }) : error;
+      });
+    },
+    { step: "build" },
   );
 }
 

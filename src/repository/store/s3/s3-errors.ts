@@ -32,7 +32,8 @@ type Failure = Partial<S3ServiceException> &
     readonly AccessTier?: string;
     /** Set if an upload has failed: the encryption that it asked for. */
     readonly upload?: Encryption;
-    readonly $metadata?: { readonly clockSkewCorrected?: boolean };
+    /** The request was signed with a wrong time, which the client has since corrected. */
+    readonly isMistimed?: boolean;
   };
 
 /** Connection failures. "EPROTO" and "HPE_" are left out, because they mean that the peer uses another protocol. */
@@ -44,7 +45,7 @@ export const statusOf = (error: unknown): number | undefined => (error as Failur
 
 /** True if a retry may succeed. */
 export function isTransient(error: unknown): boolean {
-  const { name, code = "", $metadata } = error as Failure;
+  const { name, code = "", $metadata, isMistimed } = error as Failure;
   if (error instanceof TruncatedBody || name === "TimeoutError" || connection.test(code)) return true;
   if (error instanceof ProxyFailure) return error.status === undefined || error.status >= 500;
   // The upload was changed or cut short on its way.
@@ -53,8 +54,8 @@ export function isTransient(error: unknown): boolean {
   if (/^(?:(?:KMS\.)?Throttling(?:Exception)?|SlowDown|Request(?:Rate)?LimitExceeded)$/.test(name)) return true;
   // Another write of the same object was under way.
   if (name === "ConditionalRequestConflict" || name === "OperationAborted") return true;
-  // The client has corrected its clock from the response.
-  if ($metadata?.clockSkewCorrected) return true;
+  // Servers reject the time of a signature with various codes.
+  if (isMistimed && [400, 401, 403].includes($metadata?.httpStatusCode ?? 0)) return true;
   return isBusyStatus($metadata?.httpStatusCode) || name === "RequestTimeout";
 }
 

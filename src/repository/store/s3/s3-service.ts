@@ -161,7 +161,7 @@ export class S3Service implements RemoteService {
   #call(abortSignal: AbortSignal): S3Call {
     const { sdk, client } = this.#opened;
     const send = (command: Parameters<S3Client["send"]>[0]): Promise<unknown> => client.send(command, { abortSignal });
-    return { sdk, send: send as S3Client["send"], Bucket: this.#bucket.name };
+    return { sdk, send: send as S3Client["send"], Bucket: this.#bucket.name, aheadMs: client.config.systemClockOffset };
   }
 }
 
