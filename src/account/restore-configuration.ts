@@ -15,6 +15,7 @@ import { SafetyPlace } from "../restore/journal/safety/safety-place.ts";
 import { configRefusals, sourceRefusals } from "../restore/plan/config-refusals.ts";
 import { withRoomForConsumers } from "../restore/plan/consumer-fit.ts";
 import { type Fault, notesWithFaults } from "../restore/plan/fault.ts";
+import { checkPlacement } from "../restore/plan/find-placement.ts";
 import type { LossReport } from "../restore/plan/loss-report.ts";
 import { observeAllowed } from "../restore/plan/observe-target.ts";
 import { planConfig } from "../restore/plan/plan-config.ts";
@@ -234,7 +235,11 @@ function plannedConfig(
     config: `Create the stream manually: ${shellCommand`nats stream add ${backup.name}`}`,
     subjects: "Change the subjects of one of the overlapping streams.",
   };
-  const refusals = [...configRefusals(config, target, hints), ...sourceRefusals(backup, target.version)];
+  const refusals = [
+    ...configRefusals(config, target, hints),
+    ...sourceRefusals(backup, target.version),
+    ...checkPlacement(config, target).refusals,
+  ];
   if (refusals.length === 0) return { config, changes };
   const reasons = refusals.map(({ text }) => text).join("; ");
   throw new RelightError("RESTORE_REFUSED", `cannot create stream "${backup.name}": ${reasons}`, {

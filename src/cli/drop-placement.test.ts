@@ -4,6 +4,7 @@ import { connect } from "@nats-io/transport-node";
 import { jsRequest } from "../../test/support/js-request.ts";
 import { publishOne } from "../../test/support/publish.ts";
 import { commandsIn } from "../../test/support/site/site-commands.ts";
+import { LocalCluster } from "../drill/servers/local-cluster.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 
@@ -28,4 +29,26 @@ it("--drop-placement removes the backup's tags and cluster, and keeps those of -
   assert.deepEqual(await restoredPlacement(), placement);
   assert.equal(await restoredPlacement("--drop-placement"), undefined);
   assert.deepEqual(await restoredPlacement("--drop-placement", "--tag", "ssd"), { tags: ["ssd"] });
+});
+
+it("a dry run refuses a tag that no server has, like the restore and the undo, if the system account shows the tags", async () => {
+  await using stack = new AsyncDisposableStack();
+  const cluster = stack.use(await LocalCluster.start({ version: "2.15", tags: ["ssd"] }));
+  const server = cluster.servers[0] as LocalServer;
+  const connection = await connect({ servers: server.url });
+  stack.defer(() => connection.close());
+  await jsRequest(connection, "STREAM.CREATE.ORDERS", { name: "ORDERS", placement: { tags: ["ssd"] } });
+  await publishOne(connection, { subject: "ORDERS", payload: "x" });
+  const relight = await commandsIn(server);
+  await relight(0, "backup", "-s", server.url);
+  await jsRequest(connection, "STREAM.DELETE.ORDERS");
+
+  const restore = ["restore", "latest", "ORDERS", "-s", server.url];
+  const system = ["--system-user", "sys", "--system-password", "sys"];
+  for (const command of [[...restore, "--dry-run"], restore, ["undo", "ORDERS", "--yes", "-s", server.url]]) {
+    const { stdout, stderr } = await relight(1, command, system, "--tag", "nvme");
+    assert.match(stdout + stderr, /requires 1 server with the tag nvme, but the site has 0/);
+  }
+  await relight(0, restore, "--dry-run", "--tag", "nvme");
+  await relight(0, restore, system);
 });

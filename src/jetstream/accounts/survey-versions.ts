@@ -4,6 +4,7 @@ import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import { parseServerVersion } from "../server-version.ts";
 import type { Session } from "../session.ts";
+import { type Host, hostsIn } from "./read-hosts.ts";
 import { answerIn, gather } from "./system-requests.ts";
 
 const answerMs = 2_000;
@@ -28,6 +29,7 @@ export async function surveyLeaderVersions(
 
 interface Pong {
   readonly server?: {
+    readonly id: string;
     readonly name: string;
     readonly ver: string;
     readonly cluster?: string;
@@ -37,11 +39,14 @@ interface Pong {
   readonly statsz?: { readonly active_servers?: number };
 }
 
-/** Adds the servers of a domain that lead no stream, which only the system account can see. Never throws. */
-export async function surveyDomainVersions({ api, borrowSystem }: Session, domain: string | undefined): Promise<void> {
-  if (api.topology === "standalone") return;
+/**
+ * Adds the servers of a domain that lead no stream, which only the system account can see. Returns the clustered ones
+ * that responded. Never throws.
+ */
+export async function surveyDomain({ api, borrowSystem }: Session, domain: string | undefined): Promise<Host[]> {
+  if (api.topology === "standalone") return [];
   await using borrowed = await borrowSystem?.({}).catch(ignoring());
-  if (!borrowed) return;
+  if (!borrowed) return [];
   const waitMs = (answers: readonly Msg[]): number =>
     answers.length === answerIn<Pong>(answers[0] as Msg).statsz?.active_servers ? 0 : nextAnswerMs;
   const link = { system: borrowed.connection, timeoutMs: answerMs };
@@ -51,4 +56,7 @@ export async function surveyDomainVersions({ api, borrowSystem }: Session, domai
     if (version && server?.jetstream && (server.domain ?? "") === (domain ?? ""))
       api.recordHost(server.name, { version, cluster: server.cluster });
   }
+  // The system user may have a URL of its own, which leads to other servers.
+  if (!answers.some((answer) => answerIn<Pong>(answer).server?.id === api.info?.server_id)) return [];
+  return hostsIn(answers).filter((host) => host.isClustered && host.domain === (domain || null));
 }

@@ -1,5 +1,5 @@
 import { isRelightError } from "../../errors.ts";
-import { surveyDomainVersions, surveyLeaderVersions } from "../../jetstream/accounts/survey-versions.ts";
+import { surveyDomain, surveyLeaderVersions } from "../../jetstream/accounts/survey-versions.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { mayBeClustered } from "../../jetstream/clustering.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -24,10 +24,10 @@ export async function observeTarget(
   const { api } = session;
   const listing = oneByOne ? askOneByOne(api) : api.streams();
   const [account, { streams, missing }] = await Promise.all([api.accountInfo(), listing]);
-  await Promise.all([surveyLeaderVersions(api, streams), surveyDomainVersions(session, account.domain)]);
+  const [hosts] = await Promise.all([surveyDomain(session, account.domain), surveyLeaderVersions(api, streams)]);
   const clusters = new Set(streams.flatMap(({ cluster }) => cluster?.name ?? []));
   const versionByCluster = new Map(Array.from(clusters, (cluster) => [cluster, api.hostVersionIn(cluster)]));
-  return { ...describeTargetServer(api), versionByCluster, account, streams, missing };
+  return { ...describeTargetServer(api), versionByCluster, hosts, account, streams, missing };
 }
 
 /**

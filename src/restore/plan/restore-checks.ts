@@ -11,6 +11,7 @@ import { limitRefusals } from "./account-limits.ts";
 import { bytesBeyondMaxBytes, duplicatesUntil, sequencesRestart } from "./choose-route.ts";
 import { configRefusals, sourceRefusals } from "./config-refusals.ts";
 import { ConsumerFit } from "./consumer-fit.ts";
+import { checkPlacement } from "./find-placement.ts";
 import { gapBytes, messageRefusals, messageWarnings } from "./plan-by-message.ts";
 import { checkAges, checkCopying, checkTtl, type Findings, type PlanChecks } from "./plan-checks.ts";
 import { copiedAgainWarnings } from "./receiving-streams.ts";
@@ -243,6 +244,10 @@ const ages = ({ source, config, route, outcome, options }: RestoreCase): Finding
     outcome !== "replace" && (options.isOfMany || options.withOrigins),
   );
 
+/** A stream that is left as it is needs no servers. */
+const placement = ({ config, target, outcome }: RestoreCase): Findings =>
+  checkPlacement(config, outcome === "fail" || outcome === "skip" ? {} : target);
+
 export const restoreChecks: PlanChecks<RestoreCase> = {
   refusals: [
     checkName,
@@ -250,12 +255,14 @@ export const restoreChecks: PlanChecks<RestoreCase> = {
     checkMemory,
     checkSequences,
     checkConfig,
+    (one) => placement(one).refusals,
     checkNewQueue,
     checkLimits,
     (one) => ages(one).refusals,
   ],
   warnings: [
     checkUnanswered,
+    (one) => placement(one).warnings,
     (one) => codedRemarks(ages(one)),
     ({ source }) => checkTtl(source.facts.ttlMessages),
     ({ consumers }) => consumers,

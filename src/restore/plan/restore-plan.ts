@@ -1,6 +1,7 @@
 import type { CheckingEvent } from "../../archive/prove-archive.ts";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
+import type { Host } from "../../jetstream/accounts/read-hosts.ts";
 import type { AccountInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { RestoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
@@ -31,6 +32,8 @@ export interface RestoreTarget {
   readonly clustered: boolean;
   /** The clusters of the account's domain, if the system account has listed them. */
   readonly clusters?: ReadonlySet<string> | undefined;
+  /** The clustered servers of the account's domain that responded to the system account. */
+  readonly hosts?: readonly Host[] | undefined;
   /** Where the streams of this restore go, by the names that they get. */
   readonly resolved?: ReadonlyMap<string, ResolvedTarget> | undefined;
   readonly account: AccountInfo;

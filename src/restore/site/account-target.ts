@@ -1,11 +1,11 @@
 import { type Claims, claimsOf } from "../../jetstream/accounts/account-jwt.ts";
+import type { Host } from "../../jetstream/accounts/read-hosts.ts";
 import type { AccountInfo, AccountLimits } from "../../jetstream/api-types.ts";
 import { combineVersions } from "../../jetstream/host-versions.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { timeText } from "../../text/text.ts";
 import { unlimitedAccount } from "../plan/account-limits.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
-import type { Host } from "./plan-capacity.ts";
 
 /** Source: github.com/nats-io/jwt `account_claims.go`. A field that is left out is 0. */
 interface JwtLimits {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { Host } from "../../jetstream/accounts/read-hosts.ts";
 import { OriginFinder } from "../target/find-origins.ts";
-import { type Host, planCapacity } from "./plan-capacity.ts";
+import { planCapacity } from "./plan-capacity.ts";
 import { planSiteSteps } from "./plan-steps.ts";
 
 describe("the origin of a copy", () => {

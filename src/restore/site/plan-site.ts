@@ -1,3 +1,4 @@
+import { readHosts } from "../../jetstream/accounts/read-hosts.ts";
 import { type SiteSurvey, splitIdentity, streamsOfSite } from "../../jetstream/accounts/site.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -12,7 +13,7 @@ import { loweredLimits } from "./lowered-limits.ts";
 import { AccountMap } from "./map-accounts.ts";
 import { withOtherOrigins } from "./other-origins.ts";
 import { planAccounts } from "./plan-accounts.ts";
-import { planCapacity, readHosts } from "./plan-capacity.ts";
+import { planCapacity } from "./plan-capacity.ts";
 import { planSiteSteps } from "./plan-steps.ts";
 import { type PlannedWithDemand, planStreams, refusalOf } from "./plan-streams.ts";
 import { Resolvers } from "./resolvers.ts";

@@ -1,4 +1,5 @@
 import { isRelightError } from "../../errors.ts";
+import type { Host } from "../../jetstream/accounts/read-hosts.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import type { SystemLink } from "../../jetstream/accounts/system-requests.ts";
@@ -27,7 +28,6 @@ import { observeTarget } from "../plan/observe-target.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { isStub } from "../send/remove-half-made.ts";
 import { withHosts } from "./account-target.ts";
-import type { Host } from "./plan-capacity.ts";
 import type { SiteBackup } from "./select-site.ts";
 import type { PlannedStream, Remainder, SitePlan } from "./site-plan.ts";
 import type { SiteStream } from "./site-streams.ts";
