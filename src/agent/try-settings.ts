@@ -95,9 +95,14 @@ export async function trySettings(
   const { streams, exceptions, exclude } = settings.targets;
   const patterns = [...(streams ?? []), ...exceptions.map(({ match }) => match)];
   const named = underAllNames(found, seen);
+  // A name may be that of a stream in an account that could not be listed. The failure has its own line.
+  const isListComplete = !checks.some(
+    ({ name, error, account, listed }) =>
+      name === "server" && error && !listed && (!site?.allAccounts || !account || error.code === "SITE_INCOMPLETE"),
+  );
   const attempts: Attempt[] = [];
-  if (patterns.length > 0) attempts.push(["stream names", async () => tryNames(patterns, named)]);
-  if (exclude.length > 0) {
+  if (isListComplete && patterns.length > 0) attempts.push(["stream names", async () => tryNames(patterns, named)]);
+  if (isListComplete && exclude.length > 0) {
     const excluded = countText(found.filter(streamMatcher(targets.exclude)).length, "stream");
     attempts.push(["exclude", async () => [`${excluded} excluded`, ...tryExcludes(exclude, named)].join("; ")]);
   }
@@ -129,7 +134,7 @@ export async function trySettings(
     ...(source ? await otherAgent(ownSite, found.filter(isCovered)) : []),
     ...(await tryAll(context, attempts)).map((one) => (one.what === system && leftOut ? { ...one, warning } : one)),
     ...(expiry ? [{ what: "certificate", text: expiry.text, warning: expiry.hint, error: undefined }] : []),
-    ...unusedRetention(settings, named),
+    ...(isListComplete ? unusedRetention(settings, named) : []),
     ...(await formatChange(settings, ownSite)),
     ...(await tryDrills(settings, source)),
     ...missingReceiver(settings),

@@ -60,6 +60,18 @@ describe("relight agent --check", () => {
     assert.match(stdout, /FAILED {2}alarm subject: permission denied: the user cannot publish to "alarms"/);
   });
 
+  it("says nothing about stream names after a failed login", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const config = "authorization: {timeout: 60, users: [{user: app, password: secret}]}";
+    await using strict = await LocalServer.start({ version: "2.15", config });
+    const file = story.server.path("relight.yaml");
+    const names = ["include: [ORDERS]", "exclude: A,B", "targets: {ORDERS: {retention: {keep_within: 30d}}}"];
+    writeFileSync(file, [`server: ${strict.url}`, "repository: repository", "listen: 0", ...names].join("\n"));
+    const { stdout, stderr } = await runRelight(story.server.directory, ["agent", "--config", file, "--check"]);
+    assert.match(stdout + stderr, /FAILED {2}\S+: authentication failed/);
+    assert.doesNotMatch(stdout, /no stream|streams excluded/);
+  });
+
   it("makes the checks of relight check, for the streams that the file covers", async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     const users = '[{user: app, password: secret, permissions: {publish: {deny: "$JS.API.CONSUMER.LIST.SECRET"}}}]';
