@@ -1,6 +1,7 @@
 import { lossStatusFinder, presentStreams } from "../../repository/losses/loss-status.ts";
-import { coverage } from "../../repository/reports/targets.ts";
+import { coverage, streamMatcher } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { streamMeant } from "../../text/bucket-names.ts";
 import type { NewStream } from "./deleted-new-streams.ts";
 import type { RepositoryFacts } from "./facts.ts";
 
@@ -19,6 +20,33 @@ export function streamsWithoutBackup({ streams, restores, newest }: RepositoryFa
     const hasBackup = isPresent || (missingSince ?? "") > one.since;
     return !hasBackup && !one.isDeleted && accounts.has(one.account) && isCovered(one);
   });
+}
+
+/**
+ * The names in `include` that no backup has and the agent has not seen, which usually means a typo. A pattern may be
+ * meant for later streams. Accounts are not compared, because the file and the repository name them differently. Pure.
+ */
+export function unmatchedIncludes({ streams, newest, fileTargets, unexpected }: RepositoryFacts): readonly string[] {
+  const targets = newest.targets?.content;
+  if (targets === undefined || streams.length === 0) return [];
+  const bareName = (name: string): string => name.slice(name.lastIndexOf("/") + 1);
+  const failed = new Set(unexpected.flatMap(({ code, stream }) => (code === "failed" ? bareName(stream) : [])));
+  // A manual backup follows the file, which may be newer than the targets that an agent has stored.
+  const included = [
+    ...(targets.streams ?? []),
+    ...(fileTargets?.streams ?? []).filter((name) => failed.has(bareName(name))),
+  ];
+  if (included.length === 0) return [];
+  const known = [...streams, ...(newest["new-streams"]?.content.streams ?? [])];
+  const knownNames = new Set(known.map(({ stream }) => stream));
+  const isExcluded = streamMatcher(targets.exclude.map(bareName).filter((name) => name !== "*"));
+  return [...new Set(included.map(bareName))].filter(
+    (stream) =>
+      !stream.includes("*") &&
+      !knownNames.has(stream) &&
+      !knownNames.has(streamMeant(stream, known)) &&
+      !isExcluded({ account: "", stream }),
+  );
 }
 
 /**

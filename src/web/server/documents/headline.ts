@@ -25,6 +25,8 @@ export interface HeadlineFacts {
   readonly unseen?: readonly { readonly name: string; readonly isTold: boolean }[];
   /** Streams that the last backup reached but had no safe way to read, and that no alarm is about. */
   readonly refused?: readonly { readonly name: string; readonly text: string; readonly hint: string }[];
+  /** Names in `include` that match no known stream. */
+  readonly unmatched?: readonly string[];
   /** Streams of restores that have not ended, and that no alarm is about. Only the servers know whether those are alive. */
   readonly restoring?: readonly string[];
   /** Shards that do not run. */
@@ -47,10 +49,11 @@ export function headline(facts: HeadlineFacts): readonly string[] {
     stopped = [],
     unseen = [],
     refused = [],
+    unmatched = [],
   } = facts;
   if (facts.isUnreadable) return [unreadableTitle, "The status shown may be out of date."];
   const [worst] = alarms;
-  const isWhole = withoutBackup.length + stopped.length + unseen.length + refused.length === 0;
+  const isWhole = [withoutBackup, stopped, unseen, refused, unmatched].flat().length === 0;
   if (!worst && !total && isWhole) {
     return deleted > 0
       ? [
@@ -85,8 +88,11 @@ export function totalCaveat({ isUnreadable, mayNotRestore, withoutBackup, unseen
 }
 
 /** Streams with the same remedy share a notice, which quotes the first one's error. */
-function refusalNotices({ refused = [] }: HeadlineFacts): readonly (Notice & { readonly text: string })[] {
-  return Array.from(
+function refusalNotices({
+  refused = [],
+  unmatched = [],
+}: HeadlineFacts): readonly (Notice & { readonly text: string })[] {
+  const notices = Array.from(
     Map.groupBy(refused, ({ hint }) => hint),
     ([hint, streams]) => ({
       title: `Cannot back up ${shortNameList(streams.map(({ name }) => name))}.`,
@@ -94,6 +100,14 @@ function refusalNotices({ refused = [] }: HeadlineFacts): readonly (Notice & { r
       hint,
     }),
   );
+  if (unmatched.length > 0) {
+    notices.push({
+      title: `No backup found for ${shortNameList(unmatched)}.`,
+      text: `The configuration file lists ${unmatched.length > 1 ? "these names" : "this name"} under \`include\`.`,
+      hint: "Check the spelling with: relight agent --check",
+    });
+  }
+  return notices;
 }
 
 function coverageNotices({ stopped = [], unseen = [], withoutBackup = [] }: HeadlineFacts): readonly Notice[] {

@@ -4,7 +4,7 @@ import type { Whereabouts } from "../../../hints/suggested-commands.ts";
 import { alarmsOf } from "../../../maintenance/overview/alarms.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { judgedFacts } from "../../../maintenance/overview/judged-facts.ts";
-import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.ts";
+import { streamsWithoutBackup, unmatchedIncludes } from "../../../maintenance/overview/new-streams.ts";
 import { overviewOf } from "../../../maintenance/overview/overview.ts";
 import { isDamageRepaired } from "../../../maintenance/overview/present-damage.ts";
 import { siteFaults, streamsLeftOut } from "../../../maintenance/overview/site-alarms.ts";
@@ -60,7 +60,8 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const restorable = restorableStreams(facts, alarms);
   const [worst] = alarms;
   const retired = worst || trouble ? undefined : facts.standing?.retired;
-  const isWhole = total !== null && withoutBackup.length + stopped.length + unseen.length + refused.length === 0;
+  const unmatched = unmatchedIncludes(facts);
+  const isWhole = total !== null && [withoutBackup, stopped, unseen, refused, unmatched].flat().length === 0;
   const stateWithoutAlarms = isWhole || retired ? "safe" : "late";
   const headlineFacts: HeadlineFacts = {
     now,
@@ -70,6 +71,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     withoutBackup,
     unseen,
     refused,
+    unmatched,
     safe: streams.filter(({ state, isPresent }) => state === "safe" && isPresent).length,
     deleted: streams.length - (total?.streams ?? 0),
     mayNotRestore: mayNotRestore(facts, alarms),
