@@ -5,7 +5,7 @@ import type { LossKind } from "./compare-states.ts";
 
 export interface MemoryCase {
   readonly kind: LossKind;
-  /** The process that the backup is connected to. */
+  /** The stream's server process. Unknown behind a hub, whose own restarts say nothing about a leaf node. */
   readonly serverId: string | undefined;
   /** RFC 3339. */
   readonly now: string;
@@ -23,8 +23,9 @@ export function lostAtRestart(
   if (config.storage !== "memory" || kind === "messages-lost") return undefined;
   const ageNs = (Date.parse(now) - Date.parse(state.last_ts)) * 1e6;
   if (live.count === 0 || ageNs > (config.max_age || Number.POSITIVE_INFINITY)) return [];
+  const isNewProcess = record.serverId !== undefined && serverId !== undefined && record.serverId !== serverId;
   // A cluster makes the same stream again, and empty. No command does that.
-  const isRestart = cluster ? kind === "went-back" : record.serverId !== undefined && record.serverId !== serverId;
+  const isRestart = cluster ? kind === "went-back" : isNewProcess;
   if (!isRestart) return undefined;
   const text = `a server restart emptied this in-memory stream. \`relight undo\` can restore ${countText(live.count, "message")} from the last backup`;
   return [{ code: "restarted", text }];

@@ -4,6 +4,10 @@ import { findStreamServer, type StreamServer, serverOfDomain } from "../../jetst
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
 import type { AccountsOfRun, NamedSession } from "./named-accounts.ts";
 
+/** The connected server, if it runs the JetStream of the account's domain. */
+export const serverOfAccount = (connection: AccountsOfRun["connection"], account: string): StreamServer | undefined =>
+  serverOfDomain(connection, splitIdentity(account).domain ?? undefined);
+
 /** Tracks which server process had each account's streams during a run. Accounts can be on different servers. */
 export class AccountServers {
   readonly #connection: AccountsOfRun["connection"];
@@ -29,7 +33,7 @@ export class AccountServers {
 
   readonly find = (account: string): StreamServer | undefined => {
     if (this.#servers.has(account)) return this.#servers.get(account);
-    return serverOfDomain(this.#connection, splitIdentity(account).domain ?? undefined);
+    return serverOfAccount(this.#connection, account);
   };
 
   get standaloneIds(): Snapshot["streamServers"] {

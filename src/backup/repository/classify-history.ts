@@ -26,7 +26,7 @@ export async function classifyHistory(
     lost: current.checked?.kind === "diverged" ? undefined : await findLossOfMessages(context, untruncated, current),
     restores: restores.since(entry),
     tails: restores.tails.get(keyOf(entry)),
-    serverId: session.api.connection.info?.server_id,
+    serverId: findStreamServer(session.api)?.id,
     now: context.now(),
   };
   if (needsRefresh(last, facts)) {

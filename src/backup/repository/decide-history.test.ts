@@ -117,6 +117,7 @@ describe("the history of a stream in memory", () => {
     ["reports a restart once", { ...emptied, entry: { ...vanished.entry, isRestart: true } }, ["", "restart", []]],
     ["has nothing if it survives", { record }, ["", "no", []]],
     ["has a loss on the same process", { ...emptied, serverId: "N1" }, accident],
+    ["has a loss if its process is unknown", { ...emptied, serverId: undefined }, accident],
     ["has a loss if it had vanished before the restart", { ...emptied, ...vanished }, accident],
     ["has a loss if it was restored since", { ...emptied, restores: [sketchRestore()] }, accident],
     [

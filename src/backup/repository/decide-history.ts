@@ -55,7 +55,7 @@ export interface HistoryFacts extends ObservedStream {
   /** The records of the restores since the last backup, confirmed or not. */
   readonly restores: readonly RestoreRecord[];
   readonly tails: readonly RestoredTail[] | undefined;
-  /** The process that the backup is connected to. */
+  /** The stream's server process, if the backup is connected to it. */
   readonly serverId: string | undefined;
   /** RFC 3339. */
   readonly now: string;

@@ -17,7 +17,7 @@ import {
 import { inParallel } from "../../system/in-parallel.ts";
 import { possibleLoadFailures } from "../loss/possible-load-failures.ts";
 import type { AccountInRun } from "./account-backup.ts";
-import type { AccountServers } from "./account-servers.ts";
+import { type AccountServers, serverOfAccount } from "./account-servers.ts";
 import type { FollowedLosses } from "./followed-losses.ts";
 import { type AccountsOfRun, type Visited, vanishedSince } from "./named-accounts.ts";
 import type { RunContext } from "./store-context.ts";
@@ -73,7 +73,8 @@ export async function classifyMissingStreams(
     ...(entry.unreachable && { unreachable: entry.unreachable }),
   }));
   const { vanished, warnings: restartWarnings } = await markRestarts(repository, lastBackups, {
-    serverId: connection?.info?.server_id,
+    // A restart during this run leaves the account's server unknown, but the connection has reached the new process.
+    findServer: (account) => servers.find(account) ?? serverOfAccount(connection, account),
     now: now(),
   });
   const maybeNotLoaded = await possibleLoadFailures(repository, withoutHealthCheck(visited), servers.find);

@@ -84,7 +84,7 @@ export async function storeStream(
   const host = findStreamServer(session.api);
   const server = {
     serverVersion: session.api.hostVersion.text,
-    serverId: session.api.connection.info?.server_id,
+    serverId: host?.id,
     standaloneServerId: host?.isClustered ? undefined : host?.id,
   };
   const backup = decideBackup({ ...context, stream, ...server }, inspection, reading);

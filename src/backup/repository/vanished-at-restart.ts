@@ -2,7 +2,8 @@ import type { Repository } from "../../repository/repository.ts";
 import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { type StreamEntry, type Unexpected, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { readAhead } from "../../system/in-parallel.ts";
-import { lostAtRestart, type MemoryCase } from "../loss/lost-at-restart.ts";
+import { lostAtRestart } from "../loss/lost-at-restart.ts";
+import type { AccountServers } from "./account-servers.ts";
 
 export interface VanishedStreams {
   readonly vanished: readonly StreamEntry[];
@@ -17,14 +18,13 @@ export interface VanishedStreams {
 export async function markRestarts(
   repository: Repository,
   vanished: readonly StreamEntry[],
-  run: Omit<MemoryCase, "kind">,
+  { findServer, now }: { readonly findServer: AccountServers["find"]; readonly now: string },
 ): Promise<VanishedStreams> {
   const newlyMissing = vanished.filter(wasPresent);
   const explainByRestart = async ({ account, stream, record: place }: StreamEntry) => {
     const record = await repository.readRecord(place).catch(unlessUnreadable);
-    return (
-      record && lostAtRestart(record, { ...run, kind: "vanished" })?.map((warning) => ({ account, stream, ...warning }))
-    );
+    const notes = record && lostAtRestart(record, { kind: "vanished", serverId: findServer(account)?.id, now });
+    return notes?.map((note) => ({ account, stream, ...note }));
   };
   const warnings: Unexpected[] = [];
   for await (const explanation of readAhead(newlyMissing, 8, explainByRestart)) {

@@ -88,8 +88,8 @@ export interface StreamRecord {
   /** The positions that consumers have lost lately, oldest first. An undo goes back to them. */
   readonly former?: readonly FormerConsumer[] | undefined;
   /**
-   * The server process that the backup was connected to. A file stream has it only if that is the stream's standalone
-   * server, and not in records of earlier releases.
+   * The stream's server process, if the backup was connected to its JetStream. A file stream has it only on a
+   * standalone server. Earlier releases wrote it for memory streams only, and named the hub for those of a leaf node.
    */
   readonly serverId?: string | undefined;
   /** The last records before each loss or restore, newest first. They are kept until a person releases them. */
