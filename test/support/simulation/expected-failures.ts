@@ -59,6 +59,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     codes: ["alarm-stays"],
     after: ["set-aside-reordered"],
   },
+  {
+    cause: "if one consumer misses a message and another its appended copy, `--missed` appends both",
+    codes: ["stored-twice", "wrong-count"],
+    after: ["missed-copies"],
+  },
 ];
 
 export const findExpectedFailure = ({ code, circumstances }: Violation): ExpectedFailure | undefined =>
