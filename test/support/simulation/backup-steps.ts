@@ -165,7 +165,7 @@ function minReported(installation: Installation, { spec }: StreamLedger): number
   return spec.maxMessages ? 5 : 1;
 }
 
-/** Limit 26: the keys that a bucket has gained within the last day may be a burst, whose deletion does not count. */
+/** A documented limit: the keys that a bucket has gained within the last day may be a burst, whose deletion does not count. */
 function isEndOfBurst(installation: Installation, key: string): boolean {
   // Only deletions leave markers. A purge, a rollback or a lost disk leaves none, and must always be reported.
   const { view } = installation.ledgers.get(key) as StreamLedger;
