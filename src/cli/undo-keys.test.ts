@@ -68,12 +68,17 @@ describe("relight undo of buckets and object stores", () => {
     assert.doesNotMatch(asking, /--at \d/);
     assert.match(
       await run(2, ...undo),
-      /will be reverted:\n +db\.host .*will be restored:\n +db\.port .*will be deleted \(.*\):\n +db\.new\n/s,
+      /be reverted:\n +Key .*\n +db\.host +20.*be restored:\n.*db\.port +20.*be deleted \(.*db\.new +20[^\n]*\n/s,
     );
 
     const result = await json(0, ...undo, "--yes");
     assert.ok(result.status === "restored" && result.safety_snapshot);
     assert.deepEqual(result.keys, { changedBack: 1, broughtBack: 1, deleted: 1, left: [] });
+    const to = Date.parse(result.plan.keys?.to ?? "");
+    assert.deepEqual(
+      result.plan.keys?.keys.map(({ changedAt = "" }) => Date.parse(changedAt) >= to),
+      [true, true, true],
+    );
     const undone = { "db.host": "only in the history", "db.port": "1", other: "new" };
     assert.deepEqual(await kv.values(), undone);
     const last = await kv.lastSequence();

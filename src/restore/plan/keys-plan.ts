@@ -11,6 +11,8 @@ export interface PlannedKey {
   readonly action: "change-back" | "bring-back" | "delete" | "expired" | "impossible";
   /** The live revision that the write expects; 0 if the bucket has no entry for the key. */
   readonly revision: number;
+  /** When that revision was written: the current value, or a delete marker. RFC 3339. Absent if there is no entry. */
+  readonly changedAt?: string | undefined;
   /** The old value. `writtenAt`: RFC 3339. */
   readonly value?: { readonly writtenAt: string; readonly bytes: number } | undefined;
   readonly reason?: string | undefined;

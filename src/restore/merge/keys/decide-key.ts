@@ -33,8 +33,9 @@ export function decideKey(key: string, history: KeyHistory, situation: KeysSitua
     return classifySkipped(key, action, history, situation);
   }
   const value = wantedValue && { writtenAt: isoTime(wantedValue.entry.time), bytes: wantedValue.entry.bytes };
+  const changedAt = liveEntry && isoTime(liveEntry.time);
   const write = {
-    planned: { key, action, revision: liveEntry?.sequence ?? 0, value },
+    planned: { key, action, revision: liveEntry?.sequence ?? 0, changedAt, value },
     live: liveEntry,
     old: wantedValue,
   };

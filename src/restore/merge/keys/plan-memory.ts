@@ -15,9 +15,9 @@ const entryBytes = 300;
 /** How much of a payload is assumed to stay in memory, as an object's metadata. */
 const descriptionBytes = 8 * 1024;
 /** Measured: the heap that planning adds for each key. */
-const plannedKeyBytes = 250;
+const plannedKeyBytes = 310;
 /** Measured: the total for a key with a long name. It sizes the heap that the error suggests. */
-const wholeKeyBytes = 1_500;
+const wholeKeyBytes = 1_560;
 
 /**
  * Refuses a bucket whose plan does not fit into V8's heap. The process would otherwise die, and no other stream of the run

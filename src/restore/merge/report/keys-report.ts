@@ -1,5 +1,5 @@
 import { Flag } from "../../../hints/flag.ts";
-import { countText, formatBytes, groupDigits, nameList, shortNameList, timeText } from "../../../text/text.ts";
+import { capitalized, countText, formatBytes, groupDigits, nameList, timeText } from "../../../text/text.ts";
 import { visibleText } from "../../../text/visible-text.ts";
 import { formatSeconds } from "../../../time/duration.ts";
 import { faultLines } from "../../plan/fault.ts";
@@ -12,6 +12,10 @@ import { block, caution, type PlanLine, warning } from "./plan-lines.ts";
 const shownKeys = 25;
 /** Longer names push their details to the right, so that short ones need not. */
 const widestName = 28;
+/** Leaves space for two times and a size in 80 columns. Longer names get a line of their own. */
+const widestNameInTable = 23;
+/** So many keys of each group are named in a short plan. */
+const namedKeys = 5;
 
 const headings: Readonly<Record<PlannedKey["action"], string>> = {
   "change-back": "will be reverted",
@@ -35,10 +39,12 @@ export function keysPlanLines({ changes, warnings }: RestorePlan, plan: KeysPlan
     const some = keys.filter((one) => one.action === action);
     if (some.length === 0) return [];
     const title = `${count(some.length)} ${heading}:`;
+    const overwrites = some.some((key) => isWrite(key) && key.changedAt !== undefined);
+    if (overwrites) some.sort(byLatestChange);
     const text =
       !isShort || action === "impossible"
-        ? [title, ...keyLines(some, detailOf)].join("\n")
-        : `${title} ${shortNameList(some.map(({ key }) => visibleText(key)))}.`;
+        ? [title, ...(overwrites ? changeTable(some, plan) : keyLines(some, detailOf))].join("\n")
+        : `${title} ${keyNames(some)}.`;
     return caution(text, action !== "change-back" && action !== "bring-back");
   });
   const whyKept = plan.isForeign
@@ -74,6 +80,48 @@ export function keysResultText(plan: KeysPlan, outcome: KeysOutcome, done: Execu
     ...(done.safety ? [`Saved the previous state in ${done.safety}`] : []),
     ...(done.safetySnapshot ? [`Saved the previous state as snapshot ${done.safetySnapshot}.`] : []),
   ]);
+}
+
+/** The latest changes are the likeliest to be good writes from after the accident, so a shortened list starts with them. */
+const byLatestChange = ({ changedAt: a = "" }: PlannedKey, { changedAt: b = "" }: PlannedKey): number =>
+  Number(a < b) - Number(a > b);
+
+/** When the keys were last changed, as a suffix. They must be sorted by {@link byLatestChange}. */
+function changedText(keys: readonly PlannedKey[]): string {
+  const latest = keys[0]?.changedAt;
+  if (latest === undefined || !keys.every(isWrite)) return "";
+  const from = timeText(keys.findLast(({ changedAt }) => changedAt)?.changedAt ?? latest);
+  return from === timeText(latest) ? ` (changed ${from})` : ` (changed ${withoutZone(from)} to ${timeText(latest)})`;
+}
+
+const withoutZone = (time: string): string => time.replace(" UTC", "");
+
+function keyNames(keys: readonly PlannedKey[]): string {
+  const names = keys.slice(0, namedKeys).map((one) => visibleText(one.key) + changedText([one]));
+  const rest = keys.slice(namedKeys);
+  return nameList(rest.length > 0 ? [...names, `${groupDigits(rest.length)} more${changedText(rest)}`] : names);
+}
+
+/** When each key was last changed, beside the value that replaces that change. */
+function changeTable(keys: readonly PlannedKey[], { kind }: KeysPlan): string[] {
+  const header = [capitalized(entryWord(kind)), "Last changed (UTC)", keys[0]?.value ? "Reverts to" : ""] as const;
+  const rows = keys.slice(0, shownKeys).map(({ key, changedAt, value }) => {
+    const oldValue = value ? `${withoutZone(timeText(value.writtenAt))} (${formatBytes(value.bytes)})` : "";
+    return [visibleText(key), changedAt ? withoutZone(timeText(changedAt)) : "unknown", oldValue] as const;
+  });
+  const table = [header, ...rows];
+  const width = Math.max(...table.map(([name]) => name.length).filter((length) => length <= widestNameInTable));
+  const lines = table.map(([name, changed, oldValue]) => {
+    const start = name.length > width ? `${name}\n  ${" ".repeat(width)}` : name.padEnd(width);
+    return `  ${start}  ${changed.padEnd("2027-01-01 00:00:00".length)}  ${oldValue}`.trimEnd();
+  });
+  const rest = keys.slice(shownKeys);
+  if (rest.length === 0) return lines;
+  return [
+    ...lines,
+    `  and ${groupDigits(rest.length)} more${changedText(rest)}`,
+    `  Use ${Flag.json} for the full list.`,
+  ];
 }
 
 const detailOf = ({ value, reason }: PlannedKey): string =>

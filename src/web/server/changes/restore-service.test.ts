@@ -222,7 +222,7 @@ describe("a restore on the page", () => {
     };
 
     assert.match(await plan("undo", { stream: "ORDERS" }), /^30 messages will be restored/);
-    assert.match(await plan("undo", { to: at, key: "mode" }), /1 key will be reverted: mode/);
+    assert.match(await plan("undo", { to: at, key: "mode" }), /1 key will be reverted: mode \(changed 20.* UTC\)/);
     assert.match(await plan("undo", { to: at, key: "size" }), /^Nothing has changed/);
     assert.match(await plan("restore", { at, replace: true }), /restore 2 messages/);
     for (const request of [{ at }, { at: null }, { at: null, others: ["ORDERS"] }])
