@@ -1,3 +1,4 @@
+import stringWidth from "fast-string-width";
 import type { Advice } from "../../cluster/advice/advice.ts";
 import type { ClusterStatus, StreamStatus } from "../../cluster/diagnose/cluster-status.ts";
 import type { ClusterState, Probe } from "../../cluster/state/cluster-state.ts";
@@ -11,10 +12,12 @@ import { notSeenLines } from "./cluster-findings.ts";
 import {
   type DisplayState,
   displayState,
+  type GroupLimits,
   groupStreams,
   groupUnlistedStreams,
   reasonText,
   type StreamGroup,
+  stalledConsumers,
   stateLabels,
 } from "./cluster-stream-groups.ts";
 import type { Column } from "./fit-columns.ts";
@@ -40,8 +43,10 @@ interface MarkedRow {
   readonly cells: readonly string[];
 }
 
-/** Up to this many streams are all listed; of more, only those that are not healthy. */
-const shortList = 20;
+/** Up to this many streams are all listed, which fits one screen; of more, only those that are not healthy. */
+const shortList = 10;
+/** At most this many blocked streams, and as many mirrors, get a command of their own. */
+const maxHints = 20;
 
 const serverColumns: readonly Column[] = [
   { title: "Server" },
@@ -64,17 +69,39 @@ const markWidth = 4;
 const colors = { green: "green", yellow: "yellow", red: "red", unknown: "gray" } as const;
 
 /** A summary is meant to be read on one screen, so it is wrapped in a pipe too. */
-const pipedSummaryWidth = 80;
+const screenWidth = 80;
+/** Of 24 rows, one is left for the prompt or for the notice about the second probe. */
+const screenRows = 23;
+
+const noLimit = Number.POSITIVE_INFINITY;
+const tightestLimits: GroupLimits = { maxGroups: 4, maxNames: 3 };
+/** A summary uses the first of these with which it fits the screen. */
+const summaryLimits: readonly GroupLimits[] = [
+  ...[noLimit, 12, 6, 3].map((maxNames) => ({ maxGroups: noLimit, maxNames })),
+  tightestLimits,
+];
 
 /** The state of a cluster as text: problems first, then what could not be seen, and what to do. */
 export function renderClusterStatus(status: ClusterStatus, clusterState: ClusterState, view: StatusView): string {
   const { advice = null, width = terminalWidth() } = view;
   const hasManyStreams = status.streams.length > shortList;
   const hasUnhealthyStreams = status.streams.some(({ light }) => light !== "green");
-  const isSummary = !view.all && !view.explain && (advice !== null || (hasManyStreams && hasUnhealthyStreams));
-  if (!isSummary) return shortIds(renderTables(status, clusterState, view));
-  const summary = shortIds(renderSummary(status, clusterState, view));
-  return Number.isFinite(width) ? summary : wrapText(shownNames().inText(summary), pipedSummaryWidth);
+  const needsSummary = (): boolean => {
+    if (advice !== null || (hasManyStreams && hasUnhealthyStreams)) return true;
+    return status.light !== "green" && !fitsScreen(renderTables(status, clusterState, { ...view, width: screenWidth }));
+  };
+  if (view.all || view.explain || !needsSummary()) return shortIds(renderTables(status, clusterState, view));
+  const summaryWith = (limits: GroupLimits): string => shortIds(renderSummary(status, clusterState, view, limits));
+  const summary = summaryWith(summaryLimits.find((limits) => fitsScreen(summaryWith(limits))) ?? tightestLimits);
+  return Number.isFinite(width) ? summary : wrapForScreen(summary);
+}
+
+const wrapForScreen = (text: string): string => wrapText(shownNames().inText(text), screenWidth);
+
+/** Commands are never wrapped, so a line can take several rows. */
+function fitsScreen(text: string): boolean {
+  const lines = wrapForScreen(text).trimEnd().split("\n");
+  return lines.reduce((rows, line) => rows + Math.max(1, Math.ceil(stringWidth(line) / screenWidth)), 0) <= screenRows;
 }
 
 function renderTables(status: ClusterStatus, clusterState: ClusterState, view: StatusView): string {
@@ -93,13 +120,18 @@ function renderTables(status: ClusterStatus, clusterState: ClusterState, view: S
 }
 
 /** Only the problems, with similar streams grouped. One lost server fits a terminal of 80 by 24. */
-function renderSummary(status: ClusterStatus, clusterState: ClusterState, view: StatusView): string {
+function renderSummary(
+  status: ClusterStatus,
+  clusterState: ClusterState,
+  view: StatusView,
+  limits: GroupLimits,
+): string {
   const { advice = null } = view;
   const causes =
     advice === null
       ? [metaLine(status, view), ...unhealthyServerLines(status, view)]
       : [`${markOf(status.light, view)}  ${advice.cause}`];
-  const groups = advice === null ? groupStreams(status.streams) : groupsBesideAdvice(status, advice);
+  const groups = advice === null ? groupStreams(status.streams, limits) : groupsBesideAdvice(status, advice, limits);
   const lines = [
     headline(status, clusterState, view),
     ...causes,
@@ -114,11 +146,19 @@ function renderSummary(status: ClusterStatus, clusterState: ClusterState, view: 
 }
 
 /** Advice about failed servers names only a few streams. Other advice already describes the streams that it covers. */
-function groupsBesideAdvice({ streams: all }: ClusterStatus, advice: Advice): readonly StreamGroup[] {
-  if (advice.servers.length > 0) return [...groupUnlistedStreams(all, advice.streams), ...groupStreams(all)];
+function groupsBesideAdvice(
+  { streams: all }: ClusterStatus,
+  advice: Advice,
+  limits: GroupLimits,
+): readonly StreamGroup[] {
+  if (advice.servers.length > 0) return [...groupUnlistedStreams(all, advice.streams), ...groupStreams(all, limits)];
   const advised = new Set(advice.streams);
   return groupStreams(
-    all.filter(({ account, stream, hint }) => hint !== undefined || !advised.has(`${account}/${stream}`)),
+    all.filter(
+      (one) =>
+        one.hint !== undefined || stalledConsumers(one).length > 0 || !advised.has(`${one.account}/${one.stream}`),
+    ),
+    limits,
   );
 }
 
@@ -128,7 +168,7 @@ function guidanceLines(
   advice: Advice | null,
   { isCompact = false } = {},
 ): readonly string[] {
-  const notes = [...streamNotes(status), ...notSeenLines(status.notSeen)];
+  const notes = [...(isCompact ? [] : consumerNotes(status)), ...streamNotes(status), ...notSeenLines(status.notSeen)];
   if (advice !== null) return [...notes, ...adviceLines(advice, { isCompact })];
   return [...warnings(status, clusterState), ...notes, ...planLines(status, clusterState)];
 }
@@ -215,16 +255,17 @@ function sentence(stream: StreamStatus): string {
 function warnings(status: ClusterStatus, { later }: ClusterState): readonly string[] {
   const lines: string[] = [];
   const silent = later.servers.filter(({ answers }) => answers === false).map(({ name }) => name);
-  if (status.streams.some(({ state }) => state === "gone") && silent.length === 0) {
+  const silentNames = silent.length > 0 ? nameList(silent) : "the offline servers";
+  const hasUnavailableStreams = status.streams.some(({ state }) => state === "gone");
+  // Without the system account no server is known to be silent, which does not show that all are online.
+  if (hasUnavailableStreams && silent.length === 0 && isKnown(later.sight.system)) {
     lines.push(
       "The unavailable streams are not on any offline server. " +
         "Restore them from a backup or from the disk of a removed server.",
     );
-  }
-  if (status.streams.some(({ state }) => state === "gone") && silent.length > 0) {
-    const disks = silent.length === 1 ? `the disk of ${silent[0]}` : `the disks of ${nameList(silent)}`;
+  } else if (hasUnavailableStreams) {
     lines.push(
-      `Keep ${disks} to recover the unavailable streams. ` +
+      `Keep the ${silent.length === 1 ? "disk" : "disks"} of ${silentNames} to recover the unavailable streams. ` +
         "If a server is removed or restarted with an empty store, its R1 streams can only be restored from a " +
         "backup.",
     );
@@ -232,29 +273,27 @@ function warnings(status: ClusterStatus, { later }: ClusterState): readonly stri
   if (status.streams.some(({ state }) => state === "no-quorum")) {
     lines.push(
       "Streams without quorum still have their messages on the online servers. " +
-        `Restart ${silent.length > 0 ? nameList(silent) : "the offline servers"} before you remove a server or ` +
-        "scale down a stream.",
+        `Restart ${silentNames} before you remove a server or scale down a stream.`,
     );
   }
   return lines;
 }
 
+const consumerNotes = (status: ClusterStatus): readonly string[] =>
+  status.streams
+    .filter((stream) => stalledConsumers(stream).length > 0)
+    .map(
+      ({ stream, leaderlessConsumers }) => `Consumers of ${stream} without a leader: ${nameList(leaderlessConsumers)}`,
+    );
+
 function streamNotes(status: ClusterStatus): readonly string[] {
   const lines: string[] = [];
-  const consumers = status.streams.filter(
-    ({ light, leaderlessConsumers }) => light === "red" && leaderlessConsumers.length > 0,
-  );
-  for (const { stream, state, leaderlessConsumers } of consumers) {
-    if (state === "healthy" || state === "short") {
-      lines.push(`Consumers of ${stream} without a leader: ${nameList(leaderlessConsumers.slice(0, 10))}`);
-    }
-  }
   const { blocked = [], mirrors = [] } = Object.groupBy(
     status.streams.filter(({ hint }) => hint),
     ({ state }) => (state === "blocked" ? "blocked" : "mirrors"),
   );
-  for (const { stream, hint = "" } of blocked.slice(0, shortList)) lines.push(`${stream} is blocked. ${suggest(hint)}`);
-  for (const { stream, hint } of mirrors.slice(0, shortList)) {
+  for (const { stream, hint = "" } of blocked.slice(0, maxHints)) lines.push(`${stream} is blocked. ${suggest(hint)}`);
+  for (const { stream, hint } of mirrors.slice(0, maxHints)) {
     lines.push(
       `Mirror ${stream} may contain messages that its origin stream has lost. ` +
         "Back up and recreate the mirror (its consumers will be deleted):",

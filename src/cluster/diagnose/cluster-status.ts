@@ -161,6 +161,8 @@ function withUnfinishedRestore(status: StreamStatus, probe: Probe): StreamStatus
   return { ...status, state: "blocked", light, reason, hint: finishHint(nameForCommand(stream, probe)) };
 }
 
+export const leaderlessText = (consumers: number): string => `${countText(consumers, "consumer")} without a leader`;
+
 function streamStatus(verdict: StreamVerdict, { earlier, later }: ClusterState): StreamStatus {
   const stream = streamIn(later, verdict.account, verdict.stream);
   const earlierStream = streamIn(earlier, verdict.account, verdict.stream);
@@ -170,7 +172,7 @@ function streamStatus(verdict: StreamVerdict, { earlier, later }: ClusterState):
   const differences = stream ? replicaDifferences(earlierStream, stream) : [];
   // A working stream is still red if its consumers deliver nothing, or its replicas differ.
   const faults = [
-    ...(leaderless.length > 0 ? [`${countText(leaderless.length, "consumer")} without a leader`] : []),
+    ...(leaderless.length > 0 ? [leaderlessText(leaderless.length)] : []),
     ...differences.map((difference) => `${difference.replica.server} ${differenceText(difference)}`),
   ];
   const turnsRed = faults.length > 0 && (light === "green" || light === "yellow");
