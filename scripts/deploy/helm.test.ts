@@ -5,6 +5,8 @@ import { devNull } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { parse, parseAllDocuments } from "yaml";
+import { keys } from "../../src/agent/configuration/keys.ts";
+import { secretNames } from "../../src/agent/configuration/kinds.ts";
 import { type AgentSettings, readSettings } from "../../src/agent/configuration/settings.ts";
 import { valuesText } from "../../src/cli/setup/service-files.ts";
 import { version } from "../../src/cli/version.ts";
@@ -216,6 +218,65 @@ describe("the Helm chart", { skip }, () => {
     assert.doesNotMatch(pod, /runAsUser/);
     assert.match(textOf("Job", { mode: "drill", temporarySpace: "50Gi" }), /"ephemeral-storage":"50Gi"/);
   });
+
+  it("adds init containers and sidecars, which neither keep a Job running nor decide its retries", () => {
+    const values = { initContainers: [{ name: "fetch" }], extraContainers: [{ name: "proxy" }] };
+    const hooks = { init: true, checkBeforeUpgrade: true, secrets: { environment: "relight" } };
+    const pods = [hooks, { mode: "job" }, { mode: "restore" }].flatMap((more) => render({ ...values, ...more }));
+    const textsOf = (...kinds: string[]): string[] =>
+      pods.filter(({ kind }) => kinds.includes(kind)).map((resource) => JSON.stringify(resource));
+    assert.match(
+      textsOf("StatefulSet").join(),
+      /"initContainers":\[{"name":"fetch"}\],"containers":\[{"name":"relight".*},{"name":"proxy"}\],"volumes"/,
+    );
+    const jobs = textsOf("Job", "CronJob");
+    assert.equal(jobs.length, 4);
+    for (const job of jobs) {
+      assert.ok(job.includes('"initContainers":[{"name":"fetch"},{"name":"proxy","restartPolicy":"Always"}]'), job);
+      assert.doesNotMatch(job, /{"name":"proxy"}|"onExitCodes":{(?!"containerName":"relight")/);
+    }
+  });
+
+  it("puts the ServiceMonitor in another namespace, from which it selects the agents", () => {
+    const values = { namespaceOverride: "nats", serviceMonitor: { enabled: true, namespace: "monitoring" } };
+    assert.match(
+      textOf("ServiceMonitor", values),
+      /"namespace":"monitoring".*"namespaceSelector":{"matchNames":\["nats"\]}/,
+    );
+  });
+
+  it("warns about secrets that would go into the ConfigMap, and prints only their keys", () =>
+    inTemporaryDirectory(async (copy) => {
+      // `helm template` omits the notes, and Helm 3 needs a cluster for `helm install --dry-run`.
+      cpSync(chart, copy, { recursive: true });
+      const asResource = 'kind: Notes\nspec: {{ include "relight/templates/NOTES.txt" . | toJson }}';
+      writeFileSync(join(copy, "templates", "notes.yaml"), asResource);
+      const warnedKeys = (configuration: unknown): readonly string[] => {
+        const notes = String(render({ configuration }, copy).find(({ kind }) => kind === "Notes")?.spec);
+        assert.doesNotMatch(notes, /hush/);
+        return /WARNING: .*?\n\n +([^\n]+)/s.exec(notes)?.[1]?.split(", ") ?? [];
+      };
+      const repository = "s3://bucket/nats";
+      const names = secretNames(keys).toSorted();
+      const everySecret = Object.fromEntries(names.map((name) => [name, "hush"]));
+      assert.deepEqual(warnedKeys({ repository, ...everySecret, alertmanager: "http://user:hush@host" }), names);
+      const literals = `repository: ${repository}
+server: a:4222,user:hush@b:4222
+Password: 1234
+token: \${TOKEN:-hush}
+heartbeat: https://host/hush
+alarms: { slack: https://host/hush, webhook: { url: https://host/hush, headers: { X-Api-Key: hush } } }`;
+      assert.equal(
+        warnedKeys(literals).join(" "),
+        "Password alarms.slack alarms.webhook.headers.X-Api-Key alarms.webhook.url heartbeat server token",
+      );
+      const harmless = `repository: ${repository}
+server: nats://user:\${PASSWORD}@nats:4222
+token: $TOKEN
+password_file: password
+alarms: { slack: https://host/\${HOOK}, alertmanager: http://alertmanager:9093, webhook: { url: $URL } }`;
+      assert.deepEqual(warnedKeys(harmless), []);
+    }));
 
   it("makes the objects that are switched on, each with the common labels", () => {
     const on = { enabled: true };

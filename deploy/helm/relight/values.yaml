@@ -39,6 +39,8 @@ imagePullSecrets: []
 # The agent's relight.yaml, as a map or a string. Run `relight agent example` for all keys. Relative paths refer to keys
 # in `secrets.files`. The chart sets `listen` if it is missing.
 #
+# This is stored in a ConfigMap. Put passwords, tokens and webhook URLs in `secrets.environment`, and refer to them as $NAME.
+#
 # A map works with --set and with multiple values files, and has these defaults (the repository requires `claims.backups`):
 #   configuration:
 #     server: nats://nats:4222  # unless `context` or `system_context` is set
@@ -116,6 +118,12 @@ claims:
 # Extra volumes for the pod, and their mounts.
 extraVolumes: []
 extraVolumeMounts: []
+
+# Containers that run before Relight in every pod, including those of Jobs and hooks.
+initContainers: []
+# Containers that run beside Relight in every pod. In Jobs and hooks they are native sidecars, which start after
+# `initContainers` and stop when Relight exits.
+extraContainers: []
 
 # Size of each pod's /tmp. A drill needs 1.05 times the stream's size (2.1 times before nats-server 2.12.6). If a stream does
 # not fit, the drill restores the newest messages, verifies the rest without restoring them, and estimates the restore time.
@@ -195,6 +203,8 @@ networkPolicy:
 # Requires the Prometheus Operator.
 serviceMonitor:
   enabled: false
+  # Namespace of the ServiceMonitor. Default: the agents' namespace.
+  namespace: ""
   interval: 1m
   # Labels that match your serviceMonitorSelector, for example { release: prometheus }.
   labels: {}

@@ -42,14 +42,14 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- toYaml $all -}}
 {{- end }}
 
-{{- /* The metadata of an object. Takes `root`, and optionally `name`, `labels` and `annotations`. */}}
+{{- /* The metadata of an object. Takes `root`, and optionally `name`, `namespace`, `labels` and `annotations`. */}}
 {{- define "relight.metadata" -}}
 {{- $selector := include "relight.selector" .root | fromYaml -}}
 {{- $chart := printf "%s-%s" .root.Chart.Name .root.Chart.Version | replace "+" "_" | trunc 63 | trimSuffix "-" -}}
 {{- $standard := dict "helm.sh/chart" $chart "app.kubernetes.io/version" .root.Chart.AppVersion "app.kubernetes.io/managed-by" .root.Release.Service -}}
 {{- if .name }}
 name: {{ .name }}
-namespace: {{ include "relight.namespace" .root | quote }}
+namespace: {{ .namespace | default (include "relight.namespace" .root) | quote }}
 {{- end }}
 labels: {{- include "relight.strings" (list $standard (.root.Values.global).labels .root.Values.commonLabels .labels $selector) | nindent 2 }}
 {{- if or .root.Values.commonAnnotations .annotations }}

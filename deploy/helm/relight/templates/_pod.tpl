@@ -45,6 +45,14 @@ spec:
     fsGroupChangePolicy: OnRootMismatch
     seccompProfile: { type: RuntimeDefault }
     {{- end }}
+  {{- $initContainers := $values.initContainers | default list }}
+  {{- if not $isAgent }}
+  {{- /* An ordinary container that keeps running would keep the Job from completing. */}}
+  {{- range $values.extraContainers }}{{ $initContainers = append $initContainers (merge (dict "restartPolicy" "Always") .) }}{{ end }}
+  {{- end }}
+  {{- with $initContainers }}
+  initContainers: {{- toYaml . | nindent 4 }}
+  {{- end }}
   containers:
     - name: relight
       image: {{ include "relight.image" .root | quote }}
@@ -134,6 +142,9 @@ spec:
         {{- with $values.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+    {{- if and $isAgent $values.extraContainers }}
+    {{- toYaml $values.extraContainers | nindent 4 }}
+    {{- end }}
   volumes:
     {{- if or $isConfigured $values.secrets.files }}
     - name: files

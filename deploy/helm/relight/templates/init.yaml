@@ -22,6 +22,6 @@ spec:
   podFailurePolicy:
     rules:
       - { action: Ignore, onPodConditions: [{ type: DisruptionTarget, status: "True" }] }
-      - { action: FailJob, onExitCodes: { operator: In, values: [2, 12, 13] } }
+      - { action: FailJob, onExitCodes: { containerName: relight, operator: In, values: [2, 12, 13] } }
   template: {{- include "relight.pod" (dict "root" . "component" "init" "arguments" $arguments "configMap" $name) | nindent 4 }}
 {{- end }}

@@ -10,18 +10,18 @@ podFailurePolicy:
   rules:
     # Evicted or interrupted pods do not count as retries.
     - { action: Ignore, onPodConditions: [{ type: DisruptionTarget, status: "True" }] }
-    - { action: Ignore, onExitCodes: { operator: In, values: [130] } }
+    - { action: Ignore, onExitCodes: { containerName: relight, operator: In, values: [130] } }
     # Invalid arguments, missing repository or wrong key: no shard can succeed.
-    - { action: FailJob, onExitCodes: { operator: In, values: [2, 10, 12] } }
+    - { action: FailJob, onExitCodes: { containerName: relight, operator: In, values: [2, 10, 12] } }
     # Damaged backup, failed drill or data loss: a retry would not help. Other shards continue.
     {{- $retriesLoss := eq (toString $given.failUntilReleased) "false" }}
-    - { action: FailIndex, onExitCodes: { operator: In, values: {{ ternary "[13, 15]" "[13, 15, 16]" $retriesLoss }} } }
+    - { action: FailIndex, onExitCodes: { containerName: relight, operator: In, values: {{ ternary "[13, 15]" "[13, 15, 16]" $retriesLoss }} } }
     {{- if and (eq .Values.mode "restore") (has "--salvage" ($given.arguments | default list)) }}
     # A retry would skip the salvaged streams and succeed, which would hide the lost messages.
-    - { action: FailIndex, onExitCodes: { operator: In, values: [3] } }
+    - { action: FailIndex, onExitCodes: { containerName: relight, operator: In, values: [3] } }
     {{- end }}
     # Retry on failed, incomplete, locked or unreachable. Unlisted codes, such as 137 (SIGKILL), are retried too.
-    - { action: Count, onExitCodes: { operator: In, values: [1, 3, 11, 14] } }
+    - { action: Count, onExitCodes: { containerName: relight, operator: In, values: [1, 3, 11, 14] } }
 template: {{- include "relight.pod" (dict "root" . "component" .Values.mode) | nindent 2 }}
 {{- end }}
 

@@ -3,8 +3,12 @@
 {{- if .Values.serviceMonitor.enabled }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata: {{- include "relight.metadata" (dict "root" . "name" $name "labels" .Values.serviceMonitor.labels) | trim | nindent 2 }}
+metadata: {{- include "relight.metadata" (dict "root" . "name" $name "namespace" .Values.serviceMonitor.namespace "labels" .Values.serviceMonitor.labels) | trim | nindent 2 }}
 spec:
+  {{- if .Values.serviceMonitor.namespace }}
+  namespaceSelector:
+    matchNames: [{{ include "relight.namespace" . | quote }}]
+  {{- end }}
   selector:
     matchLabels: {{- include "relight.selector" . | nindent 6 }}
       app.kubernetes.io/component: agents
