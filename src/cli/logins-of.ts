@@ -27,12 +27,13 @@ export function loginsOf(command: Command): Logins {
   const further = resolveAccountSettings(accountFlags(command), base);
   printConnectionWarnings([ordinary, ...further]);
   const { signingKeys, credentialsCommand } = siteFlags(command);
-  const { credentials, token, servers } = ordinary;
-  const hasUser = credentials.kind !== "none" || token !== undefined || servers.some(({ userInfo }) => userInfo);
+  const { credentials, token } = ordinary;
   // Without any other way in, the servers may have an account for users without credentials.
   const isOnlyWay = signingKeys === undefined && credentialsCommand === undefined && further.length === 0;
   const own =
-    hasUser || isOnlyWay ? [system.contextName === undefined ? ordinary : { ...base, credentials, token }] : [];
+    hasUser(ordinary) || isOnlyWay
+      ? [system.contextName === undefined ? ordinary : { ...base, credentials, token }]
+      : [];
   return {
     system,
     users: labelled([...own, ...further]),
@@ -40,9 +41,29 @@ export function loginsOf(command: Command): Logins {
   };
 }
 
-/** The ordinary user, and then those of further accounts. Prints and throws like {@link loginsOf}. */
-export function usersOf(command: Command): readonly GivenUser[] {
+/**
+ * {@link loginsOf} for a command that can work with the system account alone. If nothing names a server or a user for
+ * the ordinary connection, it goes to the servers of the system context, and not to the default address.
+ */
+export function clusterLoginsOf(command: Command): Logins {
   const ordinary = resolveConnectionSettings(connectionFlags(command));
+  const system = resolveSystemSettings(systemFlags(command), ordinary);
+  const isUnspecified =
+    ordinary.serversOrigin === "default" && ordinary.contextName === undefined && !hasUser(ordinary);
+  if (system?.contextName === undefined || !isUnspecified || usesSite(command)) return loginsOf(command);
+  const servers = system.servers.map(({ userInfo: _, ...server }) => server);
+  const anonymous = { ...ordinary, servers, serversOrigin: system.serversOrigin, tls: system.tls };
+  return { users: usersOf(command, anonymous), system };
+}
+
+const hasUser = ({ credentials, token, servers }: ConnectionSettings): boolean =>
+  credentials.kind !== "none" || token !== undefined || servers.some(({ userInfo }) => userInfo);
+
+/** The ordinary user, and then those of further accounts. Prints and throws like {@link loginsOf}. */
+export function usersOf(
+  command: Command,
+  ordinary = resolveConnectionSettings(connectionFlags(command)),
+): readonly GivenUser[] {
   const all = [ordinary, ...resolveAccountSettings(accountFlags(command), ordinary)];
   printConnectionWarnings(all);
   return labelled(all);
