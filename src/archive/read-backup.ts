@@ -39,7 +39,7 @@ export async function readBackup(path: string, options: ReadBackupOptions = {}):
     const replaced = await findReplaced(path);
     throw new RelightError("BACKUP_NOT_FOUND", `${path} does not exist`, {
       cause: error,
-      context: { path },
+      context: { path, ...(replaced && { replaced }) },
       hint: replaced
         ? `A backup was interrupted while replacing this directory. The previous backup is at ${replaced}`
         : undefined,

@@ -110,9 +110,17 @@ export function buildProgram(wanted?: string): Command {
         "  relight setup                            set up backups interactively\n" +
         "  relight init -r /backups/nats            create a repository\n" +
         "  relight backup -r /backups/nats          back up all streams\n" +
-        "  relight undo ORDERS -r /backups/nats     restore purged messages\n" +
         "  relight stream backup ORDERS ./backup1   back up one stream to a directory\n" +
-        "  relight cluster status                   show the health of a cluster\n" +
+        "\nWhich command?\n" +
+        "  Not sure what was lost                   relight status\n" +
+        "  A stream was purged or lost messages     relight undo ORDERS\n" +
+        "  A KV key was overwritten or deleted      relight undo KV_conf --key db.host\n" +
+        "  A consumer lost its position             relight undo ORDERS --consumer ship\n" +
+        "  A stream is missing                      relight restore latest ORDERS\n" +
+        "  You need a copy of an earlier state      relight restore 2h ORDERS --as COPY\n" +
+        "  A cluster lost a server or its quorum    relight cluster plan\n" +
+        "  All servers were lost                    relight restore latest --all-accounts\n" +
+        "  The backup is a nats CLI directory       relight stream restore ./backup1\n" +
         "\nConnection settings match the nats CLI: --server, --context, NATS_URL, NATS_CREDS, ~/.config/nats/context.\n" +
         "Defaults come from the configuration file that relight setup wrote, or from the file in RELIGHT_CONFIG.\n",
     );

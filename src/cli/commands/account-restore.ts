@@ -5,6 +5,7 @@ import { Flag } from "../../hints/flag.ts";
 import { confirmUpdate } from "../confirm.ts";
 import { engineOptions } from "../engine-options.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
+import { withRepositoryHint } from "../options/backup-kind.ts";
 import { configuredRepository } from "../options/configured-repository.ts";
 import { addConnectionOptions, addSystemOptions } from "../options/connection-options.ts";
 import { flagOption } from "../options/flag-option.ts";
@@ -13,6 +14,7 @@ import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
 import { dryRunOption } from "../options/shared-options.ts";
 import { exitCodeOfAccountBackup, restoredAccountBackupRenderer } from "../output/account-restore-report.ts";
+import { otherRestores } from "../output/other-restores.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import { withSession } from "../run-command.ts";
 
@@ -41,6 +43,7 @@ export function registerAccountRestore(parent: Command): void {
         "  relight account restore ./all\n" +
         "  relight account restore ./all --if-exists skip --json\n" +
         "  relight account restore ./config --update-streams --dry-run\n" +
+        otherRestores("account restore") +
         "\nExit codes: 0 all restored, 3 some failed, 1 all failed, 13 backup damaged, 14 server unreachable.\n",
     );
   addSystemOptions(addConnectionOptions(command)).action((path: string, flags: Flags) =>
@@ -70,5 +73,7 @@ function restore(
       options: { ...engineOptions(connected, flags), recordIn },
       update: flags.updateStreams ? { agree: confirmUpdate(flags.yes ?? false, signal) } : undefined,
     });
+  }).catch((error: unknown) => {
+    throw withRepositoryHint(error, "account", path);
   });
 }

@@ -11,6 +11,7 @@ import { flagOption } from "../options/flag-option.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import type { Extracted } from "../output/edit-report.ts";
 import { extractRenderer } from "../output/edit-report.ts";
+import { otherRestores } from "../output/other-restores.ts";
 import { printMessage } from "../output/print-text.ts";
 import { salvageNotes } from "../output/salvage-lines.ts";
 import type { CommandContext } from "../perform-command.ts";
@@ -56,6 +57,7 @@ export function registerArchiveExtract(parent: Command): void {
         "  relight archive extract ./orders /var/lib/nats --for-server 2.10 --dry-run\n" +
         "  relight archive extract ./stream_ORDERS.tgz ./scratch-store --account APP\n" +
         "  relight archive extract ./all /var/lib/nats --for-server 2.15\n" +
+        otherRestores("archive extract") +
         "\nExit codes: 0 extracted, 1 failed, 3 some streams failed or --salvage skipped unreadable data, 13 the\narchive is damaged, 130 cancelled.\n",
     )
     .action((path: string, storeDirectory: string, flags: Flags) =>

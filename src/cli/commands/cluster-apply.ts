@@ -22,6 +22,7 @@ import {
 import { dryRunOption, jsonOption, progressOption, yesOption } from "../options/shared-options.ts";
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
 import { printLossSummary } from "../output/loss-summary.ts";
+import { otherRestores } from "../output/other-restores.ts";
 import { printJson, printMessage, printText, useColor } from "../output/print-text.ts";
 import { suggest } from "../output/suggest.ts";
 import { performCommand } from "../perform-command.ts";
@@ -64,6 +65,7 @@ export function registerClusterApply(parent: Command): void {
         "  relight cluster apply --context orders --account-context shop \\\n" +
         "    --system-context sys --gone n3 --backups ./orders ./shop\n" +
         "  relight cluster apply plan.json --system-context sys --gone n3 --yes\n" +
+        otherRestores("cluster apply") +
         "\nExit codes: 0 success or nothing to do, 1 a step failed, 3 manual action required, 11 another\n" +
         "recovery is running, 130 cancelled.\n",
     );

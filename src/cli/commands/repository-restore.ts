@@ -39,6 +39,7 @@ import { typedOptions } from "../options/typed-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import type { WithFallback } from "../output/fallback-report.ts";
 import { printShardOnly } from "../output/late-shards.ts";
+import { otherRestores } from "../output/other-restores.ts";
 import { accountRenderer, exitCodeOfEnd, siteRenderer } from "../output/repository-restore-report.ts";
 import { suggestTargetAccount } from "../output/suggest.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
@@ -72,13 +73,15 @@ const helpFooter =
   "  relight restore latest -r /backups/nats\n" +
   "  relight restore latest --if-exists merge --yes\n" +
   "  relight restore latest --tail\n" +
-  "  relight restore latest --all-accounts --system-creds sys.creds \\\n    --signing-keys keys\n" +
+  "  relight restore latest --all-accounts --system-context sys --signing-keys keys\n" +
   "  relight restore '10m ago' ORDERS --as ORDERS_BEFORE\n" +
   "  relight restore latest ORDERS --at 2026-12-18T03:10:00Z --as ORDERS_CHECK\n" +
-  "  relight restore latest ORDERS --last-seq 4711 --subject 'eu.>' --as EU\n" +
   "  relight restore latest --shard 0/4\n" +
-  "\nExit codes: same as relight stream restore, plus 10 repository not found, 12 wrong password. Rerun a shard\n" +
-  "that exits with 1, 11, 14 or 130. A shard that exits with 3 has restored everything it can.\n";
+  otherRestores("restore") +
+  "\nExit codes: 0 restored, 1 failed or rejected, 2 usage error or confirmation required, 3 incomplete, 10 repository not\n" +
+  "found, 11 locked or shard timed out, 12 wrong password, 13 backup damaged, 14 server or storage unreachable,\n" +
+  "16 site ambiguous, 130 cancelled. Rerun a shard that exits with 1, 11, 14 or 130. A shard that exits with 3 has\n" +
+  "restored everything it can.\n";
 
 export function registerRepositoryRestore(parent: Command): void {
   const command = parent

@@ -51,7 +51,14 @@ export function registerSetup(parent: Command): void {
     .addOption(dryRunOption("test the settings without writing anything"))
     .addOption(progressOption())
     .addOption(jsonOption())
-    .addHelpText("after", examples("setup", "setup --yes -s nats://nats:4222 -r s3://backups/nats"));
+    .addHelpText(
+      "after",
+      examples(
+        "setup",
+        "setup --yes -s nats://nats:4222 -r s3://backups/nats",
+        'setup --slack "$SLACK_WEBHOOK" --rpo 5m --copy-to s3://offsite/nats',
+      ),
+    );
   const repeated = watchForRepeats(addConnectionOptions(command));
   command.action(({ yes, dryRun = false, slack, alertmanager, webhook, alarmCommand, ...flags }: Flags) => {
     const usualFile = fileForSetup();

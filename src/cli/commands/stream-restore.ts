@@ -5,6 +5,7 @@ import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { AccountEvent } from "../../restore/site/restore-account.ts";
 import { exitCodeOfRestore, restoreResultJson } from "../../results/restore-result-json.ts";
 import { engineOptions } from "../engine-options.ts";
+import { withRepositoryHint } from "../options/backup-kind.ts";
 import { configuredRepository } from "../options/configured-repository.ts";
 import { addConnectionOptions, addSystemOptions } from "../options/connection-options.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
@@ -13,6 +14,7 @@ import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
 import { dryRunOption } from "../options/shared-options.ts";
 import { lossSummaryJson, printLossSummary } from "../output/loss-summary.ts";
+import { otherRestores } from "../output/other-restores.ts";
 import { printMessage, printSummary } from "../output/print-text.ts";
 import { restoreEvents } from "../output/restore-events.ts";
 import { RestoreSummary } from "../output/restore-summary.ts";
@@ -43,6 +45,7 @@ export function registerStreamRestore(parent: Command): void {
         "  relight stream restore ./orders --dry-run\n" +
         "  relight stream restore ./orders --as ORDERS_CHECK --before 2h\n" +
         "  relight stream restore ./orders --replicas 1 --if-exists replace\n" +
+        otherRestores("stream restore") +
         "\nExit codes: 0 restored and verified, 1 failed or rejected, 3 some streams failed, 13 archive\n" +
         "damaged, 14 server unreachable, 130 cancelled.\n",
     );
@@ -85,5 +88,7 @@ function restore(context: CommandContext<AccountEvent>, path: string, flags: Fla
       from: path,
       recordIn: flags.dryRun ? undefined : await configuredRepository(command, connected.session),
     });
+  }).catch((error: unknown) => {
+    throw withRepositoryHint(error, "stream", path);
   });
 }

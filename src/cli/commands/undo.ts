@@ -23,6 +23,7 @@ import { toSiteOption } from "../options/site-choice.ts";
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { type UndoWithVersions, undoWithVersionsRenderer } from "../output/key-versions-report.ts";
+import { otherRestores } from "../output/other-restores.ts";
 import type { UndoEvent, UndoneStream } from "../output/undo-report.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import { restoreSites } from "../restore-sites.ts";
@@ -95,6 +96,7 @@ export function registerUndo(parent: Command): void {
       "undo KV_conf --key db.host",
       "undo KV_conf --at 2h --key 'db.*'",
     ) +
+      otherRestores("undo") +
       "\nExit codes: 0 success or nothing to undo, 1 failed or rejected, 2 confirmation required (no terminal),\n" +
       "3 incomplete or action required (such as passing --at), 11 stream locked by another process,\n" +
       "130 cancelled.\n",

@@ -3,6 +3,7 @@ import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { buildProgram, everyCommand } from "../build-program.ts";
 import { commandPath, subcommand } from "../command-path.ts";
+import { isBackupDirectory, looksLikePath, repositoryArguments } from "../options/backup-kind.ts";
 import { isSnapshotName } from "../options/moments.ts";
 import { commandHabits, flagHabits, movedFlags, natsCommands } from "./habits.ts";
 
@@ -25,12 +26,12 @@ export function correctCommand(args: readonly string[], error: CommanderError): 
   if (error.message.startsWith("error: option ") && error.code === "commander.invalidArgument") return undefined;
   const program = buildProgram();
   const typed = parseLine(program, args);
-  const { words, why } = correctByFlag(typed) ?? correctWords(program, typed.words);
+  const { words, why } =
+    correctByFlag(typed) ?? correctByBackupKind(program, typed) ?? correctWords(program, typed.words);
   const { command, rest } = findCommand(program, words);
   const ofNats = words[0] === "nats";
   // Whoever names a repository does not mean a command for directories.
-  const namesRepository = typed.flags.some(([flag = ""]) => /^(?:-r|--repository)(?:=|$)/.test(flag));
-  if (namesRepository && !command.options.some(({ short }) => short === "-r")) return undefined;
+  if (namesRepository(typed) && !command.options.some(({ short }) => short === "-r")) return undefined;
   const flags = [
     ...(ofNats ? typed.flags : typed.flags.flatMap((flag) => correctFlag(command, flag, typed))),
     typed.rest,
@@ -95,6 +96,25 @@ function correctByFlag({ words, flags }: ParsedLine): { words: readonly string[]
   return row && { words: [row[2]], why: row[3] };
 }
 
+const namesRepository = ({ flags }: ParsedLine): boolean =>
+  flags.some(([flag = ""]) => /^(?:-r|--repo|--repository)(?:=|$)/.test(flag));
+
+/** The restore for a repository in place of that for a directory, or the reverse. */
+function correctByBackupKind(
+  program: Command,
+  typed: ParsedLine,
+): { words: readonly string[]; why: string } | undefined {
+  const words = canonical(program, typed.words);
+  const [first = "", second = "", third = "latest"] = words;
+  if (!namesRepository(typed)) {
+    if (!match("restore STREAM", words) || words.length > 2 || !isBackupDirectory(second)) return undefined;
+    return { words: ["stream", "restore", second], why: `${second} is a backup directory` };
+  }
+  if (!match("stream|account restore", words) || words.length > 3 || looksLikePath(third)) return undefined;
+  const why = `${first} restore reads a backup directory, not a repository`;
+  return { words: ["restore", ...repositoryArguments(first, third)], why };
+}
+
 function correctWords(
   program: Command,
   typed: readonly string[],
@@ -146,8 +166,8 @@ function match(pattern: string, words: readonly string[]): readonly number[] | u
     // A replacement may contain a flag.
     if (word === undefined || word.startsWith("-")) return -1;
     if ((part === "NAME" || part === "STREAM") && /\s/.test(word)) return -1;
-    if (part === "STREAM") return /[./~]/.test(word) || isSnapshotName(word) ? -1 : 0;
-    if (part === "PATH" || part === "NAME") return /[./~]/.test(word) === (part === "PATH") ? 0 : -1;
+    if (part === "STREAM") return looksLikePath(word) || isSnapshotName(word) ? -1 : 0;
+    if (part === "PATH" || part === "NAME") return looksLikePath(word) === (part === "PATH") ? 0 : -1;
     return /^[A-Z]+$/.test(part) ? 0 : part.split("|").indexOf(word);
   });
   return places.includes(-1) ? undefined : places;

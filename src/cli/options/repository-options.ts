@@ -16,6 +16,7 @@ import { addressForms, isStoreUrl, openStore, type StoreSettings } from "../../r
 import { askSecret } from "../ask-secret.ts";
 import { commandPath } from "../command-path.ts";
 import { printMessage, warnOnce } from "../output/print-text.ts";
+import { isBackupDirectory } from "./backup-kind.ts";
 import { hasOption } from "./configured-options.ts";
 import { connectionHeading } from "./connection-options.ts";
 import { addFlags, flagOption } from "./flag-option.ts";
@@ -131,7 +132,9 @@ async function unlockWhole(
     const mayBeNew = isForBackups && !hadRepository;
     if (mayBeNew || isStoreUrl(store.address)) throw error;
     // The default hint would have the operator run `init` in a bare mount point.
-    const hint = "Check that the repository location is correct and that its disk or network share is mounted.";
+    const hint = isBackupDirectory(store.address)
+      ? hintWith`This is a backup directory. To preview a restore, run: ${suggested`relight stream restore ${store.address} --dry-run`}`
+      : "Check that the repository location is correct and that its disk or network share is mounted.";
     throw new RelightError(error.code, error.message, {
       cause: error,
       hint,

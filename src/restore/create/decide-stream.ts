@@ -1,6 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { offlineStreamHint } from "../../hints/offline-stream-hint.ts";
+import { undoHint } from "../../hints/undo-hint.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { type Holder, holderOf, isUnfilled, leftoversOf } from "../../jetstream/name-holder.ts";
 import { leftoverText } from "../../jetstream/restore-leftovers.ts";
@@ -57,7 +58,7 @@ export interface Decision {
 const exists: Refusal = {
   code: "exists",
   text: "a stream with this name already exists and does not match the backup",
-  hint: `Pass ${Flag.ifExists} merge to merge the backup into the existing stream, or ${Flag.ifExists} skip to skip the stream.`,
+  hint: `Pass ${Flag.ifExists} merge to merge the backup into the existing stream, or ${Flag.ifExists} skip to skip the stream. ${undoHint}`,
 };
 
 const bareName: Refusal = {

@@ -1,5 +1,6 @@
 import { Flag } from "../../hints/flag.ts";
 import { offlineStreamHint } from "../../hints/offline-stream-hint.ts";
+import { undoHint } from "../../hints/undo-hint.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
@@ -80,7 +81,7 @@ const checkName: RefusalCheck = ({ config, outcome, halfMade, options, existing 
         {
           code: "exists",
           text,
-          hint: `Pass ${Flag.ifExists} merge to restore the missing messages, or ${Flag.ifExists} skip to skip the stream. Pass ${Flag.ifExists} replace to replace it after a safety backup, or ${Flag.ifExists} side-by-side to restore under another name.`,
+          hint: `Pass ${Flag.ifExists} merge to restore the missing messages, or ${Flag.ifExists} skip to skip the stream. Pass ${Flag.ifExists} replace to replace it after a safety backup, or ${Flag.ifExists} side-by-side to restore under another name. ${undoHint}`,
         },
       ];
 };
