@@ -21,16 +21,20 @@ const decisions = [
 
 /**
  * The typed flags that a suggested cluster command repeats, by that command's last word. Commands outside
- * `relight cluster` suggest only `status` and `plan`.
+ * `relight cluster` pass on only their connection and their system user.
  */
 export function clusterCommandArgs(command: Command): Readonly<Record<string, readonly string[]>> {
   const { agentConfig } = command.optsWithGlobals<{ agentConfig?: string }>();
   const connection = explicitConnection(command);
-  if (command.parent?.name() !== "cluster") {
-    const words = [...connectionWords({ ...connection }), ...optionWords({ agentConfig })];
-    return { status: words, plan: words };
-  }
   const own = Object.entries(command.opts()).filter(([name]) => command.getOptionValueSource(name) === "cli");
+  const changesPeers = ["server raft", "stream cluster"].includes(
+    `${command.parent?.parent?.name()} ${command.parent?.name()}`,
+  );
+  if (changesPeers || command.parent?.name() !== "cluster") {
+    const systemUser = Object.fromEntries(own.filter(([name]) => name.startsWith("system")));
+    const words = [...connectionWords({ ...connection }), ...optionWords({ ...systemUser, agentConfig })];
+    return { status: words, plan: words, ...(changesPeers && { apply: words, verify: words }) };
+  }
   const typed = Object.entries({ ...Object.fromEntries(own), ...connection });
   const wordsFor = (next: Command): readonly string[] => {
     const taken = new Set(next.options.map((option) => option.attributeName()));
