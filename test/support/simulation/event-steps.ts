@@ -22,6 +22,13 @@ function liveLedger({ ledgers }: Installation, key: string): StreamLedger | unde
   return ledger?.view && ledger;
 }
 
+/** Finished jobs that have reused the sequences of a rollback remove its evidence. */
+export function noteFinishedJobs(installation: Installation, ledger: StreamLedger): void {
+  const isRolledBack = installation.has("rollback") || installation.has("disk-returns");
+  if (isQueue(ledger.spec) && isRolledBack && ledger.missing("lost").length > 0)
+    installation.note("finished-after-rollback", streamKey(ledger.spec));
+}
+
 export async function playApplicationStep(installation: Installation, step: ApplicationStep): Promise<void> {
   const { application } = installation.parts;
   if (step.do === "start-application") return await installation.startApplication();
@@ -38,9 +45,7 @@ export async function playApplicationStep(installation: Installation, step: Appl
   const startsBySequence = spec.consumers.some(({ policy }) => policy === "by_start_sequence");
   if (step.do === "work" && step.isStuck && startsBySequence && installation.parts.setup.versions.includes("2.10"))
     installation.note("stuck-before-start", step.stream);
-  const isRolledBack = installation.has("rollback") || installation.has("disk-returns");
-  if (step.do === "work" && isQueue(spec) && isRolledBack && ledger.missing("lost").length > 0)
-    installation.note("finished-after-rollback", step.stream);
+  if (step.do === "work") noteFinishedJobs(installation, ledger);
   if (step.do === "tidy-bucket") await tidyBucket(installation, ledger);
   if (step.do === "tenant-leaves") {
     await application.request(spec, "DELETE");

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { backUp, reportFalseAlarm } from "./backup-steps.ts";
-import { playAccident } from "./event-steps.ts";
+import { noteFinishedJobs, playAccident } from "./event-steps.ts";
 import { type PipelineStep, streamKey } from "./history.ts";
 import type { Installation } from "./installation.ts";
 import { change, checkConsumers } from "./operator-steps.ts";
@@ -31,6 +31,7 @@ export async function losePipeline(installation: Installation, step: PipelineSte
   if (installation.has("lost-packs") || installation.has("rename-account")) return;
 
   const before = installation.world;
+  noteFinishedJobs(installation, input);
   const { snapshot, jobs } = await backUpUnderLoad(installation, { input, consumer: step.consumer, outputs });
   if (snapshot === undefined) return await backUp(installation);
   for (const stream of keys) await playAccident(installation, { do: "delete", stream });
