@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { UserConfig } from "../../src/drill/servers/server-config.ts";
 import { readProjectFile } from "./project-file.ts";
 
-/** A row of a page on permissions: a command, and the subjects that each of its users may publish to. */
+/** A row of the design page on permissions: a command, and the subjects that each of its users may publish to. */
 export interface DocumentedPermission {
   readonly command: string;
   readonly subjects: readonly (readonly string[])[];
@@ -10,8 +10,7 @@ export interface DocumentedPermission {
 
 /** The rows about commands with this number of users. */
 export function documentedPermissions(users: number): readonly DocumentedPermission[] {
-  const pages = ["docs/design/permissions.md", "docs/permissions.md"];
-  const lines = pages.flatMap((page) => readProjectFile(page).split("\n"));
+  const lines = readProjectFile("docs/design/permissions.md").split("\n");
   return lines.flatMap((line) => {
     const [, command = "", rest = ""] = /^\| `([a-z][^`]+)` \| (.*) \|$/.exec(line) ?? [];
     const subjects = rest.split(" | ").map((cell) => [...cell.matchAll(/`(\$[^`]+)`/g)].map(([, one = ""]) => one));
