@@ -72,7 +72,8 @@ describe("a repository behind rclone serve s3", { skip: !onPath("rclone") && "ne
       running.use(await serve(home, remoteEnd, remotePort, {}));
       let gateway = await startGateway();
       await story.fill("ORDERS", 1);
-      assert.match(await paste(clientRecipe), /the storage passed all compatibility tests/);
+      const checked = await paste(clientRecipe);
+      assert.match(checked, /Conditional writes are not supported.*the storage passed all compatibility tests/s);
 
       // The next rclone has another cache, so it finds only what had reached the remote when the backup ended.
       await paste("relight backup");
@@ -113,8 +114,13 @@ describe("a repository behind rclone serve s3", { skip: !onPath("rclone") && "ne
       await active.says("backup");
       const standby = startAgent("standby");
       await standby.says("waiting", /on standby/);
-      assert.ok(!standby.lines.some(({ type }) => type === "backup"));
+      // An agent logs a backup only if a stream has changed.
+      const seen = active.lines.length;
+      await addMessages(1);
+      await active.says("backup", /1 changed/, seen);
+      assert.ok(!standby.lines.some(({ type }) => type === "working"));
       active.signal("SIGKILL");
+      await addMessages(1);
       await standby.says("backup");
     });
   }
