@@ -157,7 +157,8 @@ describe("the pages on permissions: a user with only the documented permissions"
       const makes = (!exists || isOld) && (!creates || (fills && !backups.has("FILLED")));
       if (makes) await makeStream();
       if (command.includes("REPOSITORY")) await makeRepository("REPOSITORY", name);
-      if (fills && !backups.has("FILLED")) await fillRepository("FILLED", name);
+      // An earlier row may have recreated the stream, which a verification would report.
+      if (fills && (!backups.has("FILLED") || command.startsWith("verify "))) await fillRepository("FILLED", name);
       if (creates && (await admin.api.findStream("ORDERS"))) await admin.api.deleteStream("ORDERS");
       const undoes = command.startsWith("undo ");
       if (undoes) await purgeAfterBackup(name);
