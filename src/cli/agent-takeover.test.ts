@@ -1,5 +1,6 @@
 import { describe, it } from "node:test";
 import { AgentProcess } from "../../test/support/agent-process.ts";
+import { publishOne } from "../../test/support/publish.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 
@@ -21,6 +22,8 @@ describe("several agents on one repository", () => {
     await using second = start("second.yaml");
     await second.says("waiting", /another agent is active \(PID \d+ on /);
     first.signal("SIGSTOP");
+    // An agent logs a backup only if a stream has changed.
+    await publishOne(server.nc, { subject: "ORDERS.new" });
     await second.says("working");
     // The next scheduled backup is hours away.
     await second.says("backup");
