@@ -47,7 +47,8 @@ async function readerAt(
     const blocks = commandsBelow(`guide/${chapter}.md`, heading);
     for (const block of blocks) pasted.add(block);
     const commands = blocks.join("").replace(/ \/(usr\/local\/bin)\//g, ` ${home}/$1/`);
-    const run = await pasteIntoShell(home, `set -e; exec 2>&1; sudo() { "$@"; }\n${exported}${commands}`, variables);
+    const prelude = 'set -e; exec 2>&1; sudo() { "$@"; }; npm() { :; }';
+    const run = await pasteIntoShell(home, `${prelude}\n${exported}${commands}`, variables);
     exported += commands.match(/^export .*\n/gm)?.join("") ?? "";
     if (process.env.RELIGHT_SHOW_OUTPUT) console.log(commands + run.stdout);
     assert.equal(run.code, code, commands + run.stdout);
@@ -80,9 +81,12 @@ describe("the guide", { concurrency: true }, () => {
     await story.fill("AUDIT", 9);
     const audit = await readStream(nc, "AUDIT");
 
-    const download = "mkdir -p usr/local/bin; echo > relight-linux-x64; sha256sum relight-* > SHA256SUMS";
-    await pasteIntoShell(story.directory, download, {});
-    assert.match(await follow("protect", "Install"), /relight-linux-x64: OK/);
+    // The tests of the binary run the real build, which takes minutes.
+    assert.ok(
+      commandsBelow("guide/protect.md", "Install").join().startsWith(commandsBelow("installing.md", "Binary").join()),
+    );
+    await pasteIntoShell(story.directory, "mkdir -p usr/local/bin build; echo > build/relight", {});
+    await follow("protect", "Install");
     await follow("protect", "Set up");
     const again = { XDG_CONFIG_HOME: story.path(".config"), NATS_URL: server.url };
     const checked = await pasteIntoShell(story.directory, "relight setup --yes 2>&1", again);
