@@ -250,7 +250,6 @@ async function loadRunContext(
     damagedPacks(repository, reports, run.shard),
     readSuspects(repository, reports),
   ]);
-  const salvaged = restores.records.flatMap((restore) => restore.damagedPacks ?? []);
   const followed = await FollowedLosses.read(repository, run.known, run.shard);
   const auditEvents = await readAuditEvents(repository, reports);
 
@@ -266,7 +265,7 @@ async function loadRunContext(
     isSafety: options.isSafety,
     run,
     progress,
-    damaged: new Set([...damaged, ...salvaged, ...run.archived, ...run.missing]),
+    damaged: new Set([...damaged, ...restores.salvagedPacks, ...run.archived, ...run.missing]),
     packUsage: new PackUsage(repository, run),
     lasting: run.newWriter(),
     mergeBudget: isForRestore(options) ? undefined : new MergeBudget(),

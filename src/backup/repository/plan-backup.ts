@@ -74,7 +74,8 @@ export async function planBackup(
   const known = await latestEntries(repository, undefined, options.shard);
   const now = (): string => timestamp(options);
   const restores = new RestoreWatch(repository, { known, now, site: connection && siteOf({ connection }) });
-  const [damaged] = await Promise.all([damagedPacks(repository), restores.refresh()]);
+  const [recorded] = await Promise.all([damagedPacks(repository), restores.refresh()]);
+  const damaged = new Set([...recorded, ...restores.salvagedPacks]);
   const deletions = new ExpectedDeletions(repository, { patterns: options.expectDeletions, known, restores });
   const findLost = (
     missing: readonly StreamEntry[],

@@ -70,6 +70,11 @@ export class RestoreWatch {
     return this.#queuedRead;
   }
 
+  /** The packs that a salvage of an older release could not read. */
+  get salvagedPacks(): readonly string[] {
+    return this.records.flatMap((restore) => restore.damagedPacks ?? []);
+  }
+
   /** Whether a restore has worked on the stream during this run. */
   isBusy(stream: Named): boolean {
     return this.#busy.has(keyOf(stream));
