@@ -72,14 +72,19 @@ describe("commands on a damaged repository", () => {
     const locations = ["-r", story.store.address, "-s", story.server.server.url];
     const nextBackup = (await runRelight(story.server.directory, ["backup", "BAD", ...locations])).stdout;
     const listing = (await runRelight(story.server.directory, ["undo", ...locations])).stdout;
-    const undone = await runRelight(story.server.directory, ["undo", "BAD", "--yes", ...locations]);
+    const planUndo = () => runRelight(story.server.directory, ["undo", "BAD", "--dry-run", ...locations]);
+    const undone = await planUndo();
     assert.equal(undone.code, 13);
-    assert.match(undone.stderr, /intact copy of the repository.*relight release \S*BAD/s);
+    assert.doesNotMatch(undone.stdout, /will be restored/);
+    assert.match(undone.stderr, /already salvaged.*copy of the repository.*relight release \S*BAD/s);
     assert.equal((await api.streamInfo("BAD")).state.messages, 512 - messages);
     for (const output of [afterSalvage, nextBackup, listing, await status()]) {
       assert.doesNotMatch(output, /relight undo/);
       assert.match(output, /intact copy of the repository.*relight release \S*BAD/s);
     }
+    // A second flip repairs the pack, as if it had been fetched from a copy.
+    await flip(story, `packs/${pack}`, offset);
+    assert.equal((await planUndo()).code, 0);
     await relight(0, "release", "BAD", "-r", story.store.address);
     assert.doesNotMatch(await status(), /relight release/);
   });

@@ -213,7 +213,7 @@ export class RepositorySource implements BackupSource {
   }
 }
 
-function damageHint({ entry, restoredParts }: StreamState): Hint {
+export function damageHint({ entry, restoredParts }: StreamState): Hint {
   const salvage = hintWith`Use restore with ${Flag.salvage} to recover the readable messages (not supported by undo). To list the affected snapshots, run: ${suggested`relight verify --read-data`}`;
   if (restoredParts === undefined) return salvage;
   return hintWith`Part of this backup was already restored. Restore the rest from an intact copy of the repository. If there is none, recover any remaining readable messages with restore ${Flag.salvage}, unless you already have. Then preview accepting the data loss with: ${suggested`relight release ${keyOf(entry)} --dry-run`}`;

@@ -5,6 +5,7 @@ import { suggested } from "../../hints/shell-command.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { newestEntries } from "../../repository/log/latest-followed.ts";
+import { readLossStatus } from "../../repository/losses/read-loss-status.ts";
 import { readPriorities } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
@@ -15,7 +16,7 @@ import type { Moment, StreamState } from "../../source/choose-state.ts";
 import { type BackupCommand, listCommand } from "../../source/expired-streams.ts";
 import { findLatestTime } from "../../source/latest-time.ts";
 import type { RemovedAgain } from "../../source/merge/within-limits.ts";
-import { repositorySources } from "../../source/repository-source.ts";
+import { damageHint, repositorySources } from "../../source/repository-source.ts";
 import { matchStreams, selectStreams } from "../../source/select-streams.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import type { RunOptions } from "../job/run-options.ts";
@@ -35,6 +36,7 @@ import { chooseConsumer } from "./choose-consumer.ts";
 import { chooseMissed } from "./choose-missed.ts";
 import type { ConsumerAccident } from "./consumer-accident.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
+import { isBackupDamaged } from "./is-backup-damaged.ts";
 import { warnOfMixedRuns } from "./mixed-runs.ts";
 import type { UnprovenRemoval } from "./queue-purges.ts";
 import { type RecoveredLoss, recoveryStates } from "./recovery-states.ts";
@@ -250,6 +252,7 @@ async function chooseForLatestLoss(
   const states = latestLoss
     ? statesBeforeLoss(latestLoss, accidents)
     : (await finder.latestStates(newest)).map((state) => (unproven ? { ...state, unclear: unproven } : state));
+  if (latestLoss?.isPartlyRestored && !base.request.keys) await refuseSalvaged(repository, newest.entry, states);
   // The newest revision of a key wins, even if it is a deletion after the loss.
   const needsNewestBackup =
     isBucketName(newest.entry.stream) && states.every(({ entry }) => entry.takenAt < newest.entry.takenAt);
@@ -264,6 +267,26 @@ async function chooseForLatestLoss(
       limits: latestLoss?.limits,
     },
   };
+}
+
+/**
+ * Throws REPOSITORY_DAMAGED if a salvage has left only unreadable messages to restore. A plan reads no messages, and
+ * would promise them. The damaged packs are read again, because the operator may have replaced them from a copy.
+ */
+async function refuseSalvaged(
+  repository: Repository,
+  last: StreamEntry,
+  states: readonly StreamState[],
+): Promise<void> {
+  if (!(await readLossStatus(repository, [last]))(last).isSalvaged) return;
+  for (const state of states) {
+    if (!(await isBackupDamaged(states, repository, state.entry))) continue;
+    const message = `cannot undo the loss in "${last.stream}": its readable messages were already salvaged, and the rest are damaged`;
+    throw new RelightError("REPOSITORY_DAMAGED", message, {
+      context: { stream: last.stream },
+      hint: damageHint(state),
+    });
+  }
 }
 
 /** The states that revert `loss`, annotated with the other accidents that the undo leaves open. */

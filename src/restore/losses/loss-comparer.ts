@@ -6,13 +6,13 @@ import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { ComparedBackup, RestoredPart } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, repositorySources, repositoryStates } from "../../source/repository-source.ts";
+import { isBackupDamaged } from "../choose/is-backup-damaged.ts";
 import type { EndedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { nanosecondsOf } from "../merge/keys/plan-keys.ts";
 import { classifyLoss, countDisplaced, givenUpByTime } from "./classify-loss.ts";
 import { countMissing } from "./count-missing.ts";
 import type { Loss } from "./find-losses.ts";
-import { isBackupDamaged } from "./is-backup-damaged.ts";
 import { type LeftHistory, startOf, withHistory } from "./left-history.ts";
 import type { JudgedLoss, Missing } from "./report-losses.ts";
 
