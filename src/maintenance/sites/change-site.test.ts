@@ -9,6 +9,7 @@ import { readUnwanted } from "../../repository/retention/unwanted.ts";
 import { dropIdleSites } from "../../repository/sites/drop-idle-sites.ts";
 import { noteName, readSites } from "../../repository/sites/site-list.ts";
 import { spareSiteRecords } from "../../repository/sites/site-upkeep.ts";
+import { perStreamMarker, writeExpiryNote } from "../../repository/snapshots/expiry-notes.ts";
 import { snapshotId } from "../../repository/snapshots/snapshot.ts";
 import { siteFolder } from "../../repository/store/site-folder.ts";
 import { type RemoveRequest, removeSite, renameSite } from "./change-site.ts";
@@ -78,6 +79,18 @@ describe("removing a site", () => {
       (await readUnwanted(scene.repository)).flatMap(({ names, by }) => (by === "person" ? names : [])),
       (await scene.repository.snapshots()).map(({ name }) => name),
     );
+  });
+
+  it("keeps the expiry notes and their marker until the last snapshot is deleted", async (context) => {
+    const { scene, remove, removedSites } = await withBackedUpSites(context);
+    await scene.put(`site-2/${perStreamMarker}`);
+    await writeExpiryNote(scene.repository, { snapshots: [], streams: new Map() });
+    scene.fail("delete", "site-2/snapshots/2", "DELETION_REFUSED");
+    await remove("site2");
+    assert.deepEqual(scene.deleted("site-2/snapshots/expired-"), []);
+    assert.deepEqual(scene.deleted(`site-2/${perStreamMarker}`), []);
+    scene.heal();
+    assert.deepEqual([(await remove("site2")).kept, await removedSites()], [0, ["site2"]]);
   });
 });
 

@@ -8,6 +8,7 @@ import { noteUnwanted } from "../../repository/retention/unwanted.ts";
 import { siteNamed, sitesWithBackups } from "../../repository/sites/pick-sites.ts";
 import { readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
 import { openQuestions, undecided } from "../../repository/sites/site-questions.ts";
+import { perStreamMarker } from "../../repository/snapshots/expiry-notes.ts";
 import { tryDelete } from "../../repository/store/deletions.ts";
 import { listOwn } from "../../repository/store/object-names.ts";
 import { isOfAllSites } from "../../repository/store/site-folder.ts";
@@ -50,6 +51,8 @@ export interface RemoveRequest {
 
 const concurrency = 8;
 
+const isSnapshot = (name: string): boolean => /^snapshots\/\d/.test(name) && name !== perStreamMarker;
+
 /**
  * Deletes all backups of a site. Throws SITE_NOT_FOUND, WRONG_KEY for a write-only key, USAGE for the last site with
  * backups and for one with held snapshots, SITE_UNDECIDED, and the store's errors.
@@ -77,10 +80,11 @@ export async function removeSite(
       signal?.throwIfAborted();
       await tryDelete(own.deleting, object.name);
     });
-  // No snapshot may be left without its packs, neither by a kill nor by a lock.
-  await deleteAll(objects.filter((object) => object.name.startsWith("snapshots/")));
+  // Neither a kill nor a lock may leave a snapshot without its packs, or without the notes that say which of its
+  // backups have expired.
+  await deleteAll(objects.filter(({ name }) => isSnapshot(name)));
   if ((await own.snapshots()).length === 0) await deleteAll(await list());
-  const names = (await list()).map((one) => one.name).filter((one) => /^(?:snapshots\/\d|logs\/)/.test(one));
+  const names = (await list()).map((one) => one.name).filter((name) => isSnapshot(name) || name.startsWith("logs/"));
   // A user who may not delete may not be allowed to write either. The result says what is kept.
   await noteUnwanted(own, { names, by: "person" }).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
   const kept = (await list()).length;
