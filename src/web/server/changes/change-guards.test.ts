@@ -200,7 +200,8 @@ describe("a cluster recovery in the web UI", () => {
   function setUp(situation = degraded, status = "recovered", repository = new MergeScene().repository) {
     const { jobs } = newServices(repository);
     const applied: ApplyRequest[] = [];
-    const service = new RecoveryService(repository, servers, jobs, {
+    const clock = new TestClock();
+    const service = new RecoveryService(repository, servers, jobs, clock, {
       async planRecovery({ words }) {
         const facts = { ...sketchRequest(situation), words };
         return {
@@ -218,7 +219,7 @@ describe("a cluster recovery in the web UI", () => {
     const plan = async (...gone: string[]) => (await service.plan(gone, signal)).plan;
     const run = (plan: string | null, ...confirm: string[]) =>
       finished(jobs, service.begin({ plan: plan ?? assert.fail("no plan"), confirm }, "ann"));
-    return { applied, plan, run };
+    return { applied, clock, plan, run };
   }
 
   it("runs only the steps of the latest plan, and only once", async () => {
@@ -236,6 +237,17 @@ describe("a cluster recovery in the web UI", () => {
       applied.map(({ only, words, accept }) => [only, words, accept]),
       [[stepIds, facts.words, []]],
     );
+  });
+
+  it("rejects a plan after 15 minutes", async () => {
+    const { applied, clock, plan, run } = setUp();
+    const expired = await plan("n3");
+    clock.time += 15 * 60_000 + 1;
+    await assert.rejects(run(expired, "n3"), outdated);
+    assert.deepEqual(applied, []);
+    const recent = await plan("n3");
+    clock.time += 15 * 60_000;
+    assert.equal((await run(recent, "n3")).state, "done");
   });
 
   it("needs the name of every lost server, and fails if the recovery is incomplete", async () => {

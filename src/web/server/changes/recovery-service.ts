@@ -17,6 +17,7 @@ import { RelightError } from "../../../errors.ts";
 import { commandText, type SuggestedCommand, withFlags } from "../../../hints/shell-command.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { isEmptyReport } from "../../../restore/plan/loss-report.ts";
+import { type Clock, systemClock } from "../../../system/clock.ts";
 import type { ClusterDocument, ClusterPicture, ClusterStep, JobDocument, RecoverOrder } from "../api.ts";
 import {
   adviceDocument,
@@ -27,12 +28,14 @@ import {
 } from "../documents/cluster-document.ts";
 import { clusterPicture } from "../documents/cluster-picture.ts";
 import type { Jobs, RunningJob } from "./jobs.ts";
-import type { Servers } from "./servers.ts";
+import { planMs, type Servers } from "./servers.ts";
 import { showSummary } from "./show-summary.ts";
 
 interface OpenPlan extends DecidedRecovery {
   readonly repository: Repository;
   readonly document: ClusterDocument;
+  /** When the plan expires, by the monotonic clock. */
+  readonly until: number;
 }
 
 /** The calls that probe and change a cluster. Tests replace them. */
@@ -45,14 +48,22 @@ export class RecoveryService {
   readonly #repository: Repository;
   readonly #servers: Servers;
   readonly #jobs: Jobs;
+  readonly #clock: Clock;
   readonly #engine: typeof defaultEngine;
   /** The newest plan. Only this one can be carried out. */
   #open: OpenPlan | undefined;
 
-  constructor(repository: Repository, servers: Servers, jobs: Jobs, engine = defaultEngine) {
+  constructor(
+    repository: Repository,
+    servers: Servers,
+    jobs: Jobs,
+    clock: Clock = systemClock,
+    engine = defaultEngine,
+  ) {
     this.#repository = repository;
     this.#servers = servers;
     this.#jobs = jobs;
+    this.#clock = clock;
     this.#engine = engine;
   }
 
@@ -103,7 +114,7 @@ export class RecoveryService {
       plan: advice?.recovery ? randomBytes(8).toString("hex") : null,
       confirm: gone.length > 0 ? gone : [cluster],
     };
-    this.#open = { ...recovery, repository, document };
+    this.#open = { ...recovery, repository, document, until: this.#clock.monotonic() + planMs };
     return document;
   }
 
@@ -116,7 +127,7 @@ export class RecoveryService {
   /** Throws PLAN_OUTDATED, USAGE for a wrong confirmation, and what beginning a job throws. */
   async begin({ plan, confirm }: RecoverOrder, user: string): Promise<JobDocument> {
     const open = this.#open;
-    if (!open || open.document.plan !== plan) {
+    if (!open || open.document.plan !== plan || this.#clock.monotonic() > open.until) {
       throw new RelightError("PLAN_OUTDATED", "the recovery plan is out of date", {
         hint: "Refresh the cluster status to get a new plan.",
       });

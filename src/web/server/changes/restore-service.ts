@@ -35,7 +35,7 @@ import {
   toBackupRequest,
 } from "./restore-request.ts";
 import { describePlan, jobSteps, keptKeys, resultText, showEvent } from "./restore-steps.ts";
-import type { Servers } from "./servers.ts";
+import { planMs, type Servers } from "./servers.ts";
 import { severalPlan, severalResult, showResult, showStream } from "./several-streams.ts";
 import { showSummary } from "./show-summary.ts";
 
@@ -49,9 +49,6 @@ interface OpenPlan {
   /** By `Clock.monotonic`. */
   readonly until: number;
 }
-
-/** A plan expires after this time, because the servers may have changed. */
-const planMs = 15 * 60_000;
 
 /** Plans undos and restores as `relight restore --dry-run` does, and carries them out. */
 export class RestoreService implements AsyncDisposable {

@@ -17,3 +17,6 @@ export interface Servers {
   /** Relight's name in manifests. */
   readonly tool: string;
 }
+
+/** A plan expires after this time, because the servers may have changed. */
+export const planMs = 15 * 60_000;
