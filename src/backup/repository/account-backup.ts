@@ -200,7 +200,7 @@ export class AccountBackup {
     // than that baseline and look like a rollback.
     const infoFromThisRun = this.#isSafetyBackup ? undefined : info;
     const baseline = entry && (await this.#options.followed.lastBackup(context, infoFromThisRun, entry));
-    const stored = await storeStream(context, state, baseline);
+    const stored = entry && !baseline ? undefined : await storeStream(context, state, baseline);
     this.#remaining.delete(stream);
     if (stored) this.#addResult({ account, stream, status: "stored", ...stored });
 

@@ -144,25 +144,41 @@ for (const isRecreated of [true, false]) {
     if (isRecreated) scene.server.stream("S").created = new Date().toISOString();
     const lastBackup = context.mock.method(FollowedLosses.prototype, "lastBackup");
     await scene.backUp();
-    const { entry, loss } = await lastBackup.mock.calls[0]!.result!;
+    const { entry, loss } = (await lastBackup.mock.calls[0]!.result)!;
     assert.deepEqual(loss, isRecreated ? { followed: { chain: "chain", number: 0 }, lost: undefined } : undefined);
     assert.equal(await countWithoutLog(scene, entry.record), isRecreated ? 11 : 10);
   });
 }
 
 for (const restored of ["S", "OTHER"]) {
-  it(`${restored === "S" ? "ignores" : "reports"} a rollback of S to its last backup during a restore of ${restored}`, async (context) => {
+  it(`reports a rollback of S to its last backup ${restored === "S" ? "after" : "during"} a restore of ${restored}`, async () => {
     using scene = await BackupScene.start();
     await publishFollowed(scene);
-    await using _notice = await announceRestore(scene.repository, {
-      account: "APP",
-      streams: [restored],
-      site: ["n1"],
-    });
+    const notice = await announceRestore(scene.repository, { account: "APP", streams: [restored], site: ["n1"] });
     rollBack(scene);
-    const lastBackup = context.mock.method(FollowedLosses.prototype, "lastBackup");
-    const findings = await scene.backUp();
-    const { entry } = await lastBackup.mock.calls[0]!.result!;
-    assert.deepEqual([findings.length, entry.lastSequence], restored === "S" ? [0, 10] : [1, 11]);
+    const during = await scene.backUp();
+    await notice[Symbol.asyncDispose]();
+    const after = await scene.backUp();
+    assert.deepEqual([during.length, after.length], restored === "S" ? [0, 1] : [1, 0]);
+    assert.equal(await countPinned(scene), 11);
   });
 }
+
+it("reports no loss after a restore that overlapped a backup has returned the stream to its last backup", async () => {
+  using scene = await BackupScene.start();
+  await publishFollowed(scene);
+  const notice = await announceRestore(scene.repository, { account: "APP", streams: ["S"], site: ["n1"] });
+  rollBack(scene);
+  assert.deepEqual(await scene.backUp(), []);
+  await scene.recordRestore();
+  await notice[Symbol.asyncDispose]();
+  assert.deepEqual(await scene.backUp(), []);
+});
+
+it("backs up a stream during its restore if the stream has its followed state", async () => {
+  using scene = await BackupScene.start();
+  await publishFollowed(scene);
+  await using _notice = await announceRestore(scene.repository, { account: "APP", streams: ["S"], site: ["n1"] });
+  scene.server.publish("S", 1);
+  assert.deepEqual([await scene.backUp(), scene.entry().lastSequence], [[], 12]);
+});

@@ -54,14 +54,20 @@ export class FollowedLosses {
 
   /**
    * Returns the baseline for a stream's backup: `last`, or the followed state if the server has lost part of that.
-   * `listed` must be newer than the call of `read`. Throws what reading the stream and writing to the repository throw.
+   * Returns undefined if a running restore postpones the backup. `listed` must be newer than the call of `read`. Throws
+   * what reading the stream and writing to the repository throw.
    */
-  async lastBackup(context: StoreContext, listed: StreamInfo | undefined, last: StreamEntry): Promise<Baseline> {
+  async lastBackup(
+    context: StoreContext,
+    listed: StreamInfo | undefined,
+    last: StreamEntry,
+  ): Promise<Baseline | undefined> {
     const state = this.#states.get(keyOf(last));
-    const hasFollowedState = state?.entry.record.followed !== undefined;
-    if (!hasFollowedState || context.restores.isBusy(last)) return { entry: last };
+    if (!state?.entry.record.followed) return { entry: last };
     const loss = await findFollowedLoss(context, listed, state).catch(unlessUnreadable);
     if (!loss) return { entry: last, followed: state.entry };
+    // The restore may explain the loss. A backup now would supersede the followed state, and hide the loss if it does not.
+    if (context.restores.postpones(last)) return undefined;
     return { entry: await preserveFollowedState(context, last, { isGone: loss.diverged !== undefined }), loss };
   }
 
