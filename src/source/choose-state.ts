@@ -19,7 +19,7 @@ import { findShortfalls, type Shortfall } from "./find-shortfalls.ts";
 import { followedAt } from "./followed-moments.ts";
 import { plainState, type StreamState } from "./stream-state.ts";
 import { withRecreated } from "./with-recreated.ts";
-import { withRestores } from "./with-restores.ts";
+import { replacementWarnings, withRestores } from "./with-restores.ts";
 
 export type { StreamState };
 
@@ -63,7 +63,7 @@ export async function resolveChoice(repository: Repository, moment: Moment): Pro
   }
   const differencesOf = await readDifferences(repository, reports);
   const isLastBackup = snapshot === "latest" && !at && !withSafety;
-  if (isLastBackup) states = await warnOfMerges(repository, states, reports, moment);
+  if (isLastBackup) states = await warnOfLaterRestores(repository, states, reports, moment);
 
   const annotate = (state: StreamState): StreamState => {
     // Mismatches with the server that a later backup has found in either of the two backups.
@@ -91,8 +91,8 @@ function withOperatorChoice(state: StreamState, { snapshot, at, withAllAcks }: M
 
 type KeyedStates = readonly (readonly [string, StreamState])[];
 
-/** Warns where the last backup predates a merge, or lacks messages that an interrupted merge has saved. */
-async function warnOfMerges(
+/** Warns where the last backup predates a merge or a replacement, or lacks messages that an interrupted merge has saved. */
+async function warnOfLaterRestores(
   repository: Repository,
   states: KeyedStates,
   reports: readonly ReportName[],
@@ -101,12 +101,13 @@ async function warnOfMerges(
   const restores = await readRestores(repository, { after: states.map(([, { entry }]) => entry), reports });
   const restoresAfter = restoresSince(restores);
   const unfinished = unfinishedMerges(finishesMerges ? [] : await readMergeReports(repository, reports), restores);
-  return states.map(([key, state]) => {
+  return await Array.fromAsync(states, async ([key, state]): Promise<KeyedStates[number]> => {
     const merge = inEffect(restoresAfter(state.entry)).findLast(({ action, safety }) => action === "merge" && safety);
     const saved = unfinished
       .get(key)
       ?.saved.filter((entry) => entry.messages > 0 && entry.takenAt > state.entry.takenAt);
-    const warnings = [...(merge ? [mergedText(merge.at)] : []), ...(saved ?? []).map(savedText)];
+    const replaced = await replacementWarnings(repository, state, restoresAfter(state.entry));
+    const warnings = [...replaced, ...(merge ? [mergedText(merge.at)] : []), ...(saved ?? []).map(savedText)];
     return [key, warnings.length > 0 ? { ...state, warnings: [...(state.warnings ?? []), ...warnings] } : state];
   });
 }

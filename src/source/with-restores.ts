@@ -1,3 +1,4 @@
+import { Flag } from "../hints/flag.ts";
 import type { ReportName } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
 import {
@@ -76,6 +77,28 @@ async function applyRestores(
   return withWarnings({ ...(restoreSource ?? state), ...restoreFields, hasGoneBack: true }, [warning]);
 }
 
+/**
+ * The warning for a stream's last backup if a restore has since replaced the stream with an earlier state. `restores`:
+ * those after that backup. Throws the repository's read errors.
+ */
+export async function replacementWarnings(
+  repository: Repository,
+  state: StreamState,
+  restores: readonly RestoreRecord[],
+): Promise<readonly string[]> {
+  const last = restores.findLast((restore) => !restore.isElsewhere && !onlyPublishes(restore));
+  if (last?.action !== "replace") return [];
+  const backup = await repository.readRecord(state.entry.record).catch(ignoreUnreadableBase);
+  if (!backup || !hasGoneBack(last, state, backup) || isFromOtherStream(last)) return [];
+  const serverTime = new Date(Date.parse(last.at) - skewMsOf(backup)).toISOString();
+  return [
+    `this backup includes the messages that a restore discarded at ${timeText(last.at)}, because the stream was not backed up afterwards. To leave them out, pass ${Flag.at} ${serverTime}`,
+  ];
+}
+
+/** Restores are recorded by the store's clock, and a point in time is on the server's. */
+const skewMsOf = (backup: StreamRecord): number => (Math.abs(aheadMsOf(backup)) > noticedMs ? aheadMsOf(backup) : 0);
+
 /** No usable backup precedes the point in time, so the state is read from a later one. */
 const hasOnlyLaterBackup = ({ seenUntil }: StreamState): boolean => Boolean(seenUntil);
 
@@ -90,9 +113,7 @@ function findAdjacentRestores(
   restores: readonly RestoreRecord[],
   at: Date,
 ): { readonly lastRestore: RestoreRecord | undefined; readonly nextRestore: StreamState["nextRestore"] } {
-  // Restores are recorded by the store's clock, and the point in time is on the server's.
-  const skewMs = Math.abs(aheadMsOf(backup)) > noticedMs ? aheadMsOf(backup) : 0;
-  const toServerMs = (time: string): number => Date.parse(time) - skewMs;
+  const toServerMs = (time: string): number => Date.parse(time) - skewMsOf(backup);
   const isBefore = (restore: RestoreRecord): boolean => toServerMs(restore.at) <= at.getTime();
   const isExactState = state.until === undefined;
   const lastRestore = isExactState ? undefined : restores.findLast(isBefore);
