@@ -80,6 +80,13 @@ export class HistoryRepository {
     return new Map([...(await newestEntries(await this.#open())).values()].map((entry) => [entry.stream, entry]));
   }
 
+  /** Whether the log has covered all acknowledgements of the stream's last state. */
+  async hasCoveredAcks(): Promise<boolean> {
+    const repository = await this.#open();
+    const entry = [...(await newestEntries(repository)).values()].find(({ stream }) => stream === this.#stream);
+    return !entry || (await repository.readRecord(entry.record)).followed?.covered === undefined;
+  }
+
   /** `snapshot`: an id, "latest" or a time. */
   async restore(url: string, snapshot: string, chosen: RestoreOptions): Promise<void> {
     await using session = await this.#connect(url);

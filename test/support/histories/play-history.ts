@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { askLeader, type LeaderContents } from "../ask-leader.ts";
+import { eventually } from "../eventually.ts";
 import { jsRequest } from "../js-request.ts";
 import type { NatsCli } from "../nats-cli.ts";
 import { versionAtLeast } from "../stream-info.ts";
@@ -255,6 +256,10 @@ class Player {
     await this.#judge(repository, "latest", still);
     // A queue is polled, so its moments promise nothing among writes and acknowledgements.
     if (busy && history.kind === "queue") return;
+    // If the next step rolls the stream back, its last state is stored with only the covered acknowledgements (FO-26).
+    // The moment would then have finished jobs again, and could not be compared exactly.
+    if (history.kind === "queue")
+      await eventually(async () => assert.ok(await repository.hasCoveredAcks(), "acknowledgements stay uncovered"));
     this.#backups.push({
       snapshot: moment,
       evidence: { ...still, before: seen(before), written, batches, acknowledged },
