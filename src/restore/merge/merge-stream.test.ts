@@ -392,3 +392,10 @@ describe("cancelling an undo", () => {
     }
   });
 });
+
+it("a merge that is planned again after new messages still lists its changes of settings", async () => {
+  const scene = await afterPurge({ max_age: 86_400e9 });
+  const result = await scene.undo({ append: false, liftMaxAge: true }, { afterPlan: () => scene.publish(1) });
+  assert.deepEqual([result.status, scene.stream.config.max_age ?? 0], ["restored", 0]);
+  assert.deepEqual(result.plan?.changes, ["max_age: removed"]);
+});

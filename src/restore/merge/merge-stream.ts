@@ -124,7 +124,10 @@ async function replanAndCheck(request: MergeRequest, previous: PlannedMerge, cha
   // A stream that has only grown needs nothing more from the backups, which are verified already.
   const needsVerification = planned.work === "swap" && planned.live && change !== "growth";
   if (needsVerification) await verifyMerge(planned.merge, {});
-  return planned;
+  if (!previous.live || planned.work !== "swap") return planned;
+  // A blocked stream is planned from the previous plan's configuration, which already has the changes of settings.
+  const plan = { ...planned.prepared.plan, changes: previous.prepared.plan.changes };
+  return { ...planned, prepared: { ...planned.prepared, plan } };
 }
 
 interface FinishedSwap {
