@@ -13,6 +13,8 @@ import type { Removal } from "../maintenance/sites/change-site.ts";
 import type { KeptSite } from "../maintenance/sites/keep-site.ts";
 import type { SiteRow } from "../maintenance/sites/list-sites.ts";
 import type { MovedSite } from "../maintenance/sites/move-site.ts";
+import type { SetAsideBackup } from "../repository/losses/set-aside-backups.ts";
+import type { UnreleasedLoss } from "../repository/losses/unreleased-losses.ts";
 import type { Unexpected } from "../repository/snapshots/snapshot.ts";
 import type { ThawResult } from "../repository/verify/archived-objects.ts";
 import type { VerifiedRepository } from "../repository/verify/verify-repository.ts";
@@ -87,6 +89,10 @@ interface Summaries {
       readonly unproven?: UnprovenRemoval | undefined;
       /** Without a stream: how many queues lack messages that may have been finished or purged. */
       readonly unverified_queues?: number | undefined;
+      /** Without a stream: the streams with open losses in accounts that were not checked, such as unreachable ones. */
+      readonly other_accounts?: readonly Pick<UnreleasedLoss, "account" | "stream" | "unreachable">[] | undefined;
+      /** Without a stream: the backups that `site move` has set aside, and that may have messages which the site lacks. */
+      readonly set_aside?: readonly SetAsideBackup[] | undefined;
       readonly expired_backlogs?: BacklogsJson["expired_backlogs"];
       /** Only with `--cancel`. `was_begun` is false if no undo of the stream was unfinished. */
       readonly cancelled?:

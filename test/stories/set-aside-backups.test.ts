@@ -30,6 +30,7 @@ describe("snapshots that a move has set aside", () => {
     const { east, moved } = await moveBack(shared);
     assert.match(moved, /may have acknowledged messages that are missing from \$G\/ORDERS/);
     assert.match(await shared.ends(0, east, "undo"), /Set-aside snapshot/);
+    assert.match(await shared.ends(0, east, "undo --json"), /"set_aside":\[\{[^}]*"stream":"ORDERS"/);
     await pasteCommand(shared, await shared.ends(3, east, `status ${named}`), "restore", "--yes");
     assert.deepEqual((await read(east.url)).toSorted(), [...real, ...later, "east only"].toSorted());
     await shared.ends(0, undefined, `status ${named}`);

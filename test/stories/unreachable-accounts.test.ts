@@ -93,6 +93,7 @@ describe("an account that can no longer be reached", () => {
 
     const unreachable = /account APP can no longer be reached: its credentials now lead to account SHOP/i;
     assert.match(await scene.paste(0, "relight undo"), unreachable);
+    assert.match(await scene.paste(0, "relight undo --json"), /"other_accounts":\[\{[^}]*"cause":"redirected"/);
     assert.match(await scene.paste(16, "relight backup --dry-run"), unreachable);
     const command = commandIn(await scene.paste(16, "relight backup"), "restore");
     assert.match(await scene.paste(0, "relight backup"), unreachable);

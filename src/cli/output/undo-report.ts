@@ -151,7 +151,19 @@ function undoJson(result: UndoResult) {
   if (result.kind === "listed") {
     const consumers = result.consumers.map(({ accident }) => accident);
     const accidents = result.streams.flatMap((stream) => stream.accidents);
-    return { accidents, consumers, streams: [], unverified_queues: result.unverifiedQueues || undefined };
+    const otherLosses = result.lostElsewhere.map(({ account, stream, unreachable }) => ({
+      account,
+      stream,
+      unreachable,
+    }));
+    return {
+      accidents,
+      consumers,
+      streams: [],
+      unverified_queues: result.unverifiedQueues || undefined,
+      other_accounts: otherLosses.length > 0 ? otherLosses : undefined,
+      set_aside: result.setAside.length > 0 ? result.setAside : undefined,
+    };
   }
   const { wasBegun, faults, notes } = result;
   return { accidents: [], streams: [], cancelled: { was_begun: wasBegun, faults, notes } };
