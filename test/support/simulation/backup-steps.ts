@@ -222,7 +222,9 @@ export function reportFalseAlarm(
   const key = installation.keyOf(account, stream);
   const spec = installation.ledgers.get(key ?? "")?.spec;
   const isAmbiguous = spec && isQueue(spec) && text.includes("two server restarts");
-  installation.report([{ invariant: 7, code: isAmbiguous ? "false-queue-recreation" : "false-alarm", text }], key);
+  const isClaim = text.includes("two sets of servers claim");
+  const code = isAmbiguous ? "false-queue-recreation" : isClaim ? "false-claim" : "false-alarm";
+  installation.report([{ invariant: 7, code, text }], key);
 }
 
 async function judgeAlarms(installation: Installation, status: Status): Promise<void> {

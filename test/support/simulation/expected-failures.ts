@@ -64,6 +64,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     codes: ["stored-twice", "wrong-count"],
     after: ["missed-copies"],
   },
+  {
+    cause: "a server that was reverted to a backup from before its lost disk, and restarts, looks like the old server",
+    codes: ["false-claim"],
+    after: ["lose-disk", "revert"],
+  },
 ];
 
 export const findExpectedFailure = ({ code, circumstances }: Violation): ExpectedFailure | undefined =>
