@@ -222,9 +222,8 @@ export function reportFalseAlarm(
   const key = installation.keyOf(account, stream);
   const spec = installation.ledgers.get(key ?? "")?.spec;
   const isAmbiguous = spec && isQueue(spec) && text.includes("two server restarts");
-  const isClaim = text.includes("two sets of servers claim");
-  const code = isAmbiguous ? "false-queue-recreation" : isClaim ? "false-claim" : "false-alarm";
-  installation.report([{ invariant: 7, code, text }], key);
+  const code = text.includes("two sets of servers claim") ? "false-claim" : "false-alarm";
+  installation.report([{ invariant: 7, code: isAmbiguous ? "false-queue-recreation" : code, text }], key);
 }
 
 async function judgeAlarms(installation: Installation, status: Status): Promise<void> {
