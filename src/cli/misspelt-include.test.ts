@@ -19,6 +19,9 @@ it("status warns of a name in `include` that has no backup, until it is correcte
   assert.equal(misspelt.code, 3, misspelt.stdout);
   assert.match(misspelt.stdout, /PAYMNTS.*relight agent --check/s);
   assert.doesNotMatch(misspelt.stdout, /is protected/);
-  const corrected = await statusAfterBackup("[ORDERS, PAYMENTS, 'LATER_*']");
+  const misspeltPattern = await statusAfterBackup("[ORDERS, 'PAYMNT*']");
+  assert.equal(misspeltPattern.code, 3, misspeltPattern.stdout);
+  assert.match(misspeltPattern.stdout, /No backup found for PAYMNT\*/);
+  const corrected = await statusAfterBackup("[ORDERS, 'PAYMENT*']");
   assert.equal(corrected.code, 0, corrected.stdout);
 });

@@ -24,7 +24,8 @@ export function streamsWithoutBackup({ streams, restores, newest }: RepositoryFa
 
 /**
  * The names in `include` that no backup has and the agent has not seen, which usually means a typo. A pattern may be
- * meant for later streams. Accounts are not compared, because the file and the repository name them differently. Pure.
+ * meant for later streams, so it counts only if a backup has failed on it. Accounts are not compared, because the file
+ * and the repository name them differently. Pure.
  */
 export function unmatchedIncludes({ streams, newest, fileTargets, unexpected }: RepositoryFacts): readonly string[] {
   const targets = newest.targets?.content;
@@ -42,7 +43,7 @@ export function unmatchedIncludes({ streams, newest, fileTargets, unexpected }: 
   const isExcluded = streamMatcher(targets.exclude.map(bareName).filter((name) => name !== "*"));
   return [...new Set(included.map(bareName))].filter(
     (stream) =>
-      !stream.includes("*") &&
+      (!stream.includes("*") || failed.has(stream)) &&
       !knownNames.has(stream) &&
       !knownNames.has(streamMeant(stream, known)) &&
       !isExcluded({ account: "", stream }),
