@@ -193,15 +193,18 @@ function printStatus({ at, headline, shards, copies, alarms, replicas = [] }: St
     ].join("");
   const [first = "", ...rest] = headline;
   printText(`${titleWithAccount(first, alarms)}\n`);
-  if (worst) printText(`  ${details(worst)}`);
+  // The title counts all streams with the worst alarm's kind, so their problems belong under it.
+  const { titled = [], unrelated = [] } = Object.groupBy(others.slice(0, maxShown), ({ fault }) =>
+    fault.kind === worst?.fault.kind && fault.state === worst.fault.state ? "titled" : "unrelated",
+  );
+  for (const problem of worst ? [worst, ...titled] : []) printText(`  ${details(problem)}`);
   for (const sentence of rest) printText(`${suggest(sentence)}\n`);
   for (const { text } of copies) printText(`${text}\n`);
   const notChecked = notCheckedText(replicas);
   if (notChecked) printText(`${notChecked}\n`);
   if (holds.length > 0)
     printText(suggest(hintWith`${summarizeHolds(holds)} For details: ${suggested`relight snapshots`}\n`));
-  for (const one of others.slice(0, maxShown))
-    printText(`\n${one.fault.state === "wrong" ? "Critical" : "Warning"}: ${details(one)}`);
+  for (const one of unrelated) printText(`\n${one.fault.state === "wrong" ? "Critical" : "Warning"}: ${details(one)}`);
   if (others.length > maxShown)
     printText(`\n${countText(others.length - maxShown, "more problem")} not shown. Use ${Flag.json} to list all.\n`);
   if (shards.length > 0) printText("\n");
