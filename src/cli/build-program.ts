@@ -112,15 +112,16 @@ export function buildProgram(wanted?: string): Command {
         "  relight backup -r /backups/nats          back up all streams\n" +
         "  relight stream backup ORDERS ./backup1   back up one stream to a directory\n" +
         "\nWhich command?\n" +
-        "  Not sure what was lost                   relight status\n" +
-        "  A stream was purged or lost messages     relight undo ORDERS\n" +
-        "  A KV key was overwritten or deleted      relight undo KV_conf --key db.host\n" +
-        "  A consumer lost its position             relight undo ORDERS --consumer ship\n" +
-        "  A stream is missing                      relight restore latest ORDERS\n" +
-        "  You need a copy of an earlier state      relight restore 2h ORDERS --as COPY\n" +
-        "  A cluster lost a server or its quorum    relight cluster plan\n" +
-        "  All servers were lost                    relight restore latest --all-accounts\n" +
-        "  The backup is a nats CLI directory       relight stream restore ./backup1\n" +
+        "  Not sure what was lost               relight undo\n" +
+        "  A stream was purged                  relight undo ORDERS\n" +
+        "  A KV key was changed or deleted      relight undo KV_conf --key db.host\n" +
+        "  A consumer lost its position         relight undo ORDERS --consumer ship\n" +
+        "  A stream is missing                  relight restore latest ORDERS\n" +
+        "  You need a copy of an old state      relight restore 2h ORDERS --as COPY\n" +
+        "  A cluster lost a server or quorum    relight cluster plan\n" +
+        "  All servers lost their disks         relight restore latest --if-exists merge\n" +
+        "  The accounts were lost too           relight restore latest --all-accounts\n" +
+        "  The backup is a nats CLI directory   relight stream restore ./backup1\n" +
         "\nConnection settings match the nats CLI: --server, --context, NATS_URL, NATS_CREDS, ~/.config/nats/context.\n" +
         "Defaults come from the configuration file that relight setup wrote, or from the file in RELIGHT_CONFIG.\n",
     );

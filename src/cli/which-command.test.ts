@@ -25,6 +25,9 @@ it("the main help lists commands by symptom, in 80 columns", () => {
       .split("\n\n")
       .find((text) => text.startsWith("Which command?")) ?? "";
   assert.match(list, /purged.* relight undo/);
+  // `status` does not ask the servers, and `--all-accounts` needs a system user.
+  assert.match(list, /Not sure.* relight undo$/m);
+  assert.match(list, /lost their disks.* relight restore latest --if-exists merge$/m);
   assert.deepEqual(tooWide(list), []);
 });
 

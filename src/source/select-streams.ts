@@ -120,11 +120,11 @@ async function throwNotFound(
     });
   }
   if (moment.snapshot === "latest" && !moment.at) await refuseExpectedDeletion(repository, name);
-  const suggestion = didYouMean(name, available);
+  const suggestion = available.length === 0 ? ": the repository has no backups that old" : didYouMean(name, available);
   throw new RelightError("STREAM_NOT_FOUND", `stream ${name} not found in the selected backups${suggestion}`, {
     hint:
       available.length === 0
-        ? hintWith`The repository has no backups that old. List the available snapshots with: ${suggested`relight snapshots`}`
+        ? hintWith`List the available snapshots with: ${suggested`relight snapshots`}`
         : hintWith`List the backed-up streams with: ${suggested`relight show latest`}`,
   });
 }

@@ -58,7 +58,7 @@ export interface Decision {
 const exists: Refusal = {
   code: "exists",
   text: "a stream with this name already exists and does not match the backup",
-  hint: `Pass ${Flag.ifExists} merge to merge the backup into the existing stream, or ${Flag.ifExists} skip to skip the stream. ${undoHint}`,
+  hint: `${undoHint} Otherwise, pass ${Flag.ifExists} merge to merge the backup into the existing stream, or ${Flag.ifExists} skip to skip the stream.`,
 };
 
 const bareName: Refusal = {

@@ -81,7 +81,7 @@ const checkName: RefusalCheck = ({ config, outcome, halfMade, options, existing 
         {
           code: "exists",
           text,
-          hint: `Pass ${Flag.ifExists} merge to restore the missing messages, or ${Flag.ifExists} skip to skip the stream. Pass ${Flag.ifExists} replace to replace it after a safety backup, or ${Flag.ifExists} side-by-side to restore under another name. ${undoHint}`,
+          hint: `${undoHint} Otherwise, pass ${Flag.ifExists} merge to restore the missing messages, or ${Flag.ifExists} skip to skip the stream. Pass ${Flag.ifExists} replace to replace it after a safety backup, or ${Flag.ifExists} side-by-side to restore under another name.`,
         },
       ];
 };
