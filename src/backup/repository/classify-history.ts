@@ -24,6 +24,7 @@ export async function classifyHistory(
   const facts: HistoryFacts = {
     ...current,
     lost: current.checked?.kind === "diverged" ? undefined : await findLossOfMessages(context, untruncated, current),
+    untruncated,
     restores: restores.since(entry),
     tails: restores.tails.get(keyOf(entry)),
     serverId: findStreamServer(session.api)?.id,

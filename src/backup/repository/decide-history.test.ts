@@ -117,6 +117,16 @@ describe("the history of a stream in memory", () => {
     ["reports a restart once", { ...emptied, entry: { ...vanished.entry, isRestart: true } }, ["", "restart", []]],
     ["has nothing if it survives", { record }, ["", "no", []]],
     ["has a loss on the same process", { ...emptied, serverId: "N1" }, accident],
+    [
+      "has a loss if damage has left its last backup without messages",
+      {
+        ...emptied,
+        serverId: "N1",
+        record: { ...record, live: sequences(1, 100).upTo(0) },
+        untruncated: sketchRecord(record),
+      },
+      accident,
+    ],
     ["has a loss if its process is unknown", { ...emptied, serverId: undefined }, accident],
     ["has a loss if it had vanished before the restart", { ...emptied, ...vanished }, accident],
     ["has a loss if it was restored since", { ...emptied, restores: [sketchRestore()] }, accident],

@@ -10,7 +10,7 @@ import { onlyPublishes, type RestoreRecord } from "../../repository/restores/res
 import { tailText } from "../../repository/restores/restore-text.ts";
 import { type RestoredTail, tailOf } from "../../repository/restores/restored-tails.ts";
 import { asPresent, mayHaveLoss, wasMissing } from "../../repository/snapshots/snapshot.ts";
-import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
+import type { EarlierStream, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
 import type { LossKind } from "../loss/compare-states.ts";
 import { lostAtRestart } from "../loss/lost-at-restart.ts";
@@ -52,6 +52,8 @@ export interface ObservedStream extends SeenAfterRestore {
 export interface HistoryFacts extends ObservedStream {
   /** The loss of messages of the last backup, if the stream continues it. */
   readonly lost: Loss | undefined;
+  /** The last record with all its messages. That of a damaged backup ends before the damage, and may look empty. */
+  readonly untruncated?: StreamRecord | undefined;
   /** The records of the restores since the last backup, confirmed or not. */
   readonly restores: readonly RestoreRecord[];
   readonly tails: readonly RestoredTail[] | undefined;
@@ -142,14 +144,14 @@ function findMessageLoss({ record }: LastBackup, facts: HistoryFacts): Loss | un
 /** A memory stream is expected to lose its messages when its server restarts, so that raises no alarm. */
 function explainByRestart(
   { entry, record }: LastBackup,
-  { restores, serverId, now }: HistoryFacts,
+  { restores, serverId, now, untruncated = record }: HistoryFacts,
   messageLoss: Loss,
 ): History | undefined {
   const { isRestart: isRestartReported, beforeLosses } = entry;
   const wasDeleted = wasMissing(entry) && !isRestartReported;
   // After a restore that has rebuilt the stream, the last backup no longer says what the restart took.
   if (wasDeleted || !restores.every(onlyPublishes)) return undefined;
-  const notes = lostAtRestart(record, { serverId, now, kind: messageLoss.code as LossKind });
+  const notes = lostAtRestart(untruncated, { serverId, now, kind: messageLoss.code as LossKind });
   if (!notes) return undefined;
   const pinned: Pin = { isContinued: false, reason: "a server restart emptied the stream", isRestart: true };
   return { notes: isRestartReported ? [] : notes, pinned, beforeLosses: beforeLosses ?? [] };
