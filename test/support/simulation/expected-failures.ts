@@ -55,6 +55,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["mirror-of-recreated-origin", "rollback"],
   },
   {
+    cause: "a merge refuses a mirror whose origin was recreated, and then got its old disk back",
+    codes: ["alarm-stays"],
+    after: ["mirror-of-recreated-origin", "disk-returns"],
+  },
+  {
     cause: "a merge refuses a set-aside backup whose messages the site has in another order",
     codes: ["alarm-stays"],
     after: ["set-aside-reordered"],
