@@ -123,7 +123,7 @@ export class AccountNames {
 }
 
 const matcher = (pattern: string): RegExp =>
-  new RegExp(`^${pattern.replace(/[.+?^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*")}$`);
+  new RegExp(`^${pattern.replace(/[.+?^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*")}$`, "s");
 
 /** A JWT may have any name. What has a meaning in a stream's name, a shell or a terminal becomes "_". */
 const plainName = (name: string): string => name.replace(/[^\p{L}\p{N}_.+:-]/gu, "_").replace(/^[-.]/, "_");

@@ -20,3 +20,8 @@ it("the last exception that fits counts, whether it names the account or not", (
     assert.equal(targetOf({ account: "C", stream: "X" }).loseAtMostMs, 99);
   }
 });
+
+it("a wildcard also matches the line separators that the server allows in a name", () => {
+  for (const pattern of ["*", "A/*", "*/OR*"])
+    assert.ok(streamMatcher([pattern])({ account: "A", stream: "OR\u2028DERS\u2029" }), pattern);
+});

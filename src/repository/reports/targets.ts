@@ -89,7 +89,7 @@ export function lastFitFinder(patterns: readonly string[]): (stream: Named) => n
   const expressions = patterns.map((pattern, index) => {
     const escaped = pattern.replace(/[.+?^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*");
     const start = /^[^*/]*(?=\/)/.exec(pattern)?.[0];
-    return { index, start, isFull: pattern.includes("/"), expression: new RegExp(`^${escaped}$`) };
+    return { index, start, isFull: pattern.includes("/"), expression: new RegExp(`^${escaped}$`, "s") };
   });
   const byStart = Map.groupBy(expressions, ({ start }) => start);
   return ({ account, stream }) => {
