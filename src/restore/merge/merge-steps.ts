@@ -93,13 +93,20 @@ export class MergeSteps {
     return config.mirror ? await renumberedMirror(history, first) : renumberedSources(history, moved);
   }
 
-  /** All messages of several backups, oldest first, each once. */
-  async mergeAll(sources: readonly BackupSource[]): Promise<History | undefined> {
+  /**
+   * All messages of several backups, oldest first, each once. A backup from after a restore by publishing has the
+   * restored messages with new timestamps.
+   */
+  async mergeAll(
+    sources: readonly BackupSource[],
+    isPublished: (history: History) => boolean,
+  ): Promise<History | undefined> {
     let merged: History | undefined;
     for (const source of sources) {
       const newer = await this.following(await openHistory(source, this.#options.signal));
       this.firstCreated ??= newer.description.created;
-      merged = merged ? applyMerge(await this.find(merged, newer, "backup"), newer) : newer;
+      const mayHaveNewTimes = this.#options.isRestoredSince && isPublished(newer);
+      merged = merged ? applyMerge(await this.find(merged, newer, "backup", { mayHaveNewTimes }), newer) : newer;
     }
     return merged;
   }

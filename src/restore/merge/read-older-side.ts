@@ -65,10 +65,11 @@ export async function readOlderSide(
     signal,
   });
 
-  const base = isConsumerUndo ? (saved[0] ?? live) : await steps.mergeAll(backups);
+  const needsPublishing = ({ description }: History): boolean =>
+    description.config.storage === "memory" && !versionRules(version).memorySnapshots;
+  const base = isConsumerUndo ? (saved[0] ?? live) : await steps.mergeAll(backups, needsPublishing);
   if (!base) throw outdatedSwapError(config.name);
-  const { storage } = (live ?? saved.at(-1) ?? base).description.config;
-  const isPublished = storage === "memory" && !versionRules(version).memorySnapshots;
+  const isPublished = needsPublishing(live ?? saved.at(-1) ?? base);
   const merging = { select: cut?.select, mayHaveNewTimes: isPublished, consumers, keepOrder, signal };
   const history = await withSaved(steps, base, saved, merging);
 
