@@ -237,7 +237,9 @@ async function strikeStream(
     await application.deleteKeys(spec, ledger.view?.messages.map(({ subject }) => subject) ?? []);
   else await application.request(spec, step.do === "purge" ? "PURGE" : "DELETE");
   // Only an audit event tells the purge of a queue from its workers' progress.
-  const isUndetectable = step.do === "purge" && isQueue(spec) && !agent?.hearsPurges;
+  // With a leaf node, purge detection is off, although a new agent says so only after a moment.
+  const hearsPurges = agent?.hearsPurges && installation.parts.setup.topology !== "leaf";
+  const isUndetectable = step.do === "purge" && isQueue(spec) && !hearsPurges;
   const isExpected = step.do === "delete" && spec.isTenant;
   const isLoss = ["purge", "delete", "delete-keys"].includes(step.do) && !isUndetectable && !isExpected;
   await installation.observe((other) => isLoss && streamKey(other) === step.stream);
