@@ -1,5 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { wildcardExpression } from "../../text/wildcard.ts";
 import { accountKey } from "./account-key.ts";
 import { accountIdentity, type SiteAccount, splitIdentity } from "./site.ts";
 
@@ -102,11 +103,11 @@ export class AccountNames {
       const slash = name.lastIndexOf("/");
       const { account, domain } = splitIdentity(name.slice(0, Math.max(0, slash)));
       if (account === "*" || !account.includes("*") || this.byKey === undefined) return this.streamOf(name);
-      const fits = matcher(account);
-      const fitsStream = matcher(name.slice(slash + 1));
+      const fits = wildcardExpression(account);
+      const fitsStream = wildcardExpression(name.slice(slash + 1));
       const found = [...this.#labels].flatMap(([id, label]) =>
         (this.#domains.get(id) ?? []).flatMap((one) => {
-          const isMeant = fits.test(label) && (domain === null || matcher(domain).test(one.domain ?? ""));
+          const isMeant = fits.test(label) && (domain === null || wildcardExpression(domain).test(one.domain ?? ""));
           const hasStream = one.streams.some((stream) => fitsStream.test(stream));
           return isMeant && hasStream ? `${accountIdentity(id, one.domain)}${name.slice(slash)}` : [];
         }),
@@ -121,9 +122,6 @@ export class AccountNames {
     return this.#labels.size === 0 ? text : text.replace(publicKey, (key) => this.#labels.get(key) ?? key);
   }
 }
-
-const matcher = (pattern: string): RegExp =>
-  new RegExp(`^${pattern.replace(/[.+?^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*")}$`, "s");
 
 /** A JWT may have any name. What has a meaning in a stream's name, a shell or a terminal becomes "_". */
 const plainName = (name: string): string => name.replace(/[^\p{L}\p{N}_.+:-]/gu, "_").replace(/^[-.]/, "_");

@@ -1,5 +1,6 @@
 import { isRelightError } from "../../errors.ts";
 import { isTemporary } from "../../jetstream/restore-leftovers.ts";
+import { wildcardExpression } from "../../text/wildcard.ts";
 import { listReports, type Reports, readIntactReport, readReport } from "./reports.ts";
 /**
  * What the agent promises. It is stored as a report, so that others who have the repository can judge it as the agent
@@ -87,9 +88,8 @@ export function streamMatcher(patterns: readonly string[]): (stream: Named) => b
  */
 export function lastFitFinder(patterns: readonly string[]): (stream: Named) => number {
   const expressions = patterns.map((pattern, index) => {
-    const escaped = pattern.replace(/[.+?^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*");
     const start = /^[^*/]*(?=\/)/.exec(pattern)?.[0];
-    return { index, start, isFull: pattern.includes("/"), expression: new RegExp(`^${escaped}$`, "s") };
+    return { index, start, isFull: pattern.includes("/"), expression: wildcardExpression(pattern) };
   });
   const byStart = Map.groupBy(expressions, ({ start }) => start);
   return ({ account, stream }) => {
