@@ -99,7 +99,7 @@ function correctByFlag({ words, flags }: ParsedLine): { words: readonly string[]
 const namesRepository = ({ flags }: ParsedLine): boolean =>
   flags.some(([flag = ""]) => /^(?:-r|--repo|--repository)(?:=|$)/.test(flag));
 
-/** The restore for a repository in place of that for a directory, or the reverse. */
+/** Switches between the restore commands for a repository and for a backup directory. */
 function correctByBackupKind(
   program: Command,
   typed: ParsedLine,

@@ -1,4 +1,4 @@
-// Backup directories and repositories have separate commands. These functions recognize one given in place of the other.
+// Backup directories and repositories have separate commands. These functions detect a mix-up.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { isRelightError, RelightError } from "../../errors.ts";
@@ -18,7 +18,7 @@ export function isBackupDirectory(path: string): boolean {
   }
 }
 
-/** The arguments of `relight restore` that a word typed in place of a directory stands for. */
+/** The arguments of `relight restore` for a snapshot or stream name that was passed as a directory. */
 export function repositoryArguments(scope: string, word: string): readonly string[] {
   if (isSnapshotName(word)) return [word];
   return scope === "stream" ? ["latest", word] : ["latest"];

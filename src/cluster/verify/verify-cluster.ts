@@ -86,7 +86,7 @@ export async function verifyCluster(options: VerifyClusterOptions): Promise<Veri
 /**
  * An overloaded leader can store committed messages seconds after its followers, and then looks like one that has lost
  * them. Probes again until such leaders have the messages that their followers had in the first probe, and compares
- * those streams anew. A stream whose leader does not answer keeps its finding.
+ * those streams again. A stream whose leader does not answer keeps its finding.
  */
 async function awaitSlowLeaders(
   streams: readonly ObservedStream[],
