@@ -8,7 +8,7 @@ export const startsCluster = (file: string): boolean =>
 
 /** These wait for minutes, as for a cluster to call a server offline. Begun last, each would hold up the whole run. */
 const longest =
-  /\/(?:watched-nodes|guide|controllers|cluster-verify|cluster-apply|follow|restore-shards|amazon-buckets)\.test/;
+  /\/(?:watched-nodes|guide|controllers|cluster-verify|cluster-apply|follow|restore-shards|amazon-buckets|(?:saved|planned)-histories)\.test/;
 
 /** The order in which test files start. Recoveries and stories take long, so they come before the others. */
 export function inStartOrder(files: readonly string[]): readonly string[] {

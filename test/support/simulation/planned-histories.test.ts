@@ -1,28 +1,11 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { it } from "node:test";
-import { LocalServer } from "../../../src/drill/servers/local-server.ts";
-import { findExpectedFailure } from "./expected-failures.ts";
+import { assertHistoryPasses } from "./assert-history-passes.ts";
 import { expiresQuickly, type History, isCopy } from "./history.ts";
 import { planHistory } from "./plan-history.ts";
-import { playHistory } from "./play-history.ts";
 import { shrink } from "./shrink.ts";
 
-const build = join(import.meta.dirname, "..", "..", "..");
-const savedDirectory = join(import.meta.dirname, "saved");
 const plannedCount = 24;
-
-async function assertPasses(history: History): Promise<void> {
-  await using spare = await LocalServer.start({ version: "2.15" });
-  const isExpected = (violation: Parameters<typeof findExpectedFailure>[0]) =>
-    findExpectedFailure(violation) !== undefined;
-  const { failure, transcript } = await playHistory(history, { build, spareUrl: spare.url, isExpected });
-  assert.equal(failure, undefined, transcript.join("\n"));
-}
-
-for (const name of readdirSync(savedDirectory).sort())
-  it(`saved history ${name}`, () => assertPasses(JSON.parse(readFileSync(join(savedDirectory, name), "utf8"))));
 
 /** Elections, copying and expiry happen on the servers' own schedule, so their outcome could differ between runs. */
 const isRepeatable = ({ setup }: History): boolean =>
@@ -34,7 +17,7 @@ const isRepeatable = ({ setup }: History): boolean =>
 const quiet = { isQuiet: true };
 const planned = Array.from({ length: 200 }, (_, index) => planHistory(1, index + 1, quiet));
 for (const history of planned.filter(isRepeatable).slice(0, plannedCount))
-  it(`planned history ${history.origin}`, () => assertPasses(history));
+  it(`planned history ${history.origin}`, () => assertHistoryPasses(history));
 
 it("a seed always plans the same histories, of 20 to 100 steps", () => {
   assert.deepEqual(planHistory(1, 7, quiet), planned[6]);
