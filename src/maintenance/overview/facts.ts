@@ -1,5 +1,6 @@
 import { LossReader } from "../../repository/losses/read-losses.ts";
 import { readSetAsideBackups, type SetAsideBackup } from "../../repository/losses/set-aside-backups.ts";
+import { pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import { readDamageLog } from "../../repository/reports/damage-log.ts";
 import {
   listReports,
@@ -18,12 +19,13 @@ import { listSiteRecords } from "../../repository/sites/site-records.ts";
 import { type SiteStanding, StandingReader } from "../../repository/sites/site-standing.ts";
 import { keyOf, lastRuns, mergeEntries, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
-import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
+import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Lifecycle } from "../../repository/store/lifecycle.ts";
 import type { VerifiedRepository } from "../../repository/verify/verify-repository.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { Failure } from "./alarm.ts";
 import { markDeletedStreams, type NewStream } from "./deleted-new-streams.ts";
+import { findingsOfRuns, hasSkippingConsumers, type RunFinding } from "./findings-of-runs.ts";
 import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
 import { LifecycleReader } from "./lifecycle-reader.ts";
@@ -171,7 +173,7 @@ export interface RepositoryFacts extends FollowedFacts {
   /** The last backup of each stream, with the records of its open losses. */
   readonly streams: readonly StreamEntry[];
   /** What the last runs did not expect. */
-  readonly unexpected: readonly (Unexpected & { readonly at: string })[];
+  readonly unexpected: readonly RunFinding[];
   /** When the first of those runs began. */
   readonly runsSince?: string | undefined;
   /** The restores that no backup has followed yet, and maybe some earlier ones. Oldest first. */
@@ -378,6 +380,9 @@ export class FactReader {
       JSON.stringify([spans, reports.findLast(({ kind }) => kind === restoreKind)?.id, snapshots.at(-1)?.id]),
       () => readSetAsideBackups(repository, standing.site),
     );
+    const unexpected = await findingsOfRuns(snapshots, streams, (place) =>
+      once(pieceLocationKey(place), () => hasSkippingConsumers(repository, place)),
+    );
     const followed = quiet ? {} : await followedFacts(repository, streams, targets, now);
     this.#known = needed;
     this.#last = {
@@ -408,7 +413,7 @@ export class FactReader {
         blocked.map((one) => ({ ...one, at: started })),
       ),
       runsSince: snapshots.map(({ started }) => started).sort()[0],
-      unexpected: snapshots.flatMap(({ finished, unexpected }) => unexpected.map((one) => ({ ...one, at: finished }))),
+      unexpected,
     };
   }
 }
