@@ -29,6 +29,7 @@ export interface Status {
 
 /** The agent tells its receivers within this time. */
 const settleMs = 8_000;
+const purgeAlarmMs = 15_000;
 
 export async function readStatus({ parts }: Installation): Promise<Status> {
   const { alarms = [], streams = [] } = (await parts.relight.run<Status>(["status"], { isQuiet: true })).summary;
@@ -56,11 +57,11 @@ export async function backUp(installation: Installation, only?: string, startsAg
   }
   await installation.registerRuns(installation.keys.filter((key) => agesBackups(installation, key, only)));
   await installation.observeCommand();
-  const snapshot = (await installation.snapshotIds()).at(-1);
-  if (snapshot === undefined || snapshotsBefore.includes(snapshot)) return await resolveSiteConflict(installation);
+  const snapshot = await findRequestedSnapshot(installation, snapshotsBefore);
+  if (snapshot === undefined) return await resolveSiteConflict(installation);
   if (!isComplete) return;
 
-  const status = await readStatus(installation);
+  const status = await readStatusAfterPurges(installation);
   const world = new Map([...installation.world].filter(([key]) => only === undefined || key === only));
   for (const key of world.keys()) installation.ledgers.get(key)?.backedUp();
   for (const key of world.keys()) judgeBacklogs(installation, key, status);
@@ -76,6 +77,40 @@ export async function backUp(installation: Installation, only?: string, startsAg
   for (const [key, ledger] of installation.ledgers)
     installation.report(judgeStream(installation, { key, ledger, status, rows }), key);
   await judgeAlarms(installation, status);
+}
+
+/** Beside the requested backup, an agent makes snapshots of single streams, which repeat older backups of the others. */
+async function findRequestedSnapshot(
+  installation: Installation,
+  before: readonly string[],
+): Promise<string | undefined> {
+  const { relight, transcript } = installation.parts;
+  const added = (await installation.snapshotIds()).filter((id) => id > (before.at(-1) ?? ""));
+  if (added.length <= 1) return added[0];
+  type Listed = { readonly id: string; readonly streams: number; readonly repeated_streams?: number };
+  const { summary } = await relight.run<{ snapshots: readonly Listed[] }>(["snapshots"], { isQuiet: true });
+  const countRead = ({ streams, repeated_streams = 0 }: Listed): number => streams - repeated_streams;
+  const candidates = summary.snapshots?.filter(({ id }) => added.includes(id)) ?? [];
+  const requested = candidates.toSorted((a, b) => countRead(a) - countRead(b)).at(-1)?.id ?? added.at(-1);
+  if (requested !== added.at(-1)) transcript.push(`    snapshot ${added.at(-1)} overlapped the backup ${requested}`);
+  return requested;
+}
+
+/**
+ * The agent asks the server about a queue's purge before it records the event. If the server restarts meanwhile, that
+ * request must time out first, so the alarm can follow the next backup by some seconds.
+ */
+async function readStatusAfterPurges(installation: Installation): Promise<Status> {
+  const purgedQueues = [...installation.ledgers].filter(
+    ([key, ledger]) => isQueue(ledger.spec) && installation.has("purge", key) && ledger.missing("lost").length > 0,
+  );
+  const deadline = Date.now() + (installation.parts.agent?.isRunning ? purgeAlarmMs : 0);
+  for (;;) {
+    const status = await readStatus(installation);
+    const alarmed = status.alarms.map(({ account, stream }) => installation.keyOf(account, stream));
+    if (purgedQueues.every(([key]) => alarmed.includes(key)) || Date.now() >= deadline) return status;
+    await sleep(500);
+  }
 }
 
 function judgeBacklogs(installation: Installation, key: string, { alarms }: Status): void {

@@ -120,14 +120,12 @@ async function judgeRetention(
     .map(({ snapshot }) => snapshot);
   const lacksLast = installation.backups.at(-1)?.world.has(key) && !listed.some((id) => id >= (known.at(-1) ?? ""));
   const removed = known.filter((id) => !listed.includes(id) && (retention.isRequired(key, id) || lacksLast));
-  if (removed.length > 0)
-    return [
-      {
-        invariant: 6,
-        code: "removed-required",
-        text: `retention removed backups that the policy requires: ${removed.join(", ")}`,
-      },
-    ];
+  if (removed.length > 0) {
+    const stored = await installation.snapshotIds();
+    const described = removed.map((id) => (stored.includes(id) ? `${id} (the snapshot still exists)` : id));
+    const text = `retention removed backups that the policy requires: ${described.join(", ")}`;
+    return [{ invariant: 6, code: "removed-required", text }];
+  }
 
   if (!isExact || mayKeepMore(installation)) return [];
   // Without rules of its own, a stream stays in every kept snapshot.

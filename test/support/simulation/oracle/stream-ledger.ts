@@ -300,8 +300,9 @@ export class StreamLedger {
     if (removed.length > 0 && !announcement?.removesMessages)
       yield { invariant: 1, code: "removed-consumer", text: `consumers were deleted: ${removed.join(", ")}` };
     if (announcement || expiresQuickly(this.spec) || this.#attempts.length > 0) return;
+    // After a restore, each replica reports its own creation time, and a busy cluster can elect another leader.
     const fingerprint = (of: StreamView | undefined): string =>
-      JSON.stringify([of?.created, of?.lastSequence, of?.consumers], ownFields);
+      JSON.stringify([this.spec.isReplicated || of?.created, of?.lastSequence, of?.consumers], ownFields);
     if (fingerprint(before) !== fingerprint(view))
       yield {
         invariant: 1,
