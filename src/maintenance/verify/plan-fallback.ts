@@ -58,7 +58,7 @@ export async function planFallback(
   // The backup after a loss lacks what an undo is looking for.
   const damaged = fallbacks.filter(({ isDamaged }) => isDamaged);
   const offered = purpose === "undo" && damaged.length > 0 ? damaged : fallbacks;
-  return undoesLosses ? [...offered, ...(await findBeforeSubstitutes(repository, fallbacks, options))] : offered;
+  return undoesLosses ? [...offered, ...(await findBeforeSubstitutes(repository, offered, options))] : offered;
 }
 
 /**
@@ -77,7 +77,7 @@ async function findBeforeSubstitutes(
   // The operator has accepted a released loss, and may not want its messages back.
   const releases = candidates.length > 0 ? await readReleases(repository) : [];
   const earlier = candidates.filter((backup) => !isReleased(releases, backup));
-  // Their losses are closed, so no alarm waits for them.
+  // The hint advises no release for them: their losses are closed, or their merge closes them.
   const needed = new Map(earlier.map((backup) => [idOf(backup), { ...backup, precedesLoss: false }]));
   const found = await findFallbacks(repository, [...needed.values()], options);
   return found.filter(({ usable }) => usable).map((fallback) => ({ ...fallback, completesSubstitute: true }));
