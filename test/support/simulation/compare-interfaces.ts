@@ -41,10 +41,12 @@ export async function comparePlans(installation: Installation): Promise<Map<stri
   const clusterRestores = await planCluster(installation);
   for (const [key, accident] of accidents) {
     const undo = await planUndo(installation, key, accident);
+    // A documented limit: `cluster plan` dates the backup before a restart by the stream's last change.
+    const isDatedAlike = !installation.has("memory-restart", key);
     const choices = {
       undo,
       "a merge": merges.get(key),
-      "cluster plan": clusterRestores.get(key),
+      "cluster plan": isDatedAlike ? clusterRestores.get(key) : undefined,
       "the web UI": await planOnWeb(installation, accident),
     };
     installation.report(judgeChoices(choices), key);

@@ -171,7 +171,7 @@ async function keepingPositions(installation: Installation, event: () => Promise
     if (!spec.isReplicated || spec.isInMemory || spec.maxAgeSeconds) continue;
     for (const { name } of spec.consumers.filter(({ isInMemory }) => !isInMemory)) {
       const [earlier, now] = [before.get(key)?.consumers[name]?.backlog, view?.consumers[name]?.backlog];
-      if (earlier && now && earlier.join() !== now.join() && installation.has("recovery"))
+      if (earlier && now && earlier.join() !== now.join() && installation.has("restored", key))
         installation.report(
           [
             {

@@ -113,6 +113,7 @@ export class Installation {
     const world = await application.readWorld(announcements.size === 0 ? this.world : undefined);
     for (const [key, ledger] of this.ledgers)
       this.report(ledger.observeCommand(world.get(key), announcements.get(key)), key);
+    for (const key of announcements.keys()) this.note("restored", key);
     const strangers = await application.strangers();
     if (strangers.length > 0)
       this.report([{ invariant: 1, code: "left-streams", text: `streams were left behind: ${strangers.join(", ")}` }]);
