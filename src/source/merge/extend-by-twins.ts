@@ -114,8 +114,12 @@ async function storedBetween(
   since: bigint,
   ends: readonly (bigint | undefined)[],
 ): Promise<SequenceRanges> {
+  if (history.sequences.count === 0) return history.sequences;
+  // Older messages after the backup's end are its own, which a merge has renumbered since. So is the one at `since`.
+  const oldest = await firstFrom(history, history.sequences.first);
+  const repeatsBackup = oldest !== undefined && oldest.time < since;
   // A search in an archive finds messages outside of `sequences` too, which does no harm here.
-  const first = await firstSince(history, since);
+  const first = await firstSince(history, repeatsBackup ? since + 1n : since);
   let sequences = first ? history.sequences.above(first.sequence - 1) : new SequenceRanges();
   for (const end of ends) {
     const late = end === undefined ? undefined : await firstSince({ ...history, sequences }, end);

@@ -216,6 +216,16 @@ describe("merged histories", () => {
     assert.equal(await takenFrom([1, 2, 3, 4, 5, 6], [1, 2, 3, 4]), 2, "an earlier merge is no regrowth");
   });
 
+  it("MG-11: take no message from a mirror that the backup has under an earlier sequence", async () => {
+    const renumbered = streamOf(0, [0, 0, 0, 1, 2, 3, 4]);
+    const mirror = { stream: "M", lastSequence: 7, open: async () => renumbered };
+    const { history } = await extendByTwins(streamOf(0, [1, 2, 3]), streamOf(9, []), [mirror], { staysWithin: false });
+    assert.deepEqual(
+      (await messagesIn(history)).map(({ id }) => id),
+      [1, 2, 3, 4],
+    );
+  });
+
   it("MG-03, MG-04: have each message once and in its order, whatever happened between the backups", async () => {
     const property = fc.asyncProperty(steps, fc.boolean(), async (all, keepOrder) => {
       let now: Moment = { created: 1, messages: [], last: 0, floor: 0 };
