@@ -80,7 +80,9 @@ describe("a server that has lost streams", () => {
       await createStream(nc, { name: "KV_users", subjects: ["$KV.users.>"] });
       await publishAll(nc, [...orders(1, 30), user("bob", "red"), user("eve", "blue")]);
       const { text, offers } = await backUpAndForget(story);
-      assert.match(text, /^NOTE {4}ORDERS: .*\nNOTE {4}KV_users: |^NOTE {4}KV_users: .*\nNOTE {4}ORDERS: /m);
+      // Streams that were recreated in the same second share a line.
+      for (const stream of ["ORDERS", "KV_users"])
+        assert.match(text, new RegExp(`^NOTE {4}[\\w ]*${stream}[\\w ]*: the stream was recreated`, "m"));
       await undo(story, offers.find((command) => command.includes("ORDERS")) ?? assert.fail(text));
       assert.equal((await readStream(nc, "ORDERS")).messages.length, 50);
       await undo(story, offers.find((command) => command.includes("KV_users")) ?? assert.fail(text));

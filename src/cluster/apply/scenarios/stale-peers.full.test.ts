@@ -7,6 +7,7 @@ import { describe, it } from "node:test";
 import { assertRecovered, stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
+import type { Probe } from "../../state/cluster-state.ts";
 import { isKnown } from "../../state/known.ts";
 
 /** Removes the meta leader, like an administrator who does not know that it leads. */
@@ -16,14 +17,15 @@ async function removeLeader(scene: RecoveryScene): Promise<string> {
   const rest = scene.cluster.servers.map(({ name }) => name).filter((name) => name !== leader);
   // From 2.11 on, the leader that decided a removal answers it. This one is no longer the leader, so only the state
   // shows the result.
-  await jsRequest(await scene.administer(...rest), "SERVER.REMOVE", { peer: leader }).catch(() => undefined);
-  await scene.probe(
-    ({ meta: seen }) => {
-      if (!isKnown(seen) || seen.leader === null || seen.leader === leader || !isKnown(seen.peers)) return false;
-      return seen.peers.every(({ name }) => name !== leader);
-    },
-    ...rest,
-  );
+  const remove = async (): Promise<unknown> =>
+    await jsRequest(await scene.administer(...rest), "SERVER.REMOVE", { peer: leader }).catch(() => undefined);
+  const hasNewLeader = ({ meta }: Probe): boolean => isKnown(meta) && meta.leader !== null && meta.leader !== leader;
+  const isRemoved = ({ meta }: Probe): boolean =>
+    isKnown(meta) && isKnown(meta.peers) && meta.peers.every(({ name }) => name !== leader);
+  await remove();
+  // On 2.10, the new leader sometimes keeps the old one in its list of peers.
+  if (!isRemoved(await scene.probe(hasNewLeader, ...rest))) await remove();
+  await scene.probe((probe) => hasNewLeader(probe) && isRemoved(probe), ...rest);
   return leader;
 }
 
