@@ -57,6 +57,8 @@ export class Backups {
   readonly #onAccountsNamed: BackupsOptions["onAccountsNamed"];
   /** Accounts whose cluster is in trouble, since when, and whether that was said. */
   readonly #troubled = new Map<AgentAccount, { readonly since: number; isSaid: boolean }>();
+  /** Those of them whose last backup did not run. */
+  readonly #postponed = new Set<AgentAccount>();
   /** Large streams whose first backup is under way. */
   readonly #first = new Set<string>();
   /** The log says that once, and not after every backup. */
@@ -82,6 +84,11 @@ export class Backups {
 
   get isPaused(): boolean {
     return [...this.#troubled.values()].some(({ isSaid }) => isSaid);
+  }
+
+  /** A postponed backup stays due, because a requested one would otherwise wait for the schedule. */
+  isPostponed(account: AgentAccount): boolean {
+    return this.#postponed.has(account);
   }
 
   /** Whether the last backup found the account's cluster in trouble. */
@@ -186,7 +193,11 @@ export class Backups {
       },
     });
     const tried = accounts.filter((account) => !round.waiting.has(account));
-    for (const account of tried) account.triedAt = began;
+    for (const account of round.waiting) this.#postponed.add(account);
+    for (const account of tried) {
+      account.triedAt = began;
+      this.#postponed.delete(account);
+    }
     if (site && this.#isLeading()) await site.noteFaults(tried, round.backup?.failedAccounts ?? []);
     this.#sayTrouble(accounts, round.obstacles);
     this.#sayNewerServer();

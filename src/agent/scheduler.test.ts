@@ -82,6 +82,22 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     assert.deepEqual([scheduler.backups.last?.ok, prepared.context.view.facts.streams[0]?.messages], [true, 7]);
   });
 
+  it("repeats a requested backup that has waited for the cluster", async (test) => {
+    await using story = await startStory();
+    await using prepared = await prepareScheduler(story, "lose at most: 1d");
+    await prepared.runUntil(/^backup: /m);
+    const { scheduler, context } = prepared;
+    await eventually(() => assert.equal(scheduler.backups.isRunning, false));
+    await story.publish("ORDERS", 2);
+    const probe = context.accounts.probe.bind(context.accounts);
+    const lagging: typeof probe = async (...args) => ({ ...(await probe(...args)), obstacles: ["ORDERS is lagging"] });
+    const { mock } = test.mock.method(context.accounts, "probe", lagging, { times: 1 });
+    scheduler.backUpNow();
+    await eventually(() => assert.equal(scheduler.backups.isRunning, false));
+    assert.equal(mock.callCount(), 1);
+    assert.deepEqual([scheduler.backups.last?.ok, context.view.facts.streams[0]?.messages], [true, 7]);
+  });
+
   it("RT-34: records stream rules and locks out earlier releases before its first backup", async () => {
     await using story = await startStory();
     const written: string[] = [];

@@ -81,7 +81,7 @@ export class Scheduler implements AgentWork {
   get backups(): BackupState {
     const { settings, view } = this.#context;
     return {
-      isRunning: this.#isAsked || this.#jobs.isRunning("backup"),
+      isRunning: this.#isAsked || this.#jobs.isRunning("backup") || (this.#hasPostponed && !this.isPaused),
       isPaused: this.isPaused,
       nextAt: view.trouble ? null : nextBackup(settings.backup, this.#accounts, view.facts, view.overview),
       last: this.#lastBackup,
@@ -92,6 +92,10 @@ export class Scheduler implements AgentWork {
   backUpNow(): void {
     this.#isAsked = true;
     this.#jobs.wake("backup");
+  }
+
+  get #hasPostponed(): boolean {
+    return this.#context.accounts.all.some((account) => this.#backups.isPostponed(account));
   }
 
   get #accounts(): readonly DueAccount[] {
@@ -184,14 +188,17 @@ export class Scheduler implements AgentWork {
     if (request !== undefined && !jobs.isRunning("backup")) this.backUpNow();
     const { facts, overview } = partOfShard(view, settings.shard);
     const due = dueWork(settings, this.#accounts, facts, overview, view.facts.streams.length > 0);
-    const late = accounts.all.filter(({ label }) => this.#isAsked || due.backups.includes(label));
+    const late = accounts.all.filter(
+      (account) => this.#isAsked || due.backups.includes(account.label) || this.#backups.isPostponed(account),
+    );
     const isDue = late.length > 0 || due.backups.includes(wholeSite) || (this.#isAsked && accounts.all.length === 0);
     const isResting = !this.#isAsked && this.#context.clock.monotonic() < this.#backups.restsUntil;
     // A backup that is running may have passed a stream before somebody asked.
     if (!jobs.isRunning("backup")) this.#isAsked = false;
     const onEnd = (ok: boolean): void => {
-      if (!this.isPaused) this.#lastBackup = { at: view.now.toISOString(), ok };
-      if (request !== undefined) post?.answer(request, ok && !this.isPaused);
+      const isDelayed = this.isPaused || this.#hasPostponed;
+      if (!isDelayed) this.#lastBackup = { at: view.now.toISOString(), ok };
+      if (request !== undefined) post?.answer(request, ok && !isDelayed);
     };
     if (isDue && !isResting) jobs.begin({ job: "backup", signal, onEnd }, () => this.#backups.run(late));
     if (!jobs.isRunning("backup")) this.#purges?.connectMissing();
