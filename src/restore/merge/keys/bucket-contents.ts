@@ -51,8 +51,8 @@ export class BucketContents {
   readonly atMoment: Map<string, BucketEntry>;
   /** The last value of each key that was deleted since, if the history still has it. */
   readonly beforeDeletion = new Map<string, BucketEntry>();
-  /** The last delete marker of each key, even if a value has followed it. */
-  readonly lastMarker = new Map<string, BucketEntry>();
+  /** All delete markers, even those that a value has followed. */
+  readonly markers: BucketEntry[] = [];
   /** The number of chunks by nuid, which is the id that the chunks of one object share. */
   readonly chunks = new Map<string, number>();
   /** The nuids of objects that Relight has replaced or deleted. */
@@ -102,7 +102,7 @@ export class BucketContents {
     if (isDeleteMarker) {
       const previous = this.newest.get(entry.name);
       if (previous?.fingerprint !== undefined) this.beforeDeletion.set(entry.name, previous);
-      this.lastMarker.set(entry.name, entry);
+      this.markers.push(entry);
     }
     this.newest.set(entry.name, entry);
     if (!isAfterMoment) this.atMoment.set(entry.name, entry);

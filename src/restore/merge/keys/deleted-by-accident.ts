@@ -13,6 +13,7 @@ import {
   isLaterMarker,
   type MarkerCause,
   type MarkerPosition,
+  mayBelongTo,
 } from "./deletion-extent.ts";
 
 /** The `reason` of a key that is restored only if the operator selects it. */
@@ -117,15 +118,19 @@ export const toMarkerPosition = ({ sequence, time }: Pick<BucketEntry, "sequence
   timeMs: Number(time / 1_000_000n),
 });
 
-/** The last delete marker of each key in any of the contents. Pure. */
+/** Each key's last delete marker among those that may belong to a deletion. `KeyComparison` must agree. Pure. */
 export function lastMarkers(
   allContents: readonly BucketContents[],
+  deletions: readonly DetectedDeletion[],
   hadValue: (name: string) => boolean,
 ): DeleteMarker[] {
   const markers = new Map<string, DeleteMarker>();
   for (const contents of allContents) {
-    for (const [name, entry] of contents.lastMarker) {
+    for (const entry of contents.markers) {
+      const { name } = entry;
       const position = toMarkerPosition(entry);
+      // A recreated bucket may have a later marker under a lower sequence.
+      if (!deletions.some((deletion) => mayBelongTo(position, deletion))) continue;
       if (isLaterMarker(position, markers.get(name)))
         markers.set(name, { ...position, name, hadValue: hadValue(name) });
     }

@@ -99,6 +99,7 @@ it("KY-10: a plan from the keys that differ is the plan from all keys", () => {
     assert.deepEqual(compared.planned, planOf(given, false).planned);
     settled += compared.settled;
   });
-  fc.assert(property, isLong ? { numRuns: 200_000 } : { numRuns: 3_000, seed: 58 });
+  // This seed has a key with delete markers in both a bucket and its recreation.
+  fc.assert(property, isLong ? { numRuns: 200_000 } : { numRuns: 3_000, seed: -1_036_987_156 });
   assert.ok(settled > 1_000, `only ${settled} keys were left out`);
 });

@@ -60,7 +60,7 @@ function findDeletedByAccident(situation: KeysSituation): DeletedByAccident {
   const beforeLoss = backups.filter(({ origin }) => !origin.isAfterLoss);
   const hadValue = (name: string): boolean => beforeLoss.some((backup) => lastValue(backup, name) !== undefined);
   const allContents = [...backups, ...evidence, ...mirrors, live];
-  return new DeletedByAccident(deletions, markers ?? lastMarkers(allContents, hadValue));
+  return new DeletedByAccident(deletions, markers ?? lastMarkers(allContents, deletions, hadValue));
 }
 
 /** The newest entry of each key up to the point in time, ignoring the markers of a mass deletion. */
