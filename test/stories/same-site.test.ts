@@ -299,7 +299,10 @@ describe("a site stays the same", () => {
     assert.equal(await shared.backUp(prod), "prod-2 claims prod");
     await shared.ends(0, prod, "site move prod");
     assert.equal(await shared.backUp(prod), "prod");
-    assert.match(await shared.ends(0, prod, "undo"), /No loss is recorded/);
+    // Only the operator can tell that the set-aside snapshot is of another site, so the list names it.
+    const listed = await shared.ends(0, prod, "undo");
+    assert.match(listed, /^Set-aside snapshot .*relight release /s);
+    assert.doesNotMatch(listed, /relight undo /);
     assert.equal(await shared.backUp(staging), "new staging");
   });
 

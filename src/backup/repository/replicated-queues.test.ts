@@ -85,12 +85,17 @@ for (const { retention, gap } of cases) {
     }
 
     assert.equal(snapshotRequests.getReceived(), 0);
-    await eventually(async () => assert.equal(new Set(await Promise.all(cluster.servers.map(countMessages))).size, 1));
+    await eventually(async () => {
+      const counts = await Promise.all(cluster.servers.map(countMessages));
+      assert.equal(new Set(counts).size, 1, `the replicas have ${counts.join(", ")} messages`);
+    });
 
     // A final backup would hide a gap, so the jobs that are still open come from the last busy one.
     await target.restore({}, { replicas: 1 });
     const restored = await readSequences(target.server.nc);
-    const open = (await readSequences(connection)).filter((sequence) => sequence <= lastSequenceBeforeBackup);
+    // A busy server may still be removing acknowledged jobs, which fails a read.
+    const live = await eventually(() => readSequences(connection));
+    const open = live.filter((sequence) => sequence <= lastSequenceBeforeBackup);
     assert.ok(restored.length > 0);
     const missing = open.filter((sequence) => !restored.includes(sequence));
     assert.deepEqual(missing, []);

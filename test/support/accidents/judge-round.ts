@@ -29,7 +29,7 @@ export interface Evidence {
 export const excuseReasons = {
   "not backed up": "the accident hit messages that came after the backup",
   "own rules": "the stream's limits removed a message, or its consumers have taken it",
-  "new times": "a server before 2.12 gets the messages of a stream in memory by publishing",
+  "new times": "a memory stream is restored by publishing before 2.12, and with a push consumer before 2.14",
   "new sequences": "the stream began again, by the accident or by a controller",
   "floor moved": "a filtered purge made the server pass a message that stays",
   "announced repeats": "the plan said that a consumer gets so many messages twice",
@@ -74,8 +74,10 @@ const wasPassed = ({ floors }: Evidence, { plan }: Worker, { seq, subject }: Sen
   plan.filter === "b" && subject.endsWith(".b") && seq <= (floors?.get(plan.name) ?? 0);
 
 /** Such a stream gets new times. */
-const isPublishedAgain = ({ config, setting }: Round): boolean =>
-  config.storage === "memory" && !versionAtLeast(`${setting.version}.0`, "2.12.0");
+function isPublishedAgain({ config, setting, workers }: Round): boolean {
+  const firstKeepingTimes = workers.some(({ isPush }) => isPush) ? "2.14.0" : "2.12.0";
+  return config.storage === "memory" && !versionAtLeast(`${setting.version}.0`, firstKeepingTimes);
+}
 
 /** The acknowledged messages, without those that came after the backup and that the accident may have hit. */
 function owed({ round, sent, backupBegan, accidentEnded }: Evidence): Sent[] {

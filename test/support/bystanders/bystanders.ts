@@ -62,8 +62,15 @@ export class Bystanders implements AsyncDisposable {
 
   /** Consumers with a worker each. They read what comes from now on. */
   async addReaders(): Promise<void> {
+    type Info = { readonly config: { readonly storage: string } };
+    const { storage } = (await jsRequest<Info>(this.#nc, `STREAM.INFO.${this.#stream}`)).config;
+    // With the policy "new", 2.12 and 2.14 restore a memory stream by publishing, which would hide their usual route.
+    const start =
+      storage === "memory"
+        ? { deliver_policy: "by_start_time", opt_start_time: new Date().toISOString() }
+        : { deliver_policy: "new" };
     for (const [name, config] of Object.entries(consumers)) {
-      await createConsumer(this.#nc, this.#stream, { ...config, deliver_policy: "new", ack_wait: 3e9 });
+      await createConsumer(this.#nc, this.#stream, { ...config, ...start, ack_wait: 3e9 });
       const fetcher = new Fetcher(this.#nc, this.#stream, name);
       this.#readers.set(name, { fetcher, config: await this.#settingsOf(name) });
     }
