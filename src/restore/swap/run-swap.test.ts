@@ -177,6 +177,18 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
     }
   });
 
+  it("SW-01: saves a stream again that another run has replaced, although its counts are the same", async () => {
+    const times = (count: number, move: Move): Move[] => new Array<Move>(count).fill(move);
+    const saveAndStall: Move[] = ["publisher", "second-runner", ...times(6, "last"), "kill", "last"];
+    const replace: Move[] = ["second-runner", "first", "last-to-its-end"];
+    const moves: Move[] = [
+      ...(["last-to-its-end", "second-runner", "last", "last"] as const),
+      ...[...saveAndStall, ...times(2, "first"), ...replace, ...times(2, "first")],
+      ...(["kill", "late-message"] as const),
+    ];
+    await play({ accident: "purged", newer: 0, keeps: false, keepsCreated: true, notesBeginning: false, moves });
+  });
+
   it("SW-02, SW-04, SW-05: creates a stream, and takes nobody else's", async () => {
     for (let requests = 0; requests < maxRequests; requests++) {
       for (const one of disturbances)

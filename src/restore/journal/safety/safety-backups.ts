@@ -69,8 +69,10 @@ export class SafetyBackups {
   async save(context: Context, info: StreamInfo, near?: string): Promise<SavedStream> {
     const lastOfName = this.#last.get(info.config.name);
     const last = lastOfName?.info.created === info.created ? lastOfName : undefined;
-    const counts = ({ state }: StreamInfo): string => `${state.last_seq} ${state.messages} ${state.consumer_count}`;
-    const isReusable = last && !last.isOutdated && counts(last.info) === counts(info);
+    // Another restore keeps the creation time and can end at the same counts, but with another last message.
+    const fingerprint = ({ state }: StreamInfo): string =>
+      `${state.last_seq} ${state.last_ts} ${state.messages} ${state.consumer_count}`;
+    const isReusable = last && !last.isOutdated && fingerprint(last.info) === fingerprint(info);
     const { store, backups } = isReusable
       ? { store: last.store, backups: [last.saved] }
       : await this.#save(context, [info], { near, earlier: last?.saved });
