@@ -85,6 +85,12 @@ function lastingDifference(
   const hasNewMessages = replicaNow.lastSeq > replicaBefore.lastSeq;
   const areOldMessagesGone = Math.min(replicaNow.firstSeq, leaderNow.firstSeq) > replicaBefore.lastSeq;
   if (hasNewMessages && areOldMessagesGone) return null;
+  // So is it if one side was only late in removing the oldest messages, and has removed them since.
+  const extraBefore = replicaBefore.messages - leaderBefore.messages;
+  const wereExtrasOldest = extraBefore !== 0 && (leaderBefore.firstSeq - replicaBefore.firstSeq) / extraBefore >= 1;
+  const areExtrasGone =
+    Math.min(replicaNow.firstSeq, leaderNow.firstSeq) >= Math.max(replicaBefore.firstSeq, leaderBefore.firstSeq);
+  if (wereExtrasOldest && areExtrasGone) return null;
   // A gap that changes is only replication in flight.
   const hasConstantGap = (counter: (typeof counters)[number]): boolean => {
     const gap = replicaNow[counter] - leaderNow[counter];

@@ -58,6 +58,21 @@ describe("compareCounters", () => {
     assert.equal(compare(off(1), off(2)).verdict, "unproven");
   });
 
+  it("CV-02: tells a queue's acknowledgement in flight from a job that one replica keeps", () => {
+    const queue = (server: string, firstSeq: number, lastSeq: number, messages: number): ObservedReplica => {
+      const { state, ...rest } = replica(server, lastSeq, messages);
+      return { ...rest, state: { ...state, firstSeq } };
+    };
+    const withExtraJob = (leaderFirst: number, replicaFirst: number): Probe => {
+      const last = leaderFirst + 99;
+      const inStep = ["n1", "n2"].map((server) => queue(server, leaderFirst, last, 100));
+      return probeOf([...inStep, queue("n3", replicaFirst, last, 101)]);
+    };
+    assert.equal(compare(withExtraJob(30, 29), withExtraJob(10, 9)).verdict, "unproven");
+    assert.equal(compare(withExtraJob(30, 9), withExtraJob(10, 9)).verdict, "damaged");
+    assert.equal(compare(withExtraJob(30, 30), withExtraJob(10, 10)).verdict, "damaged");
+  });
+
   it("finds a follower that has more than its leader, and lost messages", () => {
     const ahead = compare(probeOf([replica("n1", 0), replica("n2", 500), replica("n3", 0)]));
     assert.equal(ahead.reason, "n2 is at sequence 500, ahead of leader n1 at 0");
