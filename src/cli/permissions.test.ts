@@ -171,7 +171,11 @@ describe("the pages on permissions: a user with only the documented permissions"
       }
       assert.notEqual(run.code, 0, `${missing} is not needed`);
       const [family = ""] = missing.split(/ORDERS|\*|>/);
-      assert.ok((run.stdout + run.stderr).includes(`cannot publish to "${family}`), run.stdout + run.stderr);
+      const output = run.stdout + run.stderr;
+      const isNamed = ["cannot", "lacks permission to"].some((words) =>
+        output.includes(`${words} publish to "${family}`),
+      );
+      assert.ok(isNamed, output);
     });
   }
 

@@ -56,6 +56,9 @@ export class MqttSite implements AsyncDisposable {
         await LocalServer.start({ version, name: `n${at}`, port, storeDirectory, config, monitor: true }),
       );
     }
+    // The first device makes the servers create MQTT's streams, which needs a complete cluster.
+    for (const { monitorUrl } of this.#servers)
+      await eventually(async () => assert.equal((await fetch(`${monitorUrl}/healthz`)).status, 200));
   }
 
   /** Waits until all servers store the same number of messages. */
