@@ -193,11 +193,9 @@ export class Backups {
       },
     });
     const tried = accounts.filter((account) => !round.waiting.has(account));
+    for (const account of tried) account.triedAt = began;
+    for (const account of due) this.#postponed.delete(account);
     for (const account of round.waiting) this.#postponed.add(account);
-    for (const account of tried) {
-      account.triedAt = began;
-      this.#postponed.delete(account);
-    }
     if (site && this.#isLeading()) await site.noteFaults(tried, round.backup?.failedAccounts ?? []);
     this.#sayTrouble(accounts, round.obstacles);
     this.#sayNewerServer();
