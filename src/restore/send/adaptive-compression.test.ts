@@ -108,6 +108,9 @@ describe("a restore of 30 MiB that compress well", () => {
     if (!disk) return test.skip("no disk can be mounted here");
     await using target = await StoryServer.start("2.10", { storeDirectory: disk.path, maxFileStore: 1e9 });
     const result = await tryRestore(target.session);
-    assert.match(String(result?.status === "failed" && result.error), /storage failure during restore/);
+    // The server answers the chunk and the request with different words, and either answer may arrive first.
+    const message = String(result?.status === "failed" && result.error);
+    assert.match(message, /storage failure during restore|no space left on device/);
+    assert.match(message, /The server's disk was temporarily full/);
   });
 });
