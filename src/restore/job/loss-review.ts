@@ -18,9 +18,11 @@ export interface EndedStream {
 }
 
 export interface ReviewedStream {
-  /** Undefined for a restore under another name. */
+  /** Undefined for a restore under another name, unless the stream of that name has lost messages. */
   readonly report: LossReport | undefined;
   readonly compared: readonly ComparedBackup[];
+  /** Set if the backups are another stream's, and the target has losses of its own. */
+  readonly comparedInTarget?: readonly ComparedBackup[] | undefined;
 }
 
 /** Compares the server with the last backups before a stream's losses. No method throws. */

@@ -125,10 +125,10 @@ export class RestoreJob implements AsyncDisposable {
    * also records the restore and that comparison in the repository.
    */
   async conclude(ended: EndedStream, restored?: LoggedStream): Promise<void> {
-    const { report, compared } = (await this.review?.of(ended, restored !== undefined)) ?? {};
+    const { report, compared, comparedInTarget } = (await this.review?.of(ended, restored !== undefined)) ?? {};
     this.#reports.set(ended.plan.stream, report);
     if (!restored) return;
-    this.log.add({ ...restored, compared: compared?.length ? compared : undefined });
+    this.log.add({ ...restored, compared: compared?.length ? compared : undefined, comparedInTarget });
   }
 
   /** The results, each with the report of its stream. */

@@ -24,6 +24,8 @@ export interface LoggedStream extends Omit<RestoredStream, "account" | "site"> {
   readonly backupsOf?: string | undefined;
   /** The `takenAt` of the safety snapshots that were fully restored. They always belong to the target account. */
   readonly saved?: readonly string[] | undefined;
+  /** If the backups are another stream's, `compared` is about that one, and this about the target's own backups. */
+  readonly comparedInTarget?: RestoredStream["compared"];
 }
 
 /** Records are batched for this long, so that 1,000 streams need only a few writes. */
@@ -79,7 +81,12 @@ export class RestoreLog implements AsyncDisposable {
     });
   }
 
-  /** The repository that gets the records, unless the backups are from another site. */
+  /** The repository that gets the records. It is opened for the target site. */
+  get targetRepository(): Repository | undefined {
+    return this.#options.repository;
+  }
+
+  /** The same, unless the backups are from another site. */
   get ownRepository(): Repository | undefined {
     return this.#options.fromSite === undefined ? this.#options.repository : undefined;
   }
@@ -157,12 +164,13 @@ interface RecordTarget {
 
 /** `backups` closes losses of the target stream, so it must not list backups of another account or site. */
 function toRecord(logged: LoggedStream, target: RecordTarget, sourceSite: string | undefined): RestoredStream {
-  const { backupsOf: sourceAccount = target.account, saved = [], ...restored } = logged;
+  const { backupsOf: sourceAccount = target.account, saved = [], comparedInTarget, ...restored } = logged;
   const isSameAccount = sourceAccount === target.account;
   const backups = isSameAccount ? restored.backups : [];
   const origin = isSameAccount ? {} : { fromAccount: sourceAccount, fromAccountBackups: restored.backups };
   const record = { ...restored, ...target, ...origin };
-  if (sourceSite === undefined) return { ...record, backups: [...backups, ...saved], fromSite: undefined };
+  const compared = comparedInTarget ?? restored.compared;
+  if (sourceSite === undefined) return { ...record, backups: [...backups, ...saved], compared, fromSite: undefined };
   const fromSite = { id: sourceSite, backups, compared: restored.compared };
-  return { ...record, backups: saved, compared: undefined, fromSite };
+  return { ...record, backups: saved, compared: comparedInTarget, fromSite };
 }

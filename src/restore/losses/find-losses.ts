@@ -1,9 +1,11 @@
+import { areSpareCopies } from "../../backup/repository/deleted-copies.ts";
 import { ignoring } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { overwritesMessages, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { newestEntries } from "../../repository/log/latest-followed.ts";
 import { LossReader } from "../../repository/losses/read-losses.ts";
+import { listReports } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { TailOfBackup } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -23,7 +25,7 @@ import type { RestoreLog } from "../job/restore-log.ts";
 
 /** What the repository had when a job began. */
 export type KnownBackups =
-  /** The sources say all: they are the last backups and have no open loss, or no repository has this site's backups. */
+  /** The sources say all: they are the targets' last backups and have no open loss, or there is no repository. */
   { readonly kind: "sources" } | { readonly kind: "unreadable" } | ({ readonly kind: "read" } & ReadBackups);
 
 interface ReadBackups {
@@ -42,12 +44,19 @@ export async function readKnownBackups(
   { log, session, choices }: RestoreJob,
   sources: readonly BackupSource[],
 ): Promise<KnownBackups> {
-  const repository = log.ownRepository;
+  const repository = log.targetRepository;
+  if (!repository) return { kind: "sources" };
+  const targetAccount = await log.account().catch(ignoring());
+  const isOfTarget = ({ account }: StreamEntry): boolean =>
+    log.ownRepository !== undefined && choices.as === undefined && account === (targetAccount ?? account);
   const isLastBackup = (source: BackupSource): boolean =>
-    source instanceof RepositorySource && source.state.isLatest === true && !mayHaveLoss(source.state.entry);
+    source instanceof RepositorySource &&
+    source.state.isLatest === true &&
+    isOfTarget(source.state.entry) &&
+    !mayHaveLoss(source.state.entry);
   const takesAll =
     !choices.cut && !choices.missed && !choices.start && !choices.bucket?.keys && choices.ifExists !== "skip";
-  if (!repository || choices.as !== undefined || (takesAll && sources.every(isLastBackup))) return { kind: "sources" };
+  if (takesAll && sources.every(isLastBackup)) return { kind: "sources" };
   const read = async (): Promise<ReadBackups> => {
     const [account, entries, accidents] = await Promise.all([
       log.account(),
@@ -136,6 +145,19 @@ export async function findLosses(backups: KnownBackups, search: LossSearch): Pro
         ...losses,
       ]
     : losses;
+}
+
+/** {@link findLosses} after a restore of another stream's backups. A deleted spare copy is no loss, as in a backup. */
+export async function findTargetLosses(
+  backups: KnownBackups & ReadBackups,
+  search: Omit<LossSearch, "localBackup">,
+): Promise<readonly Loss[]> {
+  const { repository, entries, account } = backups;
+  const last = entries.get(keyOf({ account, stream: search.stream }));
+  const losses = await findLosses(backups, { ...search, localBackup: undefined });
+  if (!last || losses.length === 0) return [];
+  const isSpareCopy = !search.before && (await areSpareCopies(repository, [last], await listReports(repository)));
+  return isSpareCopy ? [] : losses;
 }
 
 /** What the state of a stream alone shows. Its gaps are not listed, so only a purge up to a sequence counts. */

@@ -1,4 +1,5 @@
 import { ignoring } from "../../errors.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { noTime } from "../../jetstream/config-fields.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -8,13 +9,13 @@ import { isSetAside, RepositorySource, repositoryStates } from "../../source/rep
 import { currentDate } from "../../system/context.ts";
 import type { EndedStream, LossReview, ReviewedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
-import type { LossReport } from "../plan/loss-report.ts";
+import { emptyReport, joinReports, type LossReport, uncheckedReport } from "../plan/loss-report.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
-import { findLosses, type KnownBackups, type Loss } from "./find-losses.ts";
+import { findLosses, findTargetLosses, type KnownBackups, type Loss } from "./find-losses.ts";
 import { type LeftHistory, leftHistory, lossOfHistory } from "./left-history.ts";
 import { type ComparedLoss, LossComparer } from "./loss-comparer.ts";
-import { type Missing, reportLosses, type StreamFacts } from "./report-losses.ts";
+import { type Missing, reportLosses, type StreamFacts, withTargetLosses } from "./report-losses.ts";
 
 /** How the restored stream relates to the backups in the repository. */
 interface RestoreOrigin {
@@ -67,7 +68,44 @@ export class LossCheck implements LossReview {
   /** `isRecorded`: the caller will store the records in the repository. */
   async of(ended: EndedStream, isRecorded: boolean): Promise<ReviewedStream> {
     const origin = this.#findOrigin(ended);
-    if (!origin) return { report: undefined, compared: [] };
+    const reviewed = origin ? await this.#review(ended, origin, isRecorded) : { report: undefined, compared: [] };
+    const isOfOtherStream = !origin || (origin.repositoryBackup !== undefined && !origin.isLocal);
+    return isOfOtherStream && isRecorded ? await this.#reviewTarget(ended, reviewed) : reviewed;
+  }
+
+  /**
+   * The next backup takes the record of a restore as the explanation of any change. So a restore from another site,
+   * account or name must record what the target lacks of its own backups, or it would hide that loss.
+   */
+  async #reviewTarget(ended: EndedStream, reviewed: ReviewedStream): Promise<ReviewedStream> {
+    const backups = this.#backups;
+    if (backups.kind !== "read") return reviewed;
+    const { plan, sources, done, returned } = ended;
+    const { stream } = plan;
+    const before = this.#streamBeforeRestore(ended);
+    const found = await findTargetLosses(backups, { stream, before, isRebuilt: done !== undefined }).catch(ignoring());
+    if (found?.length === 0) return reviewed;
+    const report = reviewed.report ?? { ...emptyReport, back: [{ stream, count: returned, unit: "message" }] };
+    if (!found)
+      return { ...reviewed, report: joinReports([report, uncheckedReport(stream, suggested`relight status`)]) };
+
+    // Without sources, no loss counts as restored, or as given up by a time in the other stream's history.
+    const comparer = new LossComparer(this.#job, { ...ended, sources: [] }, undefined);
+    const losses = await comparer.compareAll(found, before);
+    const newestSource = sources.at(-1);
+    const facts = {
+      plan,
+      before,
+      losses,
+      startedAt: this.#startedAt,
+      typedName: this.#job.session.api.account === undefined ? stream : `${backups.account}/${stream}`,
+      site: newestSource instanceof RepositorySource ? crossSiteNames(newestSource.repository)?.to : undefined,
+    };
+    const comparedInTarget = losses.flatMap((loss) => comparer.toRecord(loss) ?? []);
+    return { ...reviewed, report: withTargetLosses(report, facts), comparedInTarget };
+  }
+
+  async #review(ended: EndedStream, origin: RestoreOrigin, isRecorded: boolean): Promise<ReviewedStream> {
     const comparison = await this.#compare(ended, origin);
     const report = await this.#buildReport(ended, origin, comparison, isRecorded);
 
@@ -128,7 +166,7 @@ export class LossCheck implements LossReview {
     });
   }
 
-  /** Undefined for a restore under another name, which resolves no loss. */
+  /** Undefined for a restore under another name. */
   #findOrigin({ plan, sources }: EndedStream): RestoreOrigin | undefined {
     const newestSource = sources.at(-1);
     if (!newestSource || this.#job.choices.as !== undefined) return undefined;
@@ -151,11 +189,10 @@ export class LossCheck implements LossReview {
   /** Undefined if the repository cannot be read. */
   async #findPriorLosses(
     { plan, done }: EndedStream,
-    { repositoryBackup, isLocal, isFromOtherAccount }: RestoreOrigin,
+    { repositoryBackup: localBackup, isLocal }: RestoreOrigin,
     before: StreamInfo | undefined,
   ): Promise<readonly Loss[] | undefined> {
-    if (isFromOtherAccount) return [];
-    const localBackup = isLocal ? repositoryBackup : undefined;
+    if (localBackup && !isLocal) return [];
     const hasDiverged = plan.merge?.found === "went-back";
     const search = { stream: plan.stream, localBackup, before, isRebuilt: done !== undefined, hasDiverged };
     return await findLosses(this.#backups, search).catch(ignoring());

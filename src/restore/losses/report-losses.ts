@@ -83,6 +83,12 @@ export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "do
   readonly typedName: string;
 }
 
+/** The stream's own losses, after a restore of another stream's backups into it. */
+export interface TargetFacts extends Pick<StreamFacts, "plan" | "before" | "losses" | "startedAt" | "typedName"> {
+  /** The name of the target site, if the backups are from another one. */
+  readonly site: string | undefined;
+}
+
 /** Pure. */
 export function reportLosses(facts: StreamFacts): LossReport {
   const { plan, returned: count } = facts;
@@ -95,6 +101,31 @@ export function reportLosses(facts: StreamFacts): LossReport {
     inNoBackup: gaps(facts).map((one) => ({ stream, ...one, ...(facts.source.isAlone && { isOfDirectory: true }) })),
   };
 }
+
+/** Adds the target's own losses to the report about the restored backups. Pure. */
+export function withTargetLosses(report: LossReport, facts: TargetFacts): LossReport {
+  const { plan, losses, typedName, site } = facts;
+  const { stream, config } = plan;
+  // Without the name, the command would get the flags of this restore, and read the other site's backups.
+  const undo = suggested`relight undo ${typedName} ${{ typed: site ? [Flag.site, site] : [] }}`;
+  const lacked = losses.flatMap(({ backup, missing, isDamaged }): DataInBackup | [] => {
+    if (!missing || missing.count === 0) return [];
+    const part = { stream, ...missing, backup, isOpen: true };
+    return isDamaged ? { ...part, reason: "damaged", command: null } : { ...part, reason: "missing", command: undo };
+  });
+  const ownGaps = (config.mirror || config.sealed ? [] : losses).map(
+    ({ notBefore: from, seenAt }): DataGap => ({ stream, from, until: lostBy(facts, from, seenAt), messages: null }),
+  );
+  const newGaps = ownGaps.filter((gap) => !report.inNoBackup.some((reported) => includesGap(reported, gap)));
+  const otherGaps = report.inNoBackup.filter((reported) => !newGaps.some((gap) => includesGap(gap, reported)));
+  return { ...report, onlyInBackup: [...lacked, ...report.onlyInBackup], inNoBackup: [...otherGaps, ...newGaps] };
+}
+
+const includesGap = (outer: DataGap, inner: DataGap): boolean =>
+  outer.messages === null &&
+  inner.messages === null &&
+  (outer.from ?? "") <= (inner.from ?? "") &&
+  outer.until >= inner.until;
 
 type Part = Pick<DataInBackup, "reason" | "command"> & Partial<DataInBackup>;
 
@@ -307,7 +338,11 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
 }
 
 /** The earliest time at which the loss is known to have happened. */
-function lostBy({ before, plan, startedAt }: StreamFacts, from: string | null, seenAt: string | undefined): string {
+function lostBy(
+  { before, plan, startedAt }: Pick<StreamFacts, "before" | "plan" | "startedAt">,
+  from: string | null,
+  seenAt: string | undefined,
+): string {
   const firstLive = before && before.state.messages > 0 ? before.state.first_ts : undefined;
   const wasPurged = firstLive !== undefined && Date.parse(firstLive) > Date.parse(from ?? "");
   // On older servers an update changes the time of creation too.
