@@ -275,12 +275,18 @@ async function judgeAlarms(installation: Installation, status: Status): Promise<
   }
   if (agent) installation.report(await compareViews(installation, status));
   if (agent && installation.standingLosses) {
-    installation.report(judgeEnds(agent.notifications, installation.standingLosses, "without a recovery or a release"));
+    // A loss that is restored and lost again before a backup reopens with its id, so earlier ends do not count.
+    const { ids, judgedNotifications } = installation.standingLosses;
+    const newNotifications = agent.notifications.slice(judgedNotifications);
+    installation.report(judgeEnds(newNotifications, ids, "without a recovery or a release"));
     const lasting = replayNotifications(agent.notifications).open.filter(({ kind, account, stream }) => {
       const spec = installation.ledgers.get(installation.keyOf(account, stream) ?? "")?.spec;
       return kind === "history" && spec && !spec.maxAgeSeconds;
     });
-    installation.standingLosses = new Set(lasting.map(({ id }) => id));
+    installation.standingLosses = {
+      ids: new Set(lasting.map(({ id }) => id)),
+      judgedNotifications: agent.notifications.length,
+    };
   }
   if (!status.alarms.some(isCritical)) installation.isDisturbed = false;
 }

@@ -48,7 +48,7 @@ export class Installation {
   /** Something has happened that may raise a critical alarm, and no green status has followed yet. */
   isDisturbed = false;
   /** The ids of the loss alarms that the webhook had open at the last backup. Undefined in a step that may close a loss. */
-  standingLosses: ReadonlySet<string> | undefined;
+  standingLosses: { readonly ids: ReadonlySet<string>; readonly judgedNotifications: number } | undefined;
   /** The site has been moved, after which the oracle no longer knows the repository's snapshots. */
   isOver = false;
   /** By stream key, or "" for all streams. */

@@ -48,7 +48,7 @@ export async function playHistory(history: History, options: PlayOptions): Promi
     for (const step of history.steps) {
       transcript.push(`${++playedSteps}. ${describeStep(step)}`);
       installation.standingLosses = closesNoLoss.includes(step.do)
-        ? (installation.standingLosses ?? new Set())
+        ? (installation.standingLosses ?? { ids: new Set(), judgedNotifications: 0 })
         : undefined;
       await playStep(installation, step);
       await afterStep(installation);
