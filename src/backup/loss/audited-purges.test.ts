@@ -3,7 +3,13 @@ import { it } from "node:test";
 import { hour, sequences, sketchRestore } from "../../../test/support/sketch-backup.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
-import { confirmedPurges, countPurgedJobs, isHandledByRestore, uncheckedPurges } from "./audited-purges.ts";
+import {
+  confirmedPurges,
+  countMergedSince,
+  countPurgedJobs,
+  isHandledByRestore,
+  uncheckedPurges,
+} from "./audited-purges.ts";
 
 const purgeAt = (at: string, messages?: number): AuditEvent => ({
   kind: "purge",
@@ -38,6 +44,17 @@ it("a purge is handled only by a later restore on this site that was not about a
   assert.ok(!isHandledBy({ isElsewhere: true }));
   assert.ok(!isHandledBy({ action: "merge", returned: 0 }));
   assert.ok(!isHandledBy({ action: "merge", undoes: [hour(8), hour(5)] }));
+});
+
+it("only a later merge of other backups offsets a purge in the counters", () => {
+  const count = (fields: Partial<RestoreRecord>): number =>
+    countMergedSince(purgeAt(hour(10)), { takenAt: hour(9) }, [
+      sketchRestore({ action: "merge", at: hour(11), backups: [hour(5)], returned: 7, ...fields }),
+    ]);
+  assert.equal(count({}), 7);
+  assert.equal(count({ backups: [hour(5), hour(9)] }), 0);
+  assert.equal(count({ at: hour(8) }), 0);
+  assert.equal(count({ action: "append" }), 0);
 });
 
 it("confirmed purges add up to no more messages than have left the stream", () => {

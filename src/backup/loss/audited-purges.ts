@@ -44,6 +44,22 @@ export function isHandledByRestore(
 }
 
 /**
+ * How many messages of other losses were merged after a purge. They return under old sequences, and so offset the purged
+ * ones in the stream's counters. `stateBefore`: the last stored state before the purge. Pure.
+ */
+export function countMergedSince(
+  { receivedAt }: AuditEvent,
+  stateBefore: Pick<StreamEntry, "takenAt">,
+  restores: readonly RestoreRecord[],
+): number {
+  const undoesPurge = ({ backups }: RestoreRecord): boolean =>
+    backups.some((takenAt) => takenAt >= stateBefore.takenAt && takenAt <= receivedAt);
+  return restores
+    .filter((restore) => restore.action === "merge" && restore.at > receivedAt && !undoesPurge(restore))
+    .reduce((sum, { returned }) => sum + returned, 0);
+}
+
+/**
  * The purges that fit the stream's counters: together they cannot have removed more than left the stream between the
  * two states. An event that fails this check is forged, is about another stream, or lies before `before`. Pure.
  */

@@ -220,6 +220,35 @@ describe("the purge of a queue, with its audit event", () => {
     assert.deepEqual((await story.backUp()).losses, []);
   });
 
+  it("is a loss although an earlier purge was undone since", async () => {
+    await using story = await startQueue();
+    await story.publish("JOBS", 100);
+    await story.backUp();
+    await recordAuditEvents(story.repository, [await purge(story)]);
+    await story.publish("JOBS", 40);
+    assert.deepEqual(await lossCodes(story), ["messages-lost"]);
+
+    await recordAuditEvents(story.repository, [await purge(story)]);
+    await undo(story);
+    assert.deepEqual(await lossCodes(story), ["messages-lost"]);
+    await undo(story);
+    assert.deepEqual(await finishJobs(story), range(1, 140));
+    assert.deepEqual((await story.backUp()).losses, []);
+  });
+
+  it("is no loss if one merge has undone it together with an earlier purge", widens, async () => {
+    await using story = await startQueue("limits");
+    await story.publish("JOBS", 100);
+    await story.backUp();
+    await recordAuditEvents(story.repository, [await purge(story)]);
+    await story.publish("JOBS", 40);
+    await story.backUp();
+    await recordAuditEvents(story.repository, [await purge(story)]);
+    assert.match((await relight(story, "restore", "latest", "--if-exists", "merge", "--yes")).stdout, /140 messages/);
+    assert.deepEqual(await lossCodes(story), []);
+    assert.deepEqual(await finishJobs(story), range(1, 140));
+  });
+
   it("is a loss although the queue was restored since, from a backup after the purge", async () => {
     await using story = await startQueue();
     await story.publish("JOBS", 30);

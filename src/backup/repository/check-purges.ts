@@ -19,6 +19,7 @@ import { newestTime } from "../../time/newest-time.ts";
 import {
   type Counts,
   confirmedPurges,
+  countMergedSince,
   countPurgedJobs,
   isHandledByRestore,
   uncheckedPurges,
@@ -176,7 +177,8 @@ async function findStateBefore(
 
     const restores = context.restores.records.filter((restore) => keyOf(restore) === keyOf(lastBackup.entry));
     const restore = restores.findLast(({ at }) => at > stateBefore.entry.takenAt && at <= purge.receivedAt);
-    const countsBefore = restore?.after ?? countsOf(stateBefore.record);
+    const { messages, lastSequence } = restore?.after ?? countsOf(stateBefore.record);
+    const countsBefore = { lastSequence, messages: messages + countMergedSince(purge, stateBefore.record, restores) };
     const [oldestConfirmed, ...later] = confirmedPurges(purges.slice(index), countsBefore, countsAfter);
     // If only later purges are confirmed, a later iteration finds the state before those.
     if (oldestConfirmed === purge)
