@@ -54,6 +54,28 @@ describe("a copy to a repository with other keys", () => {
     ]);
   });
 
+  it("RP-60: continues after a snapshot that a concurrent copy has stored first", async (test) => {
+    await using story = await RepositoryStory.start("2.15");
+    const target = await makeTarget(story);
+    await createStream(story.server.nc, { name: "S", subjects: ["S.>"] });
+    for (let run = 0; run < 2; run++) {
+      await story.publish("S", 50);
+      await story.backUp();
+    }
+    const writeSnapshot = test.mock.method(target, "writeSnapshot");
+    writeSnapshot.mock.mockImplementationOnce(async (snapshot) => {
+      await copySnapshots(story.repository, target, { tool, snapshots: [snapshot.id] });
+      return await target.writeSnapshot(snapshot);
+    });
+    const { results, there } = await copySnapshots(story.repository, target, { tool });
+    assert.deepEqual([results.map(({ status }) => status), there], [["copied"], 1]);
+    assert.deepEqual((await verifyRepository(target, { share: 1 })).damages, []);
+    for (const { id: snapshot } of await story.repository.snapshots()) {
+      const selection = { snapshot, streams: ["S"] };
+      assertSameStream(await story.restored(selection), await story.restored(selection, target));
+    }
+  });
+
   it("RP-61: `latest` has the newest backup of each stream from either repository", async () => {
     await using story = await RepositoryStory.start("2.15");
     const { api } = story.server.session;

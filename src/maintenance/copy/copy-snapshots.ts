@@ -1,5 +1,5 @@
 import { defaultCompareWithinMs } from "../../backup/repository/comparison-slice.ts";
-import { RelightError } from "../../errors.ts";
+import { ignoring, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { BackupHistories } from "../../repository/retention/backup-histories.ts";
@@ -117,6 +117,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   const sieve = new SegmentSieve(source.hash, target.hash);
   const context = { source, target, run, copied, sieve, writer: run.messages, signal, noteAfterBytes };
   const now = run.started.getTime();
+  let copiedByOthers = 0;
   const turns = await repackTurns({ source, target }, missing, { now, withinMs: defaultCompareWithinMs });
   for (const name of missing)
     await eachSnapshot(source, name, settle, async () => {
@@ -139,8 +140,11 @@ export async function copySnapshots(source: Repository, target: Repository, opti
         const partial = await toPartialCopy(context, { name, snapshot }, copy);
         return partlyCopied(id, copy, await publishEarlier(run, partial, dropped));
       }
-      const { addedBytes: bytes } = await publishEarlier(run, { ...snapshot, streams: copy.entries }, dropped);
-      return { id, status: "copied", streams: copy.entries.length, bytes };
+      // A concurrent copy, such as the agent's, may have stored the snapshot since it was chosen.
+      const publishing = publishEarlier(run, { ...snapshot, streams: copy.entries }, dropped);
+      const published = await publishing.catch(ignoring("OBJECT_EXISTS"));
+      if (!published) copiedByOthers++;
+      return published && { id, status: "copied", streams: copy.entries.length, bytes: published.addedBytes };
     });
   // An older version copies snapshots without their site records.
   await copySites([...missing, ...there]);
@@ -154,7 +158,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
     const since = wanted?.logSince ?? 0;
     await copyLog(source, target, { since, signal, onDamaged: (id, error) => settle({ id, status: "failed", error }) });
   }
-  return { results, there: there.length, leftOut };
+  return { results, there: there.length + copiedByOthers, leftOut };
 }
 
 /** Gives the target's snapshots the times that were corrected in the source, so that both have the same order. */
@@ -172,10 +176,11 @@ async function eachSnapshot(
   source: Repository,
   { id }: SnapshotName,
   settle: (result: CopiedSnapshot) => void,
-  copy: () => Promise<CopiedSnapshot>,
+  copy: () => Promise<CopiedSnapshot | undefined>,
 ): Promise<void> {
   try {
-    settle(await copy());
+    const result = await copy();
+    if (result) settle(result);
   } catch (error) {
     if (!isDamage(error)) throw error;
     if (!(await isForgotten(source, id))) settle({ id, status: "failed", error });
