@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { isLong } from "../tested-versions.ts";
 import { assertHistoryPasses } from "./assert-history-passes.ts";
 import { expiresQuickly, type History, isCopy } from "./history.ts";
 import { planHistory } from "./plan-history.ts";
 import { shrink } from "./shrink.ts";
 
-const plannedCount = 24;
+const plannedCount = isLong ? 24 : 12;
 
 /** Elections, copying and expiry happen on the servers' own schedule, so their outcome could differ between runs. */
 const isRepeatable = ({ setup }: History): boolean =>
