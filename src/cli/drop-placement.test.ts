@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { connect } from "@nats-io/transport-node";
+import { eventually } from "../../test/support/eventually.ts";
 import { jsRequest } from "../../test/support/js-request.ts";
 import { publishOne } from "../../test/support/publish.ts";
 import { commandsIn } from "../../test/support/site/site-commands.ts";
@@ -38,7 +39,8 @@ it("a dry run refuses a tag that no server has, like the restore and the undo, i
   const connection = await connect({ servers: server.url });
   stack.defer(() => connection.close());
   await jsRequest(connection, "STREAM.CREATE.ORDERS", { name: "ORDERS", placement: { tags: ["ssd"] } });
-  await publishOne(connection, { subject: "ORDERS", payload: "x" });
+  // The stream may be on another server, whose subscription reaches this one after the answer.
+  await eventually(() => publishOne(connection, { subject: "ORDERS", payload: "x" }));
   const relight = await commandsIn(server);
   await relight(0, "backup", "-s", server.url);
   await jsRequest(connection, "STREAM.DELETE.ORDERS");
