@@ -57,9 +57,11 @@ export async function classifyKeys(
   // `level.fall` tracks a drop in the key count that is still in progress, across backups.
   const previous = lastLevelOf(last);
   // An undo shows that the drop was an accident, so it must not become the bucket's usual level.
-  const isUndone = context.restores.since(last.entry).length > 0;
+  const restores = context.restores.since(last.entry);
+  const isUndone = restores.length > 0;
   const baseline = isUndone ? { ...previous, level: { ...previous.level, fall: undefined } } : previous;
-  const { level, deletion } = nextLevel(baseline, currentCount);
+  const deletions = restores.reduce((left, { deletedKeys = 0 }) => left - deletedKeys, count.deletions);
+  const { level, deletion } = nextLevel(baseline, { ...currentCount, deletions });
   if (!deletion) return { level: isUndone ? firstLevel(currentCount) : level };
 
   const deletedEarlier = previous.level.fall?.deleted ?? 0;

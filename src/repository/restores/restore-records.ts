@@ -102,6 +102,8 @@ export interface RestoredStream {
   readonly source?: string | undefined;
   /** How many messages, keys or objects were restored. */
   readonly returned: number;
+  /** How many keys or objects were deleted, because they did not exist at the chosen time. */
+  readonly deletedKeys?: number | undefined;
   /** The consumers that were reset to an earlier position. */
   readonly movedConsumers?: readonly string[] | undefined;
   readonly delivered?: Delivery | undefined;

@@ -70,6 +70,13 @@ export class RestoreLog implements AsyncDisposable {
     for (const stream of streams) this.#announced.add(stream);
   }
 
+  /** Like {@link announce}, for a caller that backs the streams up itself afterwards. */
+  async announceUntilDisposed(streams: readonly string[]): Promise<AsyncDisposable> {
+    const notices = new ResourceStack();
+    await this.#announce(streams, notices);
+    return notices;
+  }
+
   async #announce(streams: readonly string[], notices: ResourceStack): Promise<void> {
     if (streams.length === 0) return;
     const isFirst = !this.#hasAnnounced;
@@ -130,8 +137,7 @@ export class RestoreLog implements AsyncDisposable {
     const unannounced = streams
       .filter(({ stream, action }) => action !== "create" && !this.#announced.has(stream))
       .map(({ stream }) => stream);
-    await using notices = new ResourceStack();
-    await this.#announce(unannounced, notices);
+    await using _notices = await this.announceUntilDisposed(unannounced);
     await this.#write((repository, target) => {
       const records = streams.map((stream) => toRecord(stream, target, this.#options.fromSite));
       return recordRestore(repository, records, { durationMs: this.#durationMs });

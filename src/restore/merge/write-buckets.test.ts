@@ -4,6 +4,7 @@ import { BucketScene } from "../../../test/support/memory-jetstream/bucket-scene
 import { dropReply, dropRequest, refuse } from "../../../test/support/memory-jetstream/memory-jetstream.ts";
 import { errorReply, headerValue } from "../../../test/support/memory-jetstream/memory-stream.ts";
 import { outcomeText } from "../../../test/support/memory-jetstream/merge-scene.ts";
+import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { BucketBackup } from "./keys/read-contents.ts";
@@ -72,6 +73,24 @@ describe("the plan for a KV bucket", () => {
     assert.deepEqual(await scene.execute(await scene.prepare({ to })), []);
     assert.deepEqual(scene.values, { same: "old", changed: "old", deleted: "old", purged: "old", added: "DEL" });
     assert.deepEqual(await scene.actions({ to }), []);
+  });
+
+  it("KY-08: deletes keys without an alarm, also from a backup that runs meanwhile", async () => {
+    const scene = new KeyValueScene();
+    scene.put("old", "kept");
+    const to = await scene.checkpoint();
+    scene.put("imported", ...manyKeys);
+    let concurrent: Awaited<ReturnType<typeof backupToRepository>> | undefined;
+    const backUpFirst = async (proceed: () => unknown): Promise<unknown> => {
+      concurrent = await backupToRepository(scene.repository, scene.server.session, { tool: "test" });
+      return proceed();
+    };
+    scene.server.intercept(keyWrites, backUpFirst, { skip: manyKeys.length - 1 });
+    const sources = scene.backups.map(({ source }) => source);
+    assert.equal(outcomeText(await scene.undo({ bucket: { to } }, { sources })), "restored");
+    assert.deepEqual(concurrent?.snapshot.unexpected, []);
+    const { lastSequence, beforeLosses } = await scene.lastBackup();
+    assert.deepEqual([lastSequence, beforeLosses], [scene.stream.lastSequence, undefined]);
   });
 
   it("deletes no key if even one write before the point in time is unknown", async () => {

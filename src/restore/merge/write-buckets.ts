@@ -27,6 +27,7 @@ export class BucketWrites implements Work {
   readonly #buckets: readonly PlannedBucket[];
   readonly #repository: Repository | undefined;
   #snapshot: string | undefined;
+  #notice: AsyncDisposable | undefined;
   /** By bucket: its safety backup, if the repository cannot take that. */
   readonly #directories = new Map<string, SavedPlace>();
 
@@ -43,7 +44,7 @@ export class BucketWrites implements Work {
 
   /** Saves the buckets if there is a repository. That comes after the plans, so it has every value that a write replaces. */
   async begin(): Promise<readonly StreamTask[]> {
-    const { session, context, options, place } = this.#job;
+    const { session, context, options, place, log } = this.#job;
     const { tool, signal } = options;
     const repository = this.#repository;
     if (repository && this.#buckets.length > 0) {
@@ -57,6 +58,9 @@ export class BucketWrites implements Work {
         this.#directories.set(saved.source.stream, saved.place);
       }
     }
+    // A concurrent backup must not take the keys that are deleted here for a mass deletion.
+    const deleting = this.asked.filter(({ keys }) => keys?.keys.some(({ action }) => action === "delete"));
+    this.#notice = await log.announceUntilDisposed(deleting.map(({ stream }) => stream));
     return this.#buckets.map((bucket) => ({
       key: bucket.plan.stream,
       after: [],
@@ -69,8 +73,11 @@ export class BucketWrites implements Work {
   async end(): Promise<void> {
     const { session, log, options } = this.#job;
     const { repository, tool, signal, onUnrecorded } = options;
-    if (!repository || this.#snapshot === undefined || signal?.aborted) return;
+    if (this.#buckets.length === 0) return;
+    // The record must replace the notice without a gap, and the notice would postpone the backup below.
     await log.settled();
+    await this.#notice?.[Symbol.asyncDispose]();
+    if (!repository || this.#snapshot === undefined || signal?.aborted) return;
     try {
       await backUpRestored(repository, session, await this.#live(), { tool, signal });
     } catch (error) {
@@ -130,7 +137,7 @@ async function writeBucket(
 export function writtenBucket(
   { plan, backups }: PlannedBucket,
   info: StreamInfo,
-  { changedBack, broughtBack, left }: KeysOutcome,
+  { changedBack, broughtBack, deleted, left }: KeysOutcome,
   { cut, bucket }: Choices,
 ): LoggedStream {
   // Two sets of servers have written these keys, and nothing tells which value is right. So the warning has to stay.
@@ -142,6 +149,7 @@ export function writtenBucket(
     stream: plan.stream,
     action: "keys",
     returned: changedBack + broughtBack,
+    deletedKeys: deleted || undefined,
     after: restoredState(info),
     backups: whole.map(({ takenAt }) => takenAt),
     backupsOf: whole[0]?.account,

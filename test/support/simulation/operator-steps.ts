@@ -1,4 +1,4 @@
-import { backUp, readStatus } from "./backup-steps.ts";
+import { backUp, readStatus, reportFalseAlarm } from "./backup-steps.ts";
 import { comparePlans, contextFlags, listAccidents } from "./compare-interfaces.ts";
 import { playApplicationStep } from "./event-steps.ts";
 import { expiresQuickly, isBucket, type OperatorStep, streamKey } from "./history.ts";
@@ -197,6 +197,8 @@ async function changeUntilDone(installation: Installation, command: Command, man
   for (let openBefore = Number.POSITIVE_INFINITY; ; ) {
     const ran = await change(installation, command, manner);
     const openCount = leftForUndo(ran).filter(({ open, reason }) => open && reason !== "limits").length;
+    const isToRepeat = command[0] === "restore" && JSON.stringify(ran.summary).includes("Repeat the merge");
+    if (isToRepeat && ran.code === 0) return await change(installation, command, manner);
     if (command[0] !== "undo" || ran.code !== 0 || openCount === 0 || openCount >= openBefore) return ran;
     openBefore = openCount;
   }
@@ -300,6 +302,7 @@ export async function revert(installation: Installation, { stream: key, pick }: 
   const candidates = installation.backups.filter(({ snapshot, world }) => world.has(key) && listed.includes(snapshot));
   const backup = candidates[pick % candidates.length];
   if (!backup) return;
+  const wasDisturbed = installation.isDisturbed;
   installation.isDisturbed = true;
   installation.note("accident");
   installation.note("revert", key);
@@ -307,7 +310,11 @@ export async function revert(installation: Installation, { stream: key, pick }: 
   const words = isUndo
     ? ["undo", address, "--at", backup.time]
     : ["restore", backup.snapshot, address, "--if-exists", "replace"];
+  // The undo ends with a backup, which may report an earlier accident, but not the undo's own deletions.
+  const mustStayQuiet = isUndo && !wasDisturbed;
   const ran = await change(installation, [...words, "--context", relight.contextOf(ledger.spec.place)]);
+  for (const alarm of mustStayQuiet ? await openAlarms(installation) : [])
+    if (alarm.kind === "history") reportFalseAlarm(installation, alarm);
   ledger.excuse();
   ledger.judgeSkipped();
   const sorted = (ids: readonly number[]): number[] => ids.toSorted((a, b) => a - b);
