@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { AgentProcess } from "../support/agent-process.ts";
 import { RawBucket, RawObjectStore } from "../support/bucket-clients.ts";
 import { eventually } from "../support/eventually.ts";
+import { jsRequest } from "../support/js-request.ts";
 import { runRelight } from "../support/relight-process.ts";
 import { SharedRepository, withConnection } from "../support/sites.ts";
 import { createStream } from "../support/stream-setup.ts";
@@ -54,6 +55,24 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     await stage.expect(0, "restore", "latest", "users", "docs", "--if-exists", "merge", "--yes");
     assert.deepEqual([await bucket.values(), await store.contents()], [valuesOf(keys), valuesOf(keys)]);
     await stage.expect(0, "backup", "users", "docs");
+  });
+
+  it("stays a loss after the merge of a bucket that was deleted since, which restores the markers", async () => {
+    const bucket = await RawBucket.create(stage.nc, "twice", { max_msgs_per_subject: 5 });
+    const keys = names("k", 20);
+    await bucket.putAll(valuesOf(keys));
+    await stage.expect(0, "backup", "twice");
+    for (const key of keys) await bucket.delete(key);
+    await bucket.put("later", "stays");
+    await stage.expect(16, "backup", "twice");
+    await jsRequest(stage.nc, "STREAM.DELETE.KV_twice");
+
+    const merged = await stage.expect(0, "restore", "latest", "twice", "--if-exists", "merge", "--yes");
+    assert.match(merged, /Repeat the merge/);
+    assert.match(merged, /20 keys are only in the backup .*\n +relight undo KV_twice/);
+    await stage.expect(0, "backup", "twice");
+    await stage.expect(0, "undo", "twice", "--yes");
+    assert.deepEqual(await bucket.values(), { ...valuesOf(keys), later: "stays" });
   });
 
   it("is no loss where keys come and go, until far more go than usual", widens, async () => {

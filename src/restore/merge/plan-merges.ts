@@ -16,6 +16,7 @@ import { StreamMerges } from "./merge-streams.ts";
 import { endsLoss } from "./merged-stream.ts";
 import { type LiveBucket, type PlannedBucket, planBucket } from "./plan-bucket.ts";
 import { planStreamMerges } from "./plan-stream-merges.ts";
+import { withoutMassDeletions } from "./without-mass-deletions.ts";
 import { BucketWrites, writtenBucket } from "./write-buckets.ts";
 
 /** How many buckets are planned in parallel. */
@@ -36,7 +37,7 @@ export async function planMerges(job: RestoreJob, input: PlanInput): Promise<Wor
   const works: Work[] = [new BucketWrites(job, bucketsToWrite, repository)];
 
   const bucketSources = new Set(buckets.flatMap(({ sources }) => sources));
-  const sources = input.sources.filter((source) => !bucketSources.has(source));
+  const sources = withoutMassDeletions(input.sources.filter((source) => !bucketSources.has(source)));
   if (sources.length > 0) {
     const cut = await messageFilter(job, sources);
     const openSafety = (): Promise<SwapSafety> => mergeSafety(job, input, repository);

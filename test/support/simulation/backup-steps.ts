@@ -229,7 +229,8 @@ function judgeStream(
     status.alarms.some((alarm) => isThis(alarm) && !isBacklogWarning(alarm)) ||
     status.streams.some((row) => isThis(row) && row.state !== "safe" && row.note !== "consumer missed messages");
   const lost = ledger.missing("lost");
-  if (!isNamed && lost.length >= minReported(installation, ledger) && !isEndOfBurst(installation, key))
+  const mayBeUsual = !ledger.hasReportedLoss && isEndOfBurst(installation, key);
+  if (!isNamed && lost.length >= minReported(installation, ledger) && !mayBeUsual)
     findings.push({
       invariant: 2,
       code: "missing-silently",

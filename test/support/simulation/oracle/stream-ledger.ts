@@ -148,6 +148,11 @@ export class StreamLedger {
     for (const id of this.#absent.keys()) this.#reported.add(id);
   }
 
+  /** Whether the status has named this stream for messages that are still missing. */
+  get hasReportedLoss(): boolean {
+    return this.missing("lost").some((id) => this.#reported.has(id));
+  }
+
   /** The restart of a memory stream's server hides an accident, but only one that no backup has seen. */
   excuseUnreported(): void {
     this.excuse((id) => !this.#reported.has(id));
