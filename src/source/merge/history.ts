@@ -47,6 +47,8 @@ export interface ConsumerPast extends ConsumerOrder {
   readonly possiblyReceived: SequenceRanges;
   /** At most so many deliveries it has had, from all merged streams together. */
   readonly deliveries: number;
+  /** The count of its ack floor in the newest merged stream. That of the merged state can be higher. */
+  readonly ackedDeliveries?: number | undefined;
 }
 
 /** What tells a message from others. */

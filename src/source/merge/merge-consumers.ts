@@ -92,6 +92,7 @@ export function mergeConsumers(stream: ConsumersCase): MergedConsumers {
         redelivered,
         goesBack,
         deliveries: deliveriesOf(name, stream),
+        ackedDeliveries: newer.consumers.find((one) => one.name === name)?.state?.ackFloor.consumer,
         lateAcks: lateAcksOf(name, stream),
         possiblyReceived: possiblyReceived(name, stream),
       },
@@ -211,10 +212,11 @@ function mergeOne(
   const catchUp = because ? { goesBack: { because, repeats: repeated, isExact } } : { redelivered: behind };
   const order: ConsumerOrder = behind === 0 || isFree ? {} : catchUp;
   // The merge of earlier backups may have set the consumer back already.
-  const earlier = stream.older.past?.get(name)?.twice ?? 0;
+  const { twice: earlier = 0, ackedDeliveries = before?.state?.ackFloor.consumer ?? 0 } =
+    stream.older.past?.get(name) ?? {};
   const wantedRepeats = Math.max(
     wanted.intersection(received).count,
-    Math.min(wanted.count, earlier + acknowledgedSince(wanted.count, consumer, before)),
+    Math.min(wanted.count, earlier + acknowledgedSince(wanted.count, consumer, ackedDeliveries)),
   );
   // It receives everything above its position, including what the backup shows as acknowledged.
   const upcomingRepeats = received.above(position).difference(wanted);
@@ -227,14 +229,10 @@ function mergeOne(
 }
 
 /** How many of the returning messages a consumer may have acknowledged since the backup, by its delivery count. */
-function acknowledgedSince(
-  gets: number,
-  { config, state = fresh }: ArchivedConsumer,
-  before: ArchivedConsumer | undefined,
-): number {
+function acknowledgedSince(gets: number, { config, state = fresh }: ArchivedConsumer, ackedInBackup: number): number {
   // A server restart resets the count of an in-memory consumer, and may keep its creation time.
   if (config.mem_storage === true) return gets;
-  const deliveries = state.delivered.consumer - (before?.state?.ackFloor.consumer ?? 0);
+  const deliveries = state.delivered.consumer - ackedInBackup;
   return deliveries < 0 ? gets : Math.min(gets, deliveries);
 }
 
