@@ -166,8 +166,9 @@ export class StreamLedger {
     if (isAccident && removed.some((id) => this.#backedUp.has(id)))
       this.#unsavedLosses = without(removed, this.#backedUp);
     for (const id of removed) {
-      // A restart makes an interest stream remove the messages that no consumer needs.
-      if (view && view.lastSequence >= (this.view?.lastSequence ?? 0) && this.#isConsumed(id)) continue;
+      // A restart or a restore makes an interest stream remove the messages that no consumer needs.
+      const keepsSequences = view ? view.lastSequence >= (this.view?.lastSequence ?? 0) : this.spec.kind === "interest";
+      if (keepsSequences && this.#isConsumed(id)) continue;
       // A replacement can bring back jobs that were finished once. Losing them again loses no work.
       if (this.spec.kind === "workqueue" && [...this.#acknowledged.values()].some((ids) => ids.has(id))) continue;
       // A copy gets its messages from its origin again, and a short max_age would have removed them anyway.
