@@ -75,6 +75,22 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     assert.deepEqual(await bucket.values(), { ...valuesOf(keys), later: "stays" });
   });
 
+  it("is a loss if it strikes between the bucket's restore and the next backup", async () => {
+    const bucket = await RawBucket.create(stage.nc, "again");
+    const keys = names("k", 20);
+    await bucket.putAll(valuesOf(keys));
+    await stage.expect(0, "backup", "again");
+    await jsRequest(stage.nc, "STREAM.DELETE.KV_again");
+    await stage.expect(0, "undo", "again", "--yes");
+    for (const key of keys) await bucket.delete(key);
+
+    assert.match(await stage.expect(0, "undo"), /KV_again had 20 keys deleted/);
+    assert.match(await stage.expect(16, "backup", "again"), /20 of 20 keys were deleted/);
+    await stage.expect(0, "undo", "again", "--yes");
+    assert.deepEqual(await bucket.values(), valuesOf(keys));
+    await stage.expect(0, "backup", "again");
+  });
+
   it("is no loss where keys come and go, until far more go than usual", widens, async () => {
     const bucket = await RawBucket.create(stage.nc, "sessions");
     await bucket.putAll(valuesOf(names("user", 100)));

@@ -82,9 +82,27 @@ export function decideHistory(backup: LastBackup, facts: HistoryFacts, restoreCh
 
   const isUndone = (lossTime: string): boolean => restoreCheck.all.some(({ undoes }) => undoes.includes(lossTime));
   const explainsChanges = isUndone(backup.entry.takenAt) || isDeliberateRewrite(restoreCheck.last, backup);
-  if (explainsChanges) return historyAfterRestore(backup, facts, restoreCheck, unexplained);
+  if (explainsChanges) {
+    const explained = historyAfterRestore(backup, facts, restoreCheck, unexplained);
+    return onlyPublishes(restoreCheck.last) ? explained : withKeyLoss(backup, facts, explained);
+  }
   // This run's findings stand, but the restores may have undone earlier losses.
   return { ...unexplained, beforeLosses: unexplained.beforeLosses.filter((lossTime) => !isUndone(lossTime)) };
+}
+
+/**
+ * A rebuilt bucket gets no new delete markers from its restore. So a mass deletion is the work of clients: after the
+ * restore, or before it if a continuous backup has stored the markers.
+ */
+function withKeyLoss(backup: LastBackup, facts: HistoryFacts, explained: History): History {
+  if (!facts.keys.loss) return explained;
+  const found = reportFindings(backup, { ...facts, checked: undefined }, undefined);
+  const pinned = { ...found.pinned, isContinued: explained.pinned?.isContinued ?? true } as Pin;
+  return {
+    ...found,
+    pinned,
+    beforeLosses: [...new Set([...found.beforeLosses.slice(0, 1), ...explained.beforeLosses])],
+  };
 }
 
 function isDeliberateRewrite(restore: RestoreRecord, { entry, record }: LastBackup): boolean {

@@ -59,7 +59,8 @@ export async function accidentSinceBackup(
   const kind =
     (isUndoneInPlace || isSetBack ? undefined : lossBetween(baseline, later, evenSmall)) ??
     (restored && lossSince(restored, last, later.info, isSame));
-  const isSettled = isSetBack || isUndone(search.since(last), last);
+  // Only an undo of keys takes deletions back. A recreated bucket may have them again.
+  const isSettled = isSetBack || (restored?.action === "keys" && isUndone(search.since(last), last));
   const mayHaveDeletions = base && count && (!kind || kind === "messages-lost") && !isSettled;
   const deletion = mayHaveDeletions && (await massDeletionAccident(search, { last, base, info, count }, evenSmall));
   if (deletion) return deletion;
