@@ -93,6 +93,8 @@ function expectRestored(installation: Installation, via: string, agreed: Readonl
       const { spec, view } = installation.ledgers.get(key) as StreamLedger;
       const added = idsOf(view).length - idsOf(before.get(key)).length;
       if (spec.kind !== "limits" || spec.maxMessages || added === 0 || added === expected) continue;
+      // The alarms also restore the backups of a renamed account, which the compared plans do not read.
+      if (added > expected && via === "alarms" && installation.has("rename-account")) continue;
       const text = `undo restores ${expected} messages, but the recovery via ${via} restored ${added}`;
       installation.report([{ invariant: 4, code: "interfaces-differ", text }], key);
     }

@@ -123,6 +123,9 @@ export class StreamLedger {
   backedUp(): void {
     this.#backedUpConfig = this.view?.config ?? this.#backedUpConfig;
     for (const id of idsOf(this.view)) this.#backedUp.add(id);
+    // A restart removes an in-memory consumer, and a backup without it has no position to restore.
+    for (const { name, isInMemory } of this.spec.consumers)
+      if (isInMemory && this.view && !this.view.consumers[name]) this.#awaited.delete(name);
     for (const [name, { backlog }] of Object.entries(this.view?.consumers ?? {}))
       this.#awaited.set(name, new Set([...this.#stillAwaited(name), ...backlog]));
   }
