@@ -10,7 +10,19 @@ export function combineInterrupted(
   merges: readonly (MergeNote | undefined)[],
 ): FoundAccident[] {
   const wasRequested = (loss: FoundAccident): boolean => merges.some((merge) => merge && isNoted(loss, merge));
-  const count = losses.findLastIndex(wasRequested) + 1;
+  return joinDownTo(losses, wasRequested);
+}
+
+/**
+ * An undo writes a live bucket's values as new revisions. After a rollback, the backups have outdated values, and a second
+ * undo would take those for the application's writes. So a rollback is undone together with all later losses.
+ */
+export const combineRollbackOfBucket = (losses: FoundAccident[]): FoundAccident[] =>
+  joinDownTo(losses, ({ kind }) => kind === "went-back");
+
+/** Makes one accident of the oldest matching loss and all later ones. */
+function joinDownTo(losses: FoundAccident[], isMatch: (loss: FoundAccident) => boolean): FoundAccident[] {
+  const count = losses.findLastIndex(isMatch) + 1;
   if (count < 2) return losses;
   const states = inTimeOrder(losses.slice(0, count).flatMap((loss) => loss.states));
   return [{ ...(losses[0] as FoundAccident), states }, ...losses.slice(count)];

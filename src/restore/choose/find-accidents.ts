@@ -30,7 +30,7 @@ import { stateOfNote } from "../journal/repository-journal.ts";
 import { fetchLeaderInfo } from "../swap/leader-info.ts";
 import { accident, type FoundAccident, inTimeOrder, isNoted, isSameStart, markAfterLoss } from "./accident.ts";
 import { accidentSinceBackup, deletionAccident, hiddenRollback } from "./accident-since-backup.ts";
-import { combineInterrupted, withLoweredLimit, withoutReported } from "./combine-accidents.ts";
+import { combineInterrupted, combineRollbackOfBucket, withLoweredLimit, withoutReported } from "./combine-accidents.ts";
 import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
 import { type Followed, reportedAccidents, restartAccident } from "./earlier-accidents.ts";
 import { formerPositions } from "./former-positions.ts";
@@ -400,7 +400,8 @@ export class Accidents {
     const latest = await this.#lossSinceBackup(lastBackup, info);
     const losses = withLatest(latest, await reportedAccidents(this.#search, lastBackup, continuousBackups));
     const annotated = info ? losses.map((loss) => withRestoredParts(loss, this.#search.restores)) : losses;
-    return combineInterrupted(annotated, [unfinishedMerge, this.#repairedMerges.get(keyOf(lastBackup))]);
+    const combined = combineInterrupted(annotated, [unfinishedMerge, this.#repairedMerges.get(keyOf(lastBackup))]);
+    return info && isBucketName(lastBackup.stream) ? combineRollbackOfBucket(combined) : combined;
   }
 
   async #lossSinceBackup(lastBackup: StreamEntry, info: StreamInfo | undefined): Promise<FoundAccident | undefined> {
