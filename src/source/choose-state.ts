@@ -53,7 +53,7 @@ export interface MomentStates {
 
 /** Resolves "latest", a snapshot or a time to the state of each stream, by "ACCOUNT/STREAM". Throws SNAPSHOT_NOT_FOUND. */
 export async function resolveChoice(repository: Repository, moment: Moment): Promise<MomentStates> {
-  const { snapshot, at = timeIn(snapshot), withSafety } = moment;
+  const { snapshot, at = timeIn(snapshot) } = moment;
   const chosen = await (at ? resolveCompleteTime(repository, at, moment) : resolveSnapshot(repository, moment));
   const reports = await listReports(repository);
   let states: KeyedStates = [...chosen.states];
@@ -62,8 +62,7 @@ export async function resolveChoice(repository: Repository, moment: Moment): Pro
     states = await withRestores(repository, states, search);
   }
   const differencesOf = await readDifferences(repository, reports);
-  const isLastBackup = snapshot === "latest" && !at && !withSafety;
-  if (isLastBackup) states = await warnOfLaterRestores(repository, states, reports, moment);
+  if (snapshot === "latest" && !at) states = await warnOfLaterRestores(repository, states, reports, moment);
 
   const annotate = (state: StreamState): StreamState => {
     // Mismatches with the server that a later backup has found in either of the two backups.
@@ -96,18 +95,26 @@ async function warnOfLaterRestores(
   repository: Repository,
   states: KeyedStates,
   reports: readonly ReportName[],
-  { finishesMerges }: Moment,
+  { finishesMerges, withSafety: isForMerge }: Moment,
 ): Promise<KeyedStates> {
   const restores = await readRestores(repository, { after: states.map(([, { entry }]) => entry), reports });
   const restoresAfter = restoresSince(restores);
-  const unfinished = unfinishedMerges(finishesMerges ? [] : await readMergeReports(repository, reports), restores);
+  const unfinished = unfinishedMerges(
+    finishesMerges || isForMerge ? [] : await readMergeReports(repository, reports),
+    restores,
+  );
   return await Array.fromAsync(states, async ([key, state]): Promise<KeyedStates[number]> => {
     const merge = inEffect(restoresAfter(state.entry)).findLast(({ action, safety }) => action === "merge" && safety);
     const saved = unfinished
       .get(key)
       ?.saved.filter((entry) => entry.messages > 0 && entry.takenAt > state.entry.takenAt);
     const replaced = await replacementWarnings(repository, state, restoresAfter(state.entry));
-    const warnings = [...replaced, ...(merge ? [mergedText(merge.at)] : []), ...(saved ?? []).map(savedText)];
+    // A merge reads what earlier merges have restored or saved by itself.
+    const warnings = [
+      ...replaced,
+      ...(merge && !isForMerge ? [mergedText(merge.at)] : []),
+      ...(saved ?? []).map(savedText),
+    ];
     return [key, warnings.length > 0 ? { ...state, warnings: [...(state.warnings ?? []), ...warnings] } : state];
   });
 }

@@ -85,7 +85,7 @@ export async function planBucket(
   const warnings = [
     ...keys.warnings,
     ...creationWarnings(ages, keys),
-    ...states.flatMap(({ restored, warnings = [] }) => (restored ? warnings : [])),
+    ...states.flatMap(({ restored, warnings = [] }) => (restored || !to ? warnings : [])),
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
     ...(followsOrigin
       ? [`this bucket is a mirror and will replicate the entries restored to "${config.mirror?.name}"`]

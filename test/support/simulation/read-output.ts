@@ -21,6 +21,7 @@ interface Plan {
   readonly action: string;
   readonly target?: { readonly account: string | null };
   readonly changes: readonly string[];
+  readonly warnings: readonly string[];
   readonly expected: { readonly messages: number };
   readonly redeliveries?: readonly { readonly consumer: string; readonly atMost: number }[];
   readonly keys?: object;
@@ -58,14 +59,16 @@ export function reportedSkips({ faults = [] }: { readonly faults?: readonly { re
 }
 
 function announcementOf(
-  { action, changes, expected, redeliveries = [], merge, keys }: Plan,
+  { action, changes, warnings, expected, redeliveries = [], merge, keys }: Plan,
   args: readonly string[],
 ): Announcement {
   const bounds =
     merge?.consumers.map(({ name, twice }) => [name, twice] as const) ??
     redeliveries.map(({ consumer, atMost }) => [consumer, atMost] as const);
+  // The writes that a replacement has discarded may include deletions.
+  const mayDeleteKeys = args.includes("--at") || warnings.some((text) => text.includes("a restore discarded"));
   return {
-    removesMessages: action === "replace" || (keys !== undefined && args.includes("--at")),
+    removesMessages: action === "replace" || (keys !== undefined && mayDeleteKeys),
     changesSettings: changes.length > 0 || action === "replace" || args.includes("--lift-max-age"),
     returning: merge?.returning.messages ?? (action === "create" ? expected.messages : undefined),
     isDelivery: args.includes("--missed"),
