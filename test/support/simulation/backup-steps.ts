@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { expiresQuickly, isCopy, isQueue } from "./history.ts";
+import { expiresQuickly, isCopy, isQueue, streamKey } from "./history.ts";
 import type { Installation } from "./installation.ts";
 import {
   type Alarm,
@@ -195,7 +195,9 @@ async function mergeSetAside(installation: Installation): Promise<void> {
 const minDeletedKeys = 10;
 
 /** A backup reports a tenth of a stream, or ten deleted keys. Only limits and rewrites leave so few missing. */
-function minReported(installation: Installation, { spec }: StreamLedger): number {
+function minReported(installation: Installation, { spec, view }: StreamLedger): number {
+  // The agent compares a purge with what the queue has a moment later, which may include new jobs.
+  if (isQueue(spec) && installation.has("purge", streamKey(spec))) return Math.max(1, (view?.messageCount ?? 0) / 9);
   if (spec.kind === "kv") return installation.has("delete-keys") ? minDeletedKeys : 3;
   return spec.maxMessages ? 5 : 1;
 }
