@@ -68,6 +68,7 @@ async function backUpUnderLoad(
     input.published(await application.publish(input.spec, 2));
     input.acknowledged(consumer, await application.work(input.spec, consumer, { count: 2, process: publishResults }));
   });
+  if (JSON.stringify(ran.summary).includes("max_msg_size")) installation.note("too-large-for-link");
   if (ran.code !== 0 && !installation.isDisturbed) {
     // The restore that follows can end an alarm before the status is read, so a reported loss is judged here.
     const reported = ran.code === 16 ? (ran.summary.unexpected ?? []) : [];
