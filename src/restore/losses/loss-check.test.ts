@@ -41,9 +41,12 @@ async function review(scene: MergeScene, source: BackupSource, { choices, restor
   });
   const check = new LossCheck(job, await readKnownBackups(job, [source]), await observeTarget(server.session));
   restore?.();
-  const { report, compared } = await check.of({ plan: planOf(scene), sources: [source], returned: 0, ...ended }, true);
+  const { report, compared, comparedInTarget } = await check.of(
+    { plan: planOf(scene), sources: [source], returned: 0, ...ended },
+    true,
+  );
   const reasons = report?.onlyInBackup.map(({ reason }) => reason);
-  return { report, compared, reasons, missing: compared.map(({ missing }) => missing) };
+  return { report, compared, comparedInTarget, reasons, missing: compared.map(({ missing }) => missing) };
 }
 
 const planOf = ({ name, stream }: MergeScene, fields: object = {}): RestorePlan =>
@@ -186,11 +189,11 @@ describe("the check after a restore that leaves 15 of 25 messages on the server"
     assert.deepEqual([record?.missing, record?.isPart, record?.part?.firstSequence], [6, true, 22]);
   });
 
-  it("records nothing for a restore under another name, or from another account", async () => {
-    assert.equal((await review(scene, chosenEarly, { choices: { as: "ORDERS" } })).report, undefined);
+  it("gives up nothing of the target by a time in the history of another stream or account", async () => {
     for (const other of [{ stream: "ORDERS_2" }, { account: "APP_2" }]) {
       const source = scene.source({ ...early, ...other }, { chosenAt: early.takenAt });
-      assert.deepEqual((await review(scene, source)).compared, []);
+      const { compared, comparedInTarget } = await review(scene, source);
+      assert.deepEqual([compared, comparedInTarget], [[], [{ backups: [last.takenAt], missing: 10 }]]);
     }
   });
 });

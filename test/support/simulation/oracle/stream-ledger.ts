@@ -66,6 +66,8 @@ export class StreamLedger {
   readonly #queuedRepeats = new Map<string, Set<number>>();
   /** By delivered message: the newest message that had been published by then. A limit removes it after that one. */
   readonly #appendedAfter = new Map<number, number>();
+  /** The lost messages of an interest stream that no consumer needed, and that a restore therefore drops. */
+  readonly #unneeded = new Set<number>();
   #unsavedLosses: number[] = [];
   #backedUpConfig: string | undefined;
   /** The publishes during the current command. */
@@ -169,9 +171,9 @@ export class StreamLedger {
     if (isAccident && removed.some((id) => this.#backedUp.has(id)))
       this.#unsavedLosses = without(removed, this.#backedUp);
     for (const id of removed) {
-      // A restart or a restore makes an interest stream remove the messages that no consumer needs.
-      const keepsSequences = view ? view.lastSequence >= (this.view?.lastSequence ?? 0) : this.spec.kind === "interest";
-      if (keepsSequences && this.#isConsumed(id)) continue;
+      // A restart makes an interest stream remove the messages that no consumer needs.
+      if (view && view.lastSequence >= (this.view?.lastSequence ?? 0) && this.#isConsumed(id)) continue;
+      if (this.spec.kind === "interest" && this.#isConsumed(id)) this.#unneeded.add(id);
       // A replacement can bring back jobs that were finished once. Losing them again loses no work.
       if (this.spec.kind === "workqueue" && [...this.#acknowledged.values()].some((ids) => ids.has(id))) continue;
       // A copy gets its messages from its origin again, and a short max_age would have removed them anyway.
@@ -214,6 +216,7 @@ export class StreamLedger {
     const findings = [...this.#judgeMessages(view, announcement), ...this.#judgeSettings(view, announcement)];
     if (announcement) findings.push(...this.#judgeConsumers(view, announcement));
     if (announcement?.removesMessages) this.excuse();
+    if (announcement && view) this.excuse((id) => this.#unneeded.has(id));
     // Until a backup has the delivered copies, their loss only reopens the warning.
     const delivered = announcement?.isDelivery ? without(idsOf(view), idsOf(this.view)) : [];
     for (const id of delivered) {
