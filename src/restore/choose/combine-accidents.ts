@@ -10,19 +10,17 @@ export function combineInterrupted(
   merges: readonly (MergeNote | undefined)[],
 ): FoundAccident[] {
   const wasRequested = (loss: FoundAccident): boolean => merges.some((merge) => merge && isNoted(loss, merge));
-  return joinDownTo(losses, wasRequested);
+  return joinNewest(losses, losses.findLastIndex(wasRequested) + 1);
 }
 
 /**
- * An undo writes a live bucket's values as new revisions. After a rollback, the backups have outdated values, and a second
- * undo would take those for the application's writes. So a rollback is undone together with all later losses.
+ * An undo writes a live bucket's values as new revisions, which a second undo takes for the application's writes. Around
+ * a rollback, the first would write outdated values, or repeat an earlier mass deletion. So all losses are undone together.
  */
 export const combineRollbackOfBucket = (losses: FoundAccident[]): FoundAccident[] =>
-  joinDownTo(losses, ({ kind }) => kind === "went-back");
+  losses.some(({ kind }) => kind === "went-back") ? joinNewest(losses, losses.length) : losses;
 
-/** Makes one accident of the oldest matching loss and all later ones. */
-function joinDownTo(losses: FoundAccident[], isMatch: (loss: FoundAccident) => boolean): FoundAccident[] {
-  const count = losses.findLastIndex(isMatch) + 1;
+function joinNewest(losses: FoundAccident[], count: number): FoundAccident[] {
   if (count < 2) return losses;
   const states = inTimeOrder(losses.slice(0, count).flatMap((loss) => loss.states));
   return [{ ...(losses[0] as FoundAccident), states }, ...losses.slice(count)];
