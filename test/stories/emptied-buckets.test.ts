@@ -58,20 +58,20 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
   });
 
   it("stays a loss after the merge of a bucket that was deleted since, which restores the markers", async () => {
-    const bucket = await RawBucket.create(stage.nc, "twice", { max_msgs_per_subject: 5 });
+    const bucket = await RawBucket.create(stage.nc, "wiped", { max_msgs_per_subject: 5 });
     const keys = names("k", 20);
     await bucket.putAll(valuesOf(keys));
-    await stage.expect(0, "backup", "twice");
+    await stage.expect(0, "backup", "wiped");
     for (const key of keys) await bucket.delete(key);
     await bucket.put("later", "stays");
-    await stage.expect(16, "backup", "twice");
-    await jsRequest(stage.nc, "STREAM.DELETE.KV_twice");
+    await stage.expect(16, "backup", "wiped");
+    await jsRequest(stage.nc, "STREAM.DELETE.KV_wiped");
 
-    const merged = await stage.expect(0, "restore", "latest", "twice", "--if-exists", "merge", "--yes");
+    const merged = await stage.expect(0, "restore", "latest", "wiped", "--if-exists", "merge", "--yes");
     assert.match(merged, /Repeat the merge/);
-    assert.match(merged, /20 keys are only in the backup .*\n +relight undo KV_twice/);
-    await stage.expect(0, "backup", "twice");
-    await stage.expect(0, "undo", "twice", "--yes");
+    assert.match(merged, /20 keys are only in the backup .*\n +relight undo KV_wiped/);
+    await stage.expect(0, "backup", "wiped");
+    await stage.expect(0, "undo", "wiped", "--yes");
     assert.deepEqual(await bucket.values(), { ...valuesOf(keys), later: "stays" });
   });
 
