@@ -81,7 +81,11 @@ export class Operator {
     if (id && !before.has(id)) this.stored.contents.set(id, content);
     const { snapshots } = await this.#shared.json<"snapshots">(undefined, "snapshots");
     const site = snapshots.find((one) => one.id === id)?.site;
-    await this.#judge(host, content, { site, isLoud: result.code !== 0 });
+    // A restore may have found the loss first. The backup then only repeats it, and the status has the alarm.
+    const repeatsLoss = result.code === 0 && /relight (?:undo|restore) /.test(result.stdout);
+    const { alarms = [] } = repeatsLoss ? await this.#shared.json<"status">(undefined, `status --site ${site}`) : {};
+    const isLoud = result.code !== 0 || alarms.some(({ kind }) => kind === "history");
+    await this.#judge(host, content, { site, isLoud });
     await this.#react(host, result.stdout + result.stderr);
     return result.code;
   }
