@@ -103,8 +103,8 @@ export function mergeConsumers(stream: ConsumersCase): MergedConsumers {
 
 /**
  * Whether the delivery counts cover every live message that a consumer has finished. A server restart resets the count
- * of an in-memory consumer, and so does a restore that creates consumers by request. The undo of a later loss puts a consumer after the messages that its predecessor finished,
- * without adding them to its count.
+ * of an in-memory consumer, and so does a restore that creates consumers by request. The undo of a later loss puts a
+ * consumer after the messages that its predecessor finished, without adding them to its count.
  */
 function hasCompleteCount({ config }: ArchivedConsumer, stream: ConsumersCase): boolean {
   if (config.mem_storage === true) return false;
