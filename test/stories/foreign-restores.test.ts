@@ -6,7 +6,7 @@ import { jsRequest } from "../support/js-request.ts";
 import { pasteIntoShell } from "../support/relight-process.ts";
 import { numbered, type Place, read, SharedRepository, withConnection, write } from "../support/sites.ts";
 
-// The other stream has more messages and spans the times of the lost ones, so its counters suggest that it includes them.
+// Written before and after the lost messages, so that counters alone would suggest that those are restored.
 const [earlyForeign, lateForeign] = [numbered("foreign", 4), numbered("foreign", 8, 5)];
 const own = numbered("own", 6);
 

@@ -14,8 +14,8 @@ export function combineInterrupted(
 }
 
 /**
- * An undo writes a live bucket's values as new revisions, which a second undo takes for the application's writes. Around
- * a rollback, the first would write outdated values, or repeat an earlier mass deletion. So all losses are undone together.
+ * Joins all losses of a live bucket if one is a rollback. Separate undos would write outdated values or repeat a mass
+ * deletion. The next undo would then take those writes for the application's, and keep them.
  */
 export const combineRollbackOfBucket = (losses: FoundAccident[]): FoundAccident[] =>
   losses.some(({ kind }) => kind === "went-back") ? joinNewest(losses, losses.length) : losses;

@@ -6,9 +6,8 @@ const warning =
   "the bucket is restored without the entries of an earlier mass deletion. Repeat the merge to restore them";
 
 /**
- * A missing bucket is merged by messages. That would restore the markers of a mass deletion together with the values,
- * which undoes nothing. So the backups from before the end of such a deletion are left out, and its loss stays open for a
- * merge of keys. A bucket's newest backup always stays.
+ * Leaves out a missing bucket's backups from before the end of a mass deletion, so that this loss stays open. Merging
+ * their messages would close it, although the delete markers return too. The newest backup always stays.
  */
 export function withoutMassDeletions(sources: readonly BackupSource[]): readonly BackupSource[] {
   const states = repositoryStates(sources);
