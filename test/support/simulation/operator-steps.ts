@@ -123,8 +123,11 @@ async function guideCommands(installation: Installation, via: Of<"recover">["via
       relight.contextOf(place),
     ]);
   }
+  // By default it waits 15 minutes for a cluster to heal, and a history would end as hung without the reason.
   if (via === "cluster-apply")
-    return [["cluster", "apply", "--if-exists", "merge", "--system-context", relight.contextOf("system")]];
+    return [
+      ["cluster", "apply", "--if-exists", "merge", "--wait", "2m", "--system-context", relight.contextOf("system")],
+    ];
   const accidents = await listAccidents(installation);
   return accidents.map(({ account, stream, context }) => ["undo", `${account}/${stream}`, ...context]);
 }
@@ -236,6 +239,9 @@ export async function change(
   checkUnrecoverable(installation, ran, read(ran).keys());
   if (ran.code === 2 || ran.summary.error?.code === "INTERNAL")
     installation.report([{ invariant: 3, code: "command-unusable", text: ran.brief }]);
+  const { left = [] } = ran.summary as { left?: { step: string | null; text: string }[] };
+  for (const { text } of left.filter(({ step }) => step?.startsWith("wait:")))
+    installation.report([{ invariant: 3, code: "command-unusable", text: `${ran.brief} was still waiting: ${text}` }]);
   if (!preview || ran.code !== 0) return ran;
   for (const [key, { returning }] of read(ran)) {
     const predicted = read(preview).get(key)?.returning;

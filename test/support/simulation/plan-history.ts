@@ -3,6 +3,7 @@ import {
   type ConsumerSpec,
   expiresQuickly,
   type History,
+  isBucket,
   isCopy,
   isQueue,
   keepsEveryMessage,
@@ -37,7 +38,32 @@ export function planHistory(seed: number, number: number, options: PlanOptions =
   const steps = planSteps(dice, setup, options);
   const isQuiet = options.isQuiet || options.isRoutine;
   const played = isQuiet ? steps : withTraffic(dice, setup, steps);
-  return { origin: `${seed}/${number}`, setup, steps: withSlowConsumers(dice, setup, played) };
+  const slowed = withSlowConsumers(dice, setup, played);
+  return {
+    origin: `${seed}/${number}`,
+    setup,
+    steps: options.isRoutine ? slowed : withBucketPair(dice, setup, slowed),
+  };
+}
+
+/** Lets two accidents hit one bucket before a recovery, which independent draws rarely do. */
+function withBucketPair(dice: Dice, { streams }: Setup, steps: readonly Step[]): readonly Step[] {
+  const buckets = streams.filter(isBucket);
+  if (buckets.length === 0) return steps;
+  const bucket = dice.pick(buckets);
+  const stream = streamKey(bucket);
+  const refill: Step[] = [{ do: "start-application" }, { do: "publish", stream, count: 15 }, { do: "backup" }];
+  const accident = (): Step[] => [
+    { do: dice.pick(["purge", "delete", ...(bucket.kind === "kv" ? (["delete-keys"] as const) : [])]), stream },
+    ...(dice.chance(50) ? [{ do: "start-application" } as const] : []),
+    ...(dice.chance(60) ? [{ do: "backup" } as const] : []),
+  ];
+  const recovery: Step = { do: "recover", via: dice.pick(["alarms", "undo", "merge"] as const) };
+  const pair = [...refill, ...accident(), ...accident(), recovery];
+  const afterBackups = steps.flatMap((step, index) => (step.do === "backup" ? index + 1 : []));
+  // The last backup belongs to the history's final recovery and audit.
+  const position = dice.pick(afterBackups.slice(0, -1));
+  return steps.length + pair.length > 100 ? steps : steps.toSpliced(position, 0, ...pair);
 }
 
 /** Lets a limit overtake the consumers of a stream after some backups. A slow one catches up, and an abandoned one never. */
