@@ -3,9 +3,10 @@ import type { KeptSessions } from "../../jetstream/accounts/kept-sessions.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { mergeLog } from "../../repository/log/merge-log.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { type Context, clockOf, type EndlessContext } from "../../system/context.ts";
 import { endsWithin } from "../../system/ends-within.ts";
-import { isSelected } from "../repository/account-streams.ts";
+import { streamSelector } from "../repository/account-streams.ts";
 import { resolvePatternAccounts } from "../repository/accounts-of-run.ts";
 import {
   backupToRepository,
@@ -78,6 +79,7 @@ export async function followStreams(repository: Repository, options: FollowOptio
   const { connect, snapshotEveryMs, onSnapshot, shard } = options;
   const clock = clockOf(options);
   let selection = options;
+  let selects = streamSelector(selection, []);
   // The follower keeps this list, and the first snapshot tells the keys of the accounts in it.
   const expectPurges = [...(options.expectPurges ?? [])];
   const onEvent: NonNullable<FollowerOptions["onEvent"]> = (event) => {
@@ -115,6 +117,7 @@ export async function followStreams(repository: Repository, options: FollowOptio
     });
     sessions = connected.sessions;
     selection = resolvePatternAccounts(options, backup.names);
+    selects = streamSelector(selection, backup.snapshot.streams.filter(wasPresent));
     expectPurges.splice(0, expectPurges.length, ...(selection.expectPurges ?? []));
     last = backup;
     onSnapshot(backup);
@@ -130,6 +133,7 @@ export async function followStreams(repository: Repository, options: FollowOptio
           clock,
           isForced: options.auditEvents === true,
           selection: () => selection,
+          isCovered: (stream) => selects(stream),
           onResumed: (text) => onEvent({ kind: "recovered", what: "purge detection", text }),
           onWarning: (error) => onEvent({ kind: "warning", error }),
         });
@@ -137,7 +141,7 @@ export async function followStreams(repository: Repository, options: FollowOptio
     ...options,
     expectPurges,
     onEvent,
-    isWanted: (one) => isSelected(one, selection),
+    isWanted: (stream) => selects(stream),
     audit: audit?.listener,
     notes: { identity: [options.streams, options.exclude, shard], showsLife: true },
     snapshot: (streams, beside) => snapshot({ ...beside, allowEmpty: true, streams }),

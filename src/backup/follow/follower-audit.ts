@@ -3,13 +3,13 @@ import { streamMatcher } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
-import { type BackupSelection, isSelected } from "../repository/account-streams.ts";
+import type { BackupSelection } from "../repository/account-streams.ts";
 import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
 import type { NamedSession } from "../repository/named-accounts.ts";
 import { AuditListener, type AuditListenerOptions } from "./audit-listener.ts";
 
 export interface FollowerAuditOptions
-  extends Pick<AuditListenerOptions, "clock" | "isForced" | "onWarning" | "onResumed"> {
+  extends Pick<AuditListenerOptions, "clock" | "isCovered" | "isForced" | "onWarning" | "onResumed"> {
   readonly selection: () => BackupSelection;
 }
 
@@ -25,7 +25,7 @@ export class FollowerAudit {
   #offsetMs = 0;
 
   constructor(repository: Repository, options: FollowerAuditOptions) {
-    const { clock, selection, isForced, onWarning, onResumed } = options;
+    const { clock, selection, isCovered, isForced, onWarning, onResumed } = options;
     this.#repository = repository;
     this.#options = options;
     this.listener = new AuditListener(repository, {
@@ -35,7 +35,7 @@ export class FollowerAudit {
       onResumed,
       now: () => new Date(this.#offsetMs + clock.monotonic()),
       sessions: () => this.#sessions,
-      isCovered: (stream) => isSelected(stream, selection()),
+      isCovered,
       expectsPurges: (stream) => streamMatcher(selection().expectPurges ?? [])(stream),
       hasBackup: (stream) => {
         const entry = this.#entries?.get(keyOf(stream));

@@ -1,3 +1,4 @@
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 // Lists the streams of one account, and sorts them into those to back up, those that do not respond, and those that
 // have vanished since their last backup. A stream counts as vanished only if a complete list lacks it.
 
@@ -76,14 +77,27 @@ export interface AccountStreams {
   readonly unlisted?: Unexpected | undefined;
 }
 
-export const isSelected = (
-  stream: Pick<StreamEntry, "account" | "stream">,
-  { streams, exclude, shard }: BackupSelection,
-): boolean =>
+type Named = Pick<StreamEntry, "account" | "stream">;
+
+/** For names of streams. What the user has typed needs {@link streamSelector}. */
+export const isSelected = (stream: Named, { streams, exclude, shard }: BackupSelection): boolean =>
   isInShard(stream, shard) &&
   !isTemporary(stream) &&
   (streams?.some((name) => matchesStreamName(stream, name)) ?? true) &&
   !exclude?.some((name) => matchesStreamName(stream, name));
+
+/** Like `isSelected`, but a name may also be that of a bucket, unless another `known` stream could be meant. Pure. */
+export function streamSelector(selection: BackupSelection, known: readonly Named[]): (stream: Named) => boolean {
+  const knownKeys = new Set(known.map(keyOf));
+  return (candidate) => {
+    const { account } = candidate;
+    const bucket = candidate.stream.replace(/^(?:KV|OBJ)_/, "");
+    const namesakes = [bucket, `KV_${bucket}`, `OBJ_${bucket}`].map((stream) => ({ account, stream }));
+    const rivals = namesakes.filter((namesake) => knownKeys.has(keyOf(namesake)));
+    const streams = selection.streams?.map((name) => streamMeant(name, [candidate, ...rivals]));
+    return isSelected(candidate, { ...selection, streams });
+  };
+}
 
 const largestFirst = (a: StreamInfo, b: StreamInfo): number => b.state.bytes - a.state.bytes;
 
@@ -96,7 +110,7 @@ export function selectedLosses(
   const names = new Set(accounts.map(({ account }) => account));
   const isOfRun = ({ account, unreachable }: UnreleasedLoss): boolean =>
     names.has(account) || names.has(unreachable?.successor ?? account);
-  return unreleasedLosses(entries, restores).filter((loss) => isOfRun(loss) && isSelected(loss, selection));
+  return unreleasedLosses(entries, restores).filter(isOfRun).filter(streamSelector(selection, entries));
 }
 
 interface ListContext extends Context {
@@ -111,7 +125,7 @@ export async function accountStreams(
   lastEntries: ReadonlyMap<string, StreamEntry>,
   selection: BackupSelection,
 ): Promise<AccountStreams> {
-  const { streams: wanted, exclude = [], listed, shard, isCovered = () => true } = selection;
+  const { exclude = [], listed, shard, isCovered = () => true } = selection;
   if (listed)
     return {
       streams: listed.toSorted(largestFirst),
@@ -140,11 +154,9 @@ export async function accountStreams(
   const notLoaded = await findLoadFailures(context, session, absentNames);
   for (const stream of notLoaded.streams) present.add(stream);
 
-  // The user may have specified a bucket without its "KV_" or "OBJ_" prefix.
-  const candidates = [...present].map((stream) => ({ stream }));
-  const resolvedNames = wanted?.map((name) => streamMeant(name, candidates));
-  const isWanted = (stream: string): boolean =>
-    isCovered({ account, stream }) && isSelected({ account, stream }, { streams: resolvedNames, exclude, shard });
+  const presentStreams = [...present].map((stream) => ({ account, stream }));
+  const selects = streamSelector(selection, presentStreams);
+  const isWanted = (stream: string): boolean => isCovered({ account, stream }) && selects({ account, stream });
   const failure = (stream: string, error: RelightError): FailedStream => ({ account, stream, status: "failed", error });
   return {
     streams: streams.filter(({ config }) => isWanted(config.name)).sort(largestFirst),
@@ -153,7 +165,7 @@ export async function accountStreams(
       ...unresponsive.filter(isWanted).map((stream) => failure(stream, silentStream(stream, offline[stream]))),
       ...Array.from(notLoaded.streams, (stream) => failure(stream, failedToLoad({ ...notLoaded.location, stream }))),
     ],
-    present: [...present].map((stream) => ({ account, stream })),
+    present: presentStreams,
     vanished: absent.filter(({ stream }) => !notLoaded.streams.has(stream)),
     witnesses: absent.length > 0 && orphanedNames.size === 0 ? streams : undefined,
     isLoadChecked: notLoaded.isComplete,

@@ -25,8 +25,8 @@ import {
   type AccountStreams,
   type BackupSelection,
   type FailedStream,
-  isSelected,
   selectedLosses,
+  streamSelector,
 } from "./account-streams.ts";
 import { type AccountSource, accountsOfRun } from "./accounts-of-run.ts";
 import { defaultCompareWithinMs } from "./comparison-slice.ts";
@@ -222,7 +222,7 @@ async function storeAndCommit(
     names: accounts.names,
     goneAccounts: visited.goneAccounts,
     present: visited.present,
-    blocked: blocked.filter((stream) => isSelected(stream, options)),
+    blocked: blocked.filter(streamSelector(options, streams)),
     clockWarning: run.clockWarning,
     archiveWarning: archiveWarning(run.archived.size),
     losses: selectedLosses(streams, visited.accounts, { ...options, restores: restores.records }),

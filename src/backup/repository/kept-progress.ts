@@ -1,7 +1,7 @@
 import type { Run } from "../../repository/runs/run.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { type BackupSelection, isSelected } from "./account-streams.ts";
+import { type BackupSelection, streamSelector } from "./account-streams.ts";
 
 type Named = Pick<StreamEntry, "account" | "stream">;
 
@@ -22,8 +22,9 @@ export function keptProgress(
   const failed = new Set(backup?.snapshot.unexpected.filter(({ code }) => code === "failed").map(keyOf));
   const hasRunFailed = backup === undefined;
   const hasAccountFailed = (account: string): boolean => failed.has(keyOf({ account, stream: "*" }));
+  const selects = streamSelector(selection, [...known.values()]);
   const hasFailed = ({ account, stream }: Named): boolean =>
-    isSelected({ account, stream }, selection) &&
+    selects({ account, stream }) &&
     (hasRunFailed || hasAccountFailed(account) || failed.has(keyOf({ account, stream })));
   const parts = kept.parts.filter(hasFailed).map(({ account, stream, segments }) => {
     const committedPacks = new Set(known.get(keyOf({ account, stream }))?.packs);

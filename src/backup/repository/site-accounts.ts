@@ -14,7 +14,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
 import { type StreamEntry, type UnreachableAccount, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { countText, shortNameList } from "../../text/text.ts";
-import { type BackupSelection, isSelected } from "./account-streams.ts";
+import { type BackupSelection, isSelected, streamSelector } from "./account-streams.ts";
 import {
   type AccountsOfRun,
   type AccountWork,
@@ -216,9 +216,10 @@ export class SiteAccounts implements AccountsOfRun {
 
   /** A configuration file may name an account "A@B". Without a domain, that reads as the account A in the domain B. */
   #findMisnamedAccounts(selection: BackupSelection): FailedAccount[] {
+    const selects = this.#selector(selection);
     return [...this.#surveyedStreams].flatMap(([account, all]) => {
       if (this.#exists(account)) return [];
-      const streams = all.filter((stream) => isSelected({ account, stream }, selection));
+      const streams = all.filter((stream) => selects({ account, stream }));
       const error = new RelightError(
         "SITE_INCOMPLETE",
         'the account name contains "@", which an all-accounts backup treats as a domain separator',
@@ -247,12 +248,13 @@ export class SiteAccounts implements AccountsOfRun {
     const activeIdentities = this.#recordedSite.accounts.flatMap((account) =>
       isDeletedAccount(account) ? [] : account.domains.map(({ domain }) => accountIdentity(account.id, domain)),
     );
+    const selects = this.#selector(selection);
     const selectedStreams = new Map<string, string[]>();
     for (const account of new Set([...activeIdentities, ...backupsByAccount.keys()])) {
       if (!recordedIds.has(splitIdentity(account).account)) continue;
       const backedUp = (backupsByAccount.get(account) ?? []).filter(shouldExist).map(({ stream }) => stream);
       const streams = [...new Set([...this.streamsOf(account), ...backedUp])].filter((stream) =>
-        isSelected({ account, stream }, selection),
+        selects({ account, stream }),
       );
       const isExcluded = !isSelected({ account, stream: "*" }, { exclude: selection.exclude });
       const mayHaveUnseenStreams = !this.#isFullySurveyed(account) && activeIdentities.includes(account) && !isExcluded;
@@ -262,6 +264,10 @@ export class SiteAccounts implements AccountsOfRun {
       if (streams.length > 0 || mayHaveUnseenStreams || hasMissingStreams) selectedStreams.set(account, streams.sort());
     }
     return selectedStreams;
+  }
+
+  #selector(selection: BackupSelection): (stream: Named) => boolean {
+    return streamSelector(selection, streamsIn(this.#surveyedStreams));
   }
 
   /** Whether all servers that may hold streams of the account have answered. */
@@ -307,10 +313,9 @@ export class SiteAccounts implements AccountsOfRun {
     selection: BackupSelection,
   ): Promise<Named[]> {
     const presentKeys = new Set(present.map(keyOf));
-    const lacking = streamsIn(this.#surveyedStreams).filter(
-      (stream) =>
-        listedAccounts.has(stream.account) && !presentKeys.has(keyOf(stream)) && isSelected(stream, selection),
-    );
+    const lacking = streamsIn(this.#surveyedStreams)
+      .filter((stream) => listedAccounts.has(stream.account) && !presentKeys.has(keyOf(stream)))
+      .filter(this.#selector(selection));
     if (lacking.length === 0) return [];
     const secondSurvey = await this.#source
       .survey(this.#signal)
