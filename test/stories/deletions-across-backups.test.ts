@@ -5,7 +5,7 @@ import { AgentProcess } from "../support/agent-process.ts";
 import { RawBucket, RawObjectStore } from "../support/bucket-clients.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
-import { runRelight } from "../support/relight-process.ts";
+import { runRelight, startRelight } from "../support/relight-process.ts";
 import { testedCases, widens } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
@@ -29,6 +29,7 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
         : await RawBucket.create(stage.nc, name, { max_msgs_per_subject: variant === "history" ? 5 : 1 });
     const { stream } = client;
     const bucket = {
+      stream,
       async put(first: number, last: number, value = "value"): Promise<void> {
         await Promise.all(names(first, last).map((key) => client.put(key, value)));
       },
@@ -47,7 +48,7 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
         const values = await bucket.values();
         return names(1, 100).filter((key) => !(key in values));
       },
-      isLossOpen: async (): Promise<boolean> => (await stage.run("backup", stream, "--fail-until-released")).code !== 0,
+      isLossOpen: async (): Promise<boolean> => (await stage.run("backup", name, "--fail-until-released")).code !== 0,
     };
     await bucket.put(1, 100);
     await stage.expect(0, "backup", stream);
@@ -157,6 +158,50 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
     await stage.expect(0, "undo", "followed", "--yes");
     assert.deepEqual(await bucket.missing(), []);
   });
+
+  const lostBuckets = testedCases<[Variant, "deleted" | "recreated"]>(
+    [
+      ["del", "deleted"],
+      ["objects", "recreated"],
+    ],
+    ["del", "recreated"],
+    ["objects", "deleted"],
+  );
+  for (const [variant, fate] of lostBuckets) {
+    it(`reports a deletion that only a continuous backup has stored before the bucket was ${fate} (${variant})`, async () => {
+      const name = `${variant}-${fate}`;
+      const bucket = await createBucket(name, variant);
+      const { config } = await jsRequest<{ config: object }>(stage.nc, `STREAM.INFO.${bucket.stream}`);
+      const home = stage.path("");
+      const follower = startRelight(home, ["backup", name, "--follow", "--server", stage.url, ...stage.repository]);
+      const awaitStored = (key: string) =>
+        eventually(
+          async () => assert.equal((await runRelight(home, ["cat", "latest", name, key, ...stage.repository])).code, 0),
+          200,
+        );
+      try {
+        await bucket.put(101, 105);
+        await awaitStored("u105");
+        await bucket.delete(1, 105);
+        await bucket.put(106, 110);
+        await awaitStored("u110");
+      } finally {
+        follower.child.kill("SIGKILL");
+        await follower.ended;
+      }
+      await jsRequest(stage.nc, `STREAM.DELETE.${bucket.stream}`);
+      if (fate === "recreated") await jsRequest(stage.nc, `STREAM.CREATE.${bucket.stream}`, config);
+      assert.match(await stage.expect(16, "backup", "--allow-empty"), /(?:95 of 100|100 of 105) \w+ were deleted/);
+      assert.equal(await bucket.isLossOpen(), true);
+
+      await stage.expect(0, "undo", name, "--yes");
+      if (await bucket.isLossOpen()) await stage.expect(0, "undo", name, "--yes");
+      assert.deepEqual(
+        [Object.keys(await bucket.values()).sort(), await bucket.isLossOpen()],
+        [names(1, 110).sort(), false],
+      );
+    });
+  }
 
   it("ignores locks that come and go afterwards", widens, async () => {
     const bucket = await createBucket("locks", "history");

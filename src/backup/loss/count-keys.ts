@@ -70,13 +70,17 @@ export async function countKeys(
   }
   // A backup that has read on has deletions that `info` does not show.
   const counted = through > state.last_seq ? await session.api.streamInfo(config.name) : info;
-  const found = [...(await readMarkers(context, session, counted)).values()];
+  return tallyMarkers([...(await readMarkers(context, session, counted)).values()], counted.state, since);
+}
+
+/** The exact count, from the markers that are the last messages of their subjects. Pure. */
+export function tallyMarkers(found: readonly Marker[], state: StreamInfo["state"], since: number): KeyCount {
   const recent = found.filter(({ sequence }) => sequence > since);
   const times = recent.flatMap(({ isOfClient, timeMs }) => (isOfClient ? timeMs : []));
   return {
     moments: momentsBefore(times),
-    keys: Math.max(0, (counted.state.num_subjects ?? 0) - found.length),
-    through: counted.state.last_seq,
+    keys: Math.max(0, (state.num_subjects ?? 0) - found.length),
+    through: state.last_seq,
     markers: { all: found.length, fresh: recent.length },
     deletions: times.length,
     error: 0,
@@ -101,7 +105,7 @@ async function countObjects(
   return { keys: total, state };
 }
 
-interface Marker {
+export interface Marker {
   readonly sequence: number;
   readonly timeMs: number;
   /** Otherwise the server has written it, for a key that has expired. */

@@ -36,12 +36,14 @@ export interface KeptBackup extends Pick<EarlierStream, "record" | "packs" | "ta
 type CurrentBucket = CurrentStream & { readonly through: number; readonly takenAt?: string };
 
 /** A dry run has no `run`. */
-type Context = Pick<StoreContext, "session" | "repository" | "signal" | "expectPurges" | "now" | "restores"> &
+export type CountContext = Pick<StoreContext, "repository" | "signal" | "expectPurges" | "now" | "restores"> &
   Partial<Pick<StoreContext, "run">>;
+
+type CountedBackup = Pick<CurrentBucket, "through" | "takenAt">;
 
 /** `last`: the backup that the bucket continues. Throws CANCELLED and the store's errors. */
 export async function classifyKeys(
-  context: Context,
+  context: CountContext & Pick<StoreContext, "session">,
   last: LastBackup | undefined,
   current: CurrentBucket,
 ): Promise<KeyFindings> {
@@ -52,6 +54,20 @@ export async function classifyKeys(
     return ignoring()(error);
   });
   if (!count) return { level: last?.record.keyLevel };
+  const findings = await classifyCount(context, last, current, count);
+  const { deletion, loss } = findings;
+  if (!last || !loss || !deletion || deletion.moments) return findings;
+  const moments = await objectDeletionMoments(context, context.session, current.info, last.record.through);
+  return { ...findings, deletion: { ...deletion, moments } };
+}
+
+/** Compares a bucket's key count with its last backup. Throws the store's errors. */
+export async function classifyCount(
+  context: CountContext,
+  last: LastBackup | undefined,
+  current: CountedBackup,
+  count: KeyCount,
+): Promise<KeyFindings> {
   const currentCount = { ...count, at: context.now() };
   if (!last || streamMatcher(context.expectPurges)(last.record)) return { level: firstLevel(currentCount) };
   // `level.fall` tracks a drop in the key count that is still in progress, across backups.
@@ -76,13 +92,12 @@ interface DetectedDeletion {
 }
 
 async function describeDeletion(
-  context: Context,
+  context: CountContext,
   last: LastBackup,
-  current: CurrentBucket,
+  current: CountedBackup,
   { deletion, count, deletedEarlier }: DetectedDeletion,
 ): Promise<KeyFindings> {
-  const { info } = current;
-  const noun = info.config.name.startsWith("OBJ_") ? "objects" : "keys";
+  const noun = last.entry.stream.startsWith("OBJ_") ? "objects" : "keys";
   const text = `${groupDigits(deletion.deleted)} of ${groupDigits(deletion.of)} ${noun} were deleted, far more than usual for this bucket`;
   const spansBackups = deletion.backup.takenAt !== last.entry.takenAt;
   // A backup taken during the deletion may be the only one with some keys. The keys are counted after the messages are
@@ -101,15 +116,14 @@ async function describeDeletion(
       ? `; the first ${groupDigits(unrecoverable)} cannot be restored because their backup no longer exists`
       : "";
   const loss = { code: "messages-lost", text: text + caveat } as const;
-  const moments = count.moments ?? (await objectDeletionMoments(context, context.session, info, last.record.through));
-  return { deletion: { ...extent, keys: extent.keys - unrecoverable, moments }, loss, start };
+  return { deletion: { ...extent, keys: extent.keys - unrecoverable, moments: count.moments }, loss, start };
 }
 
 /**
  * The backup from before the deletion began. Undefined if retention has deleted it, or another loss came after it.
  */
 async function findBackupBeforeDeletion(
-  { repository, run }: Context,
+  { repository, run }: CountContext,
   last: LastBackup,
   { backup }: MassDeletion,
 ): Promise<KeptBackup | undefined> {
@@ -118,4 +132,12 @@ async function findBackupBeforeDeletion(
   const packs = packsToPin(record);
   if (!(await run.canPin({ ...last.entry, record: backup.record, packs }))) return undefined;
   return { record: backup.record, packs, takenAt: record.takenAt, lastSeenAt: backup.takenAt };
+}
+
+/** A mass deletion of keys can span several backups. It stays one loss, whose pin is updated. Pure. */
+export function extendMassDeletion(pins: readonly EarlierStream[], keys: KeyFindings): readonly EarlierStream[] {
+  const [newest, ...older] = pins;
+  if (!keys.deletion || !newest?.deletion) return pins;
+  const deletion = { ...newest.deletion, ...keys.deletion };
+  return [{ ...newest, deletion, reason: keys.reason ?? newest.reason }, ...older];
 }

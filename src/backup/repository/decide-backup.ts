@@ -19,7 +19,7 @@ import { formerConsumers } from "../loss/former-consumers.ts";
 import { limitsLowered } from "../loss/limits-lowered.ts";
 import type { CheckedBackup } from "./check-backup.ts";
 import type { CheckedPurges } from "./check-purges.ts";
-import type { KeyFindings } from "./classify-keys.ts";
+import { extendMassDeletion, type KeyFindings } from "./classify-keys.ts";
 import { comparedInFull, markComparisonOverdue } from "./comparison-slice.ts";
 import { skippingText } from "./consumers-ahead.ts";
 import type { History } from "./decide-history.ts";
@@ -163,14 +163,6 @@ function pinnedBackups(
   const olderPins = history.pinned.isRestart ? record.before.filter((pin) => !pin.isRestart) : record.before;
   const pinnedAt = history.pinned.restoredAt === undefined ? now : undefined;
   return [{ ...backup, ...history.pinned, pinnedAt }, ...olderPins];
-}
-
-/** A mass deletion of keys can span several backups. It stays one loss, whose pin is updated. */
-function extendMassDeletion(pins: readonly EarlierStream[], keys: KeyFindings): readonly EarlierStream[] {
-  const [newest, ...older] = pins;
-  if (!keys.deletion || !newest?.deletion) return pins;
-  const deletion = { ...newest.deletion, ...keys.deletion };
-  return [{ ...newest, deletion, reason: keys.reason ?? newest.reason }, ...older];
 }
 
 /** Pins the backup before a purge. If it is pinned already, the two pins are merged. */

@@ -7,8 +7,10 @@ import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entri
 import type { Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
+import type { CountContext } from "./classify-keys.ts";
 import { compareEnd, otherStream } from "./continue-stream.ts";
 import { findLossOfMessages, type Loss } from "./find-loss.ts";
+import { checkFollowedKeys, type FollowedKeys } from "./followed-keys.ts";
 import { exactState, seeStream } from "./live-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type Storing, storeFollowedState } from "./store-followed-state.ts";
@@ -21,9 +23,17 @@ export interface FollowedLoss extends Pick<EarlierStream, "followed"> {
   readonly lost?: Loss | undefined;
 }
 
-/** What a stream is compared with. */
-export interface Baseline {
+type Preserving = Storing & CountContext;
+
+/** The last backup before a loss. */
+export interface PreservedState {
   readonly entry: StreamEntry;
+  /** A mass deletion of keys that preceded the loss, and that no backup has reported. */
+  readonly keyLoss?: FollowedKeys["loss"];
+}
+
+/** What a stream is compared with. */
+export interface Baseline extends PreservedState {
   readonly loss?: FollowedLoss | undefined;
   /** The last followed state after `entry`, if the server has lost nothing of it. */
   readonly followed?: StreamEntry | undefined;
@@ -68,14 +78,14 @@ export class FollowedLosses {
     if (!loss) return { entry: last, followed: state.entry };
     // The restore may explain the loss. A backup now would supersede the followed state, and hide the loss if it does not.
     if (context.restores.postpones(last)) return undefined;
-    return { entry: await preserveFollowedState(context, last, { isGone: loss.diverged !== undefined }), loss };
+    return { ...(await preserveFollowedState(context, last, { isGone: loss.diverged !== undefined })), loss };
   }
 
   /** The last backup of a stream that is gone. Throws the store's errors. */
-  async lastBackupOfVanished(context: Storing, last: StreamEntry): Promise<StreamEntry> {
+  async lastBackupOfVanished(context: Preserving, last: StreamEntry): Promise<PreservedState> {
     return this.#states.get(keyOf(last))?.entry.record.followed
       ? await preserveFollowedState(context, last, { isGone: true })
-      : last;
+      : { entry: last };
   }
 }
 
@@ -84,13 +94,13 @@ export class FollowedLosses {
  * back to `last` if the key is write-only or the log is damaged, which must not stop a backup.
  */
 async function preserveFollowedState(
-  context: Storing,
+  context: Preserving,
   last: StreamEntry,
   { isGone }: { readonly isGone: boolean },
-): Promise<StreamEntry> {
-  if (!context.repository.readsMessages) return last;
+): Promise<PreservedState> {
+  if (!context.repository.readsMessages) return { entry: last };
   const stored = await retryIfForgotten(() => storeNewest(context, last, isGone)).catch(unlessUnreadable);
-  return stored ?? last;
+  return stored ?? { entry: last };
 }
 
 /** Undefined if the server still has that state, as far as its limits let it. */
@@ -122,10 +132,13 @@ async function findFollowedLoss(
 }
 
 /** Stores the last followed state after a backup. */
-async function storeNewest(context: Storing, last: StreamEntry, isGone: boolean): Promise<StreamEntry> {
+async function storeNewest(context: Preserving, last: StreamEntry, isGone: boolean): Promise<PreservedState> {
   const { repository, run } = context;
   // The follower may have gone on since the run began.
   const entry = (await withFollowed(repository, new Map([[keyOf(last), last]]), run.shard)).get(keyOf(last)) ?? last;
-  if (!entry.record.followed) return last;
-  return await storeFollowedState(context, { entry, base: last, isGone });
+  if (!entry.record.followed) return { entry: last };
+  const { fields, loss: keyLoss } = (await checkFollowedKeys(context, last, entry).catch(unlessUnreadable)) ?? {};
+  const stored = await storeFollowedState(context, { entry, base: last, isGone, fields });
+  if (!keyLoss) return { entry: stored };
+  return { entry: { ...stored, beforeLosses: [keyLoss.backupAt, ...(stored.beforeLosses ?? [])] }, keyLoss };
 }

@@ -68,17 +68,21 @@ export async function classifyMissingStreams(
     deletions.confirm(entry, observations.get(entry.account) ?? {});
   const lost = await restores.findLostStreams(missing, isExpectedDeletion);
 
-  const lastBackups = await Array.fromAsync(lost, async (entry) => ({
-    ...(await followed.lastBackupOfVanished(context, entry)),
-    ...(entry.unreachable && { unreachable: entry.unreachable }),
-  }));
+  const keyLosses: Unexpected[] = [];
+  const lastBackups = await Array.fromAsync(lost, async (last) => {
+    const { account, stream, unreachable } = last;
+    const { entry, keyLoss } = await followed.lastBackupOfVanished(context, last);
+    if (keyLoss) keyLosses.push({ account, stream, ...keyLoss });
+    return { ...entry, ...(unreachable && { unreachable }) };
+  });
   const { vanished, warnings: restartWarnings } = await markRestarts(repository, lastBackups, {
     // A restart during this run leaves the account's server unknown, but the connection has reached the new process.
     findServer: (account) => servers.find(account) ?? serverOfAccount(connection, account),
     now: now(),
   });
   const maybeNotLoaded = await possibleLoadFailures(repository, withoutHealthCheck(visited), servers.find);
-  const newLosses = vanishedSince(vanished, maybeNotLoaded).map((loss) => deletions.explain(loss, loss));
+  const deletedStreams = vanishedSince(vanished, maybeNotLoaded).map((loss) => deletions.explain(loss, loss));
+  const newLosses = [...keyLosses, ...deletedStreams];
 
   // A stream that was deleted and recreated is confirmed too, but stays in the snapshot with a new entry.
   const missingKeys = new Set(missing.map(keyOf));

@@ -1,6 +1,6 @@
 import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import type { Segment } from "../../repository/snapshots/stream-record.ts";
+import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { StreamReader } from "../../source/stream-reader.ts";
 import { plainState } from "../../source/stream-state.ts";
 import { SegmentStore } from "./segment-store.ts";
@@ -17,6 +17,8 @@ interface FollowedState {
    * consumers published in response may be lost too.
    */
   readonly isGone: boolean;
+  /** They replace what the state has inherited from its base. */
+  readonly fields?: Pick<StreamRecord, "before" | "keyLevel"> | undefined;
 }
 
 /**
@@ -25,7 +27,7 @@ interface FollowedState {
  */
 export async function storeFollowedState(
   { repository, run, now, signal }: Storing,
-  { entry, base, isGone }: FollowedState,
+  { entry, base, isGone, fields }: FollowedState,
 ): Promise<StreamEntry> {
   const reader = await StreamReader.openToRestore(repository, { ...plainState(entry), coveredAcksOnly: isGone });
   const { followed: _followed, ...state } = reader.record;
@@ -39,7 +41,7 @@ export async function storeFollowedState(
   const takenAt = new Date(Math.max(ms, Date.parse(base.takenAt) + 1)).toISOString();
   const previous = { created: state.created, through: base.lastSequence };
   const segments = [...kept, ...(await store.finish())];
-  const record = { ...state, takenAt, previous, exactThrough: undefined, segments };
+  const record = { ...state, ...fields, takenAt, previous, exactThrough: undefined, segments };
   const { record: place, packs } = await storeRecord(run, record);
   // Flush, because this run reads the new record as its last backup.
   for (const writer of [run.messages, run.records, ...run.pages]) await writer.finish();

@@ -93,7 +93,10 @@ export async function storeStream(
   const { record, packs } = await storeRecord(context.run, backup.record, addedBytes);
   const missed = await missedRanges(context, inspection, { ...backup, reading, followed: baseline?.followed });
   const entry = { ...backup.entry, record, packs, ...(missed && { missed }) };
-  const unexpected = collectStreamFindings(inspection, backup.record, reading).map(withStreamName);
+  // A restore or an expected deletion may have closed that loss already.
+  const keyLosses =
+    baseline?.keyLoss && entry.beforeLosses?.includes(baseline.keyLoss.backupAt) ? [baseline.keyLoss] : [];
+  const unexpected = [...keyLosses, ...collectStreamFindings(inspection, backup.record, reading)].map(withStreamName);
   context.progress.finish(entry, unexpected.length > 0);
   return { entry, how: reading.how, unexpected, isHeld };
 }
