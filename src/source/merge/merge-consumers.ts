@@ -183,6 +183,8 @@ function mergeOne(
 
   const position = mergedPosition(state, stream);
   const waiting = alignment.newer.placeAll(pendingOf(state).intersection(newer.sequences));
+  const isPendingExposed = waiting.intersection(lateAcksOf(name, stream)).count > 0;
+  if (isPendingExposed && wanted.upTo(position).count > 0) return mergeFromFloor(consumer, before, stream);
   const open = wanted.upTo(position).union(waiting);
   // A purge of some subjects can move the floor over messages that stay, so the floor of the backup counts too.
   const oldFloor = before?.state && alignment.older.place(effectiveFloor(before.state));
@@ -227,6 +229,26 @@ function mergeOne(
     { ...consumer, state: withStartPosition(merged, config) },
     { ...outcome, twice, ...(liveRepeats > 0 && { liveRepeats }), ...order },
   ];
+}
+
+/**
+ * A late ack could hit a renumbered pending message, so the consumer resumes before the first of them. Rewinding to the
+ * first restored message would repeat all of its work, which a plan cannot predict: servers do not list pending messages.
+ */
+function mergeFromFloor(
+  consumer: ArchivedConsumer,
+  before: ArchivedConsumer | undefined,
+  stream: ConsumersCase,
+): [ArchivedConsumer, MergedConsumer] {
+  const { state = fresh } = consumer;
+  const pending = pendingOf(state).intersection(stream.newer.sequences);
+  const floor = pending.first - 1;
+  const atFloor = { ...fresh, delivered: { ...state.delivered, stream: floor }, ackFloor: state.ackFloor };
+  const [merged, outcome] = mergeOne({ ...consumer, state: atFloor }, before, stream);
+  const passed = stream.newer.sequences.above(floor).upTo(state.delivered.stream).difference(pending).count;
+  const deliveries = state.delivered.consumer - state.ackFloor.consumer;
+  const isCappedByCount = filtersOf(consumer.config).length > 0 && hasCompleteCount(consumer, stream);
+  return [merged, { ...outcome, twice: outcome.twice + (isCappedByCount ? Math.min(passed, deliveries) : passed) }];
 }
 
 /** How many of the returning messages a consumer may have acknowledged since the backup, by its delivery count. */

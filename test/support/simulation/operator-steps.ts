@@ -235,7 +235,13 @@ export async function change(
   noteRefusedMirrors(installation, ran);
   if (reportsOnlyLostPacks(installation, ran))
     installation.advisedReleases.push(...printedCommands(ran.summary).filter(([verb]) => verb === "release"));
-  await installation.observeCommand(read(ran));
+  const announcements = read(ran);
+  // The operator decides by the plan, so its bounds on duplicates must hold, and not only those of the result.
+  for (const [key, { maxRepeats }] of preview ? read(preview) : []) {
+    const result = announcements.get(key);
+    if (result) announcements.set(key, { ...result, maxRepeats: new Map([...result.maxRepeats, ...maxRepeats]) });
+  }
+  await installation.observeCommand(announcements);
   checkUnrecoverable(installation, ran, read(ran).keys());
   if (ran.code === 2 || ran.summary.error?.code === "INTERNAL")
     installation.report([{ invariant: 3, code: "command-unusable", text: ran.brief }]);

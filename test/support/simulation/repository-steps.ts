@@ -173,7 +173,9 @@ export async function audit(installation: Installation, { pick, of, byTime = fal
   const mayBeDamaged = of === "repository" && installation.has("lost-packs");
   const verified = await relight.run(["verify", "--read-data", "--repository", clone]);
   if (verified.code !== 0 && !mayBeDamaged)
-    installation.report([{ invariant: 5, code: "verify-failed", text: verified.brief }]);
+    installation.report([
+      { invariant: 5, code: "verify-failed", text: `${verified.brief}${JSON.stringify(verified.summary)}` },
+    ]);
 
   const comparable = [...installation.ledgers].filter(([, { spec }]) => !isCopy(spec) && !expiresQuickly(spec));
   const [key, { spec } = { spec: undefined }] = comparable[pick % comparable.length] ?? [];

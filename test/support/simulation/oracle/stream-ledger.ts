@@ -335,8 +335,11 @@ export class StreamLedger {
       // Some servers cannot restore the position of an in-memory consumer.
       const isInMemory = this.spec.consumers.some((consumer) => consumer.name === name && consumer.isInMemory);
       const [first, last] = (isInMemory && reportedSkips?.get(name)) || [0, 0];
-      for (const { id, sequence } of view?.messages ?? [])
-        if (sequence >= first && sequence <= last) setOf(this.#owed, name).delete(id);
+      // An agent's next backup, which the oracle does not see, has the consumer beyond them.
+      for (const { id } of view?.messages.filter(({ sequence }) => sequence >= first && sequence <= last) ?? []) {
+        setOf(this.#owed, name).delete(id);
+        awaited.delete(id);
+      }
       // A repeat counts against the plan that has caused it, also if an accident has interrupted it since.
       const queued = setOf(this.#queuedRepeats, name);
       const added = without(backlog, [...earlierBacklog, ...queued]);
