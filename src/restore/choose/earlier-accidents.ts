@@ -116,5 +116,7 @@ async function statesBeforeLoss(search: Search, { entry, pin, end, later }: Pinn
     ...(pin.deletion?.during ? await backupsBetween(repository, entry, pin.deletion.during) : []),
     ...(await followedAround(repository, entry, pin.deletion?.moments)),
   ];
-  return { states: during.length > 0 ? inTimeOrder([...states, ...during]) : states, newest: entries.at(-1) ?? entry };
+  // A follower continues through a mass deletion, so its last state is not intact.
+  const newest = pin.deletion ? entry : (entries.at(-1) ?? entry);
+  return { states: during.length > 0 ? inTimeOrder([...states, ...during]) : states, newest };
 }
