@@ -69,7 +69,8 @@ async function findSoleAccidents(installation: Installation): Promise<Map<string
     if (!accident || others.length > 0 || accident.lowered || isCopy(spec) || expiresQuickly(spec)) continue;
     // Beside another loss, the purge of a queue may be missing from the list.
     const hidesPurge = isQueue(spec) && installation.has(accident.kind === "purged" ? "second-purge" : "purge", key);
-    if (!hidesPurge) sole.set(key, accident);
+    // A merge of `latest` also returns what a replacement has discarded since that backup.
+    if (!hidesPurge && !installation.ledgers.get(key)?.isReplacedSinceBackup) sole.set(key, accident);
   }
   return sole;
 }

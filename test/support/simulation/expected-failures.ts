@@ -55,14 +55,14 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["stopped-monitor"],
   },
   {
-    cause: "a merge refuses a mirror whose origin was both recreated and rolled back",
+    cause: "a merge refuses a mirror whose origin was recreated or rolled back twice",
     codes: ["alarm-stays"],
-    after: ["mirror-of-recreated-origin", "rollback"],
+    after: ["mirror-of-twice-reset-origin"],
   },
   {
-    cause: "a merge refuses a mirror whose origin was recreated, and then got its old disk back",
-    codes: ["alarm-stays"],
-    after: ["mirror-of-recreated-origin", "disk-returns"],
+    cause: "a merge refuses a loss whose sequences the messages of a renamed account have taken",
+    codes: ["not-restored", "alarm-stays"],
+    after: ["older-loss-undone-first"],
   },
   {
     cause: "a merge refuses a set-aside backup whose messages the site has in another order",

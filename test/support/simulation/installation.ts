@@ -29,6 +29,8 @@ export interface Parts {
   readonly transcript: string[];
 }
 
+const resets = ["delete", "lose-disk", "rename-account", "rollback", "disk-returns"];
+
 /** The running parts of a history, and what the oracle knows about them. */
 export class Installation {
   readonly parts: Parts;
@@ -52,7 +54,7 @@ export class Installation {
   /** The site has been moved, after which the oracle no longer knows the repository's snapshots. */
   isOver = false;
   /** By stream key, or "" for all streams. */
-  readonly #circumstances = new Map<string, Set<string>>();
+  readonly #circumstances = new Map<string, string[]>();
 
   constructor(parts: Parts) {
     this.parts = parts;
@@ -78,13 +80,19 @@ export class Installation {
 
   /** Remembers something that can explain a later violation. */
   note(circumstance: string, key = ""): void {
-    this.#circumstances.set(key, new Set([...(this.#circumstances.get(key) ?? []), circumstance]));
+    this.#circumstances.set(key, [...(this.#circumstances.get(key) ?? []), circumstance]);
   }
 
   /** Without `key`, for any stream. */
   has(circumstance: string, key?: string): boolean {
-    if (key !== undefined) return this.#circumstances.get(key)?.has(circumstance) ?? false;
-    return [...this.#circumstances.values()].some((noted) => noted.has(circumstance));
+    if (key !== undefined) return this.#circumstances.get(key)?.includes(circumstance) ?? false;
+    return [...this.#circumstances.values()].some((noted) => noted.includes(circumstance));
+  }
+
+  /** How many accidents have made a stream reuse its sequences. */
+  countResets(key: string): number {
+    const noted = [...(this.#circumstances.get("") ?? []), ...(this.#circumstances.get(key) ?? [])];
+    return noted.filter((event) => resets.includes(event)).length;
   }
 
   report(findings: readonly Finding[], key?: string): void {
@@ -92,7 +100,7 @@ export class Installation {
       key === undefined
         ? [...this.#circumstances.values()]
         : [this.#circumstances.get(""), this.#circumstances.get(key)];
-    const circumstances = [...new Set(sets.flatMap((noted) => [...(noted ?? [])]))];
+    const circumstances = [...new Set(sets.flatMap((noted) => noted ?? []))];
     for (const { text, ...finding } of findings) {
       const violation = { ...finding, text: key === undefined ? text : `${key}: ${text}`, circumstances };
       if (this.violations.some((earlier) => earlier.text === violation.text)) continue;

@@ -232,7 +232,7 @@ export async function change(
   const isMixedCluster = new Set(installation.parts.setup.versions).size > 1;
   if (isMixedCluster && JSON.stringify(ran.summary).includes("was missing after the restore and was recreated"))
     installation.note("recreated-in-mixed-cluster");
-  noteRefusedMirrors(installation, ran);
+  noteKnownRefusals(installation, ran);
   if (reportsOnlyLostPacks(installation, ran))
     installation.advisedReleases.push(...printedCommands(ran.summary).filter(([verb]) => verb === "release"));
   const announcements = read(ran);
@@ -267,18 +267,18 @@ export async function change(
   return ran;
 }
 
-/** Notes the two known refusals of a mirror. */
-function noteRefusedMirrors(installation: Installation, { summary }: Ran): void {
+function noteKnownRefusals(installation: Installation, { summary }: Ran): void {
   const { streams = [] } = summary as { streams?: { stream: string; error?: { message: string } }[] };
   for (const [key, { spec }] of installation.ledgers) {
     const message = streams.find(({ stream }) => stream === spec.name)?.error?.message ?? "";
     const origin = streamKey({ place: spec.place, name: spec.origin ?? "" });
     if (message.includes("would corrupt the mirror") && installation.has("revert", origin))
       installation.note("mirror-of-reverted-origin", key);
-    const isOriginRecreated =
-      installation.has("delete", origin) || installation.has("lose-disk") || installation.has("rename-account");
-    if (spec.kind === "mirror" && isOriginRecreated && /renumbered on its own|in a different order/.test(message))
-      installation.note("mirror-of-recreated-origin", key);
+    const isMisaligned = /renumbered on its own|in a different order/.test(message);
+    if (spec.kind === "mirror" && isMisaligned && installation.countResets(origin) > 1)
+      installation.note("mirror-of-twice-reset-origin", key);
+    const isRenamedAndReset = installation.has("rename-account") && installation.countResets(key) > 1;
+    if (isMisaligned && isRenamedAndReset) installation.note("older-loss-undone-first", key);
   }
 }
 

@@ -46,7 +46,11 @@ export function announcementsOf({ args, code, lines }: Ran, streams: Streams): M
   for (const result of results) {
     const plan = result.plan as Plan | undefined;
     if (!plan || plan.action === "skip" || plan.action === "refuse") continue;
-    const announcement = { ...announcementOf(plan, args), ...(code === 3 && { reportedSkips: reportedSkips(result) }) };
+    const announcement = {
+      ...announcementOf(plan, args),
+      ...(code === 3 && { reportedSkips: reportedSkips(result) }),
+      ...(result.status === "failed" && { returning: undefined }),
+    };
     announcements.set(streams.keyOf(plan.target?.account, plan.stream) ?? "", announcement);
   }
   return announcements;

@@ -51,6 +51,7 @@ export class StreamLedger {
   readonly spec: StreamSpec;
   readonly backlogs: BacklogLedger;
   view: StreamView | undefined;
+  isReplacedSinceBackup = false;
   readonly #subjects = new Map<number, string>();
   readonly #backedUp = new Set<number>();
   /** The absent messages that nothing excuses. */
@@ -123,6 +124,7 @@ export class StreamLedger {
   }
 
   backedUp(): void {
+    this.isReplacedSinceBackup = false;
     this.#backedUpConfig = this.view?.config ?? this.#backedUpConfig;
     for (const id of idsOf(this.view)) this.#backedUp.add(id);
     // A restart removes an in-memory consumer, and a backup without it has no position to restore.
@@ -216,6 +218,7 @@ export class StreamLedger {
     const findings = [...this.#judgeMessages(view, announcement), ...this.#judgeSettings(view, announcement)];
     if (announcement) findings.push(...this.#judgeConsumers(view, announcement));
     if (announcement?.removesMessages) this.excuse();
+    this.isReplacedSinceBackup ||= announcement?.removesMessages === true;
     if (announcement && view) this.excuse((id) => this.#unneeded.has(id));
     // Until a backup has the delivered copies, their loss only reopens the warning.
     const delivered = announcement?.isDelivery ? without(idsOf(view), idsOf(this.view)) : [];
