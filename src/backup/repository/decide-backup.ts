@@ -37,7 +37,7 @@ export interface Reading {
   /** The verdict on the last backup, which reading the stream may have changed. */
   readonly checked: CheckedBackup | undefined;
   readonly keys: KeyFindings;
-  /** Undefined without a last backup. */
+  /** Undefined if nothing is known of an earlier backup. */
   readonly history: History | undefined;
   readonly purges?: CheckedPurges | undefined;
   readonly merged: MergedSegments;
@@ -146,7 +146,11 @@ function pinnedBackups(
   { history, keys }: Reading,
   now: string,
 ): readonly EarlierStream[] {
-  if (!lastEntry || !intact || history?.isExpectedDeletion) return [];
+  if (!lastEntry || history?.isExpectedDeletion) return [];
+  if (!intact) {
+    const { record, packs, takenAt } = lastEntry;
+    return history?.pinned ? [{ record, packs, takenAt, ...history.pinned, pinnedAt: now }] : [];
+  }
   const { record, isWhole } = intact;
   if (!history?.pinned) return extendMassDeletion(record.before, keys);
 

@@ -12,12 +12,13 @@ import {
   sketchRecord,
   sketchRestore,
 } from "../../../test/support/sketch-backup.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { tailText } from "../../repository/restores/restore-text.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { CheckedRestores } from "./check-restores.ts";
-import { decideHistory, type History, type HistoryFacts, needsRefresh } from "./decide-history.ts";
+import { decideHistory, decideWithoutRecord, type History, type HistoryFacts, needsRefresh } from "./decide-history.ts";
 
 interface Case extends Partial<HistoryFacts> {
   readonly entry?: Partial<StreamEntry>;
@@ -229,4 +230,26 @@ describe("RP-83: a run looks for new restores", () => {
     for (const given of [purged, { keys }, { isContinued: false }, twoOpen, vanished])
       assert.equal(needsRefresh(...inputs(given)), true);
   });
+});
+
+it("RP-112: without a readable record, a deletion or reused sequences are still a loss", () => {
+  const [before, takenAt, after] = ["01", "02", "03"].map((day) => `2027-01-${day}T00:00:00.000Z`) as [
+    string,
+    string,
+    string,
+  ];
+  const lossesOf = (state: object, entry: Partial<StreamEntry> = {}, storage = "file"): unknown =>
+    decideWithoutRecord(
+      { takenAt, lastSequence: 20, vanishedAt: null, ...entry } as StreamEntry,
+      {
+        config: { storage },
+        state: { messages: 25, first_seq: 1, last_seq: 25, first_ts: before, ...state },
+      } as StreamInfo,
+    )?.beforeLosses;
+  assert.equal(lossesOf({}), undefined);
+  assert.equal(lossesOf({ first_seq: 21, first_ts: after }), undefined, "limits may have removed the old messages");
+  assert.equal(lossesOf({ last_seq: 19 }, {}, "memory"), undefined);
+  assert.deepEqual(lossesOf({ last_seq: 19 }, { beforeLosses: [before] }), [takenAt, before]);
+  assert.deepEqual(lossesOf({ first_ts: after }), [takenAt]);
+  assert.deepEqual(lossesOf({}, { vanishedAt: after }), [takenAt]);
 });

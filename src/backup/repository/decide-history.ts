@@ -4,12 +4,13 @@
 // A loss is identified by the time of the last backup before it. That backup is pinned, which protects it from prunes,
 // and the loss stays open until a restore undoes it or the operator releases it.
 
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { lossesToCarry } from "../../repository/losses/loss-status.ts";
 import type { Difference } from "../../repository/reports/differences.ts";
 import { onlyPublishes, type RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { tailText } from "../../repository/restores/restore-text.ts";
 import { type RestoredTail, tailOf } from "../../repository/restores/restored-tails.ts";
-import { asPresent, mayHaveLoss, wasMissing } from "../../repository/snapshots/snapshot.ts";
+import { asPresent, mayHaveLoss, type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
 import type { LossKind } from "../loss/compare-states.ts";
@@ -88,6 +89,22 @@ export function decideHistory(backup: LastBackup, facts: HistoryFacts, restoreCh
   }
   // This run's findings stand, but the restores may have undone earlier losses.
   return { ...unexplained, beforeLosses: unexplained.beforeLosses.filter((lossTime) => !isUndone(lossTime)) };
+}
+
+/**
+ * The history of a stream none of whose records can be read. Its snapshot entry still shows a deletion or reused
+ * sequences, and another repository may have the backup. Undefined if it shows neither. Pure.
+ */
+export function decideWithoutRecord(entry: StreamEntry, { config, state }: StreamInfo): History | undefined {
+  const isFirstMessageNew = state.messages > 0 && Date.parse(state.first_ts) > Date.parse(entry.takenAt);
+  const reusesSequences =
+    state.last_seq < entry.lastSequence || (isFirstMessageNew && state.first_seq <= entry.lastSequence);
+  // Only the record could tell a memory stream's loss from a restart.
+  const isLost = wasMissing(entry) ? !entry.isRestart : reusesSequences && config.storage !== "memory";
+  if (!isLost) return undefined;
+  const text = "the stream was recreated or rolled back since its last backup, which cannot be read";
+  const beforeLosses = [entry.takenAt, ...(entry.beforeLosses ?? [])];
+  return { notes: [{ code: "went-back", text }], pinned: { isContinued: false, reason: text }, beforeLosses };
 }
 
 /**

@@ -17,6 +17,7 @@ import { classifyKeys } from "./classify-keys.ts";
 import { compactSegments } from "./compact-segments.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
 import { collectStreamFindings, decideBackup, type Reading } from "./decide-backup.ts";
+import { decideWithoutRecord } from "./decide-history.ts";
 import {
   hasDoubt,
   isStale,
@@ -187,6 +188,8 @@ async function readChanges(
     if (!history) return undefined;
     if (history.difference) await ifWritable(markDifference(context.repository, history.difference));
     purges = await checkPurges(context, { last, history, stored, hasDiverged: checked?.kind === "diverged" });
+  } else if (inspection.lastEntry && inspection.restores.length === 0) {
+    history = decideWithoutRecord(inspection.lastEntry, stored.info);
   }
 
   const segments = await compactSegments(context, stored);

@@ -252,8 +252,11 @@ async function losePacks(installation: Installation): Promise<void> {
   installation.note("lost-packs");
   for (const path of last.newPacks) await rm(path, { force: true });
   installation.lostPacks.push(...last.newPacks.map((path) => basename(path)));
+  const intact = backups.filter(
+    ({ newPacks }) => !newPacks.some((path) => installation.lostPacks.includes(basename(path))),
+  );
   for (const [key, ledger] of ledgers) {
-    const inEarlierBackups = new Set(backups.slice(0, -1).flatMap(({ world }) => idsOf(world.get(key))));
+    const inEarlierBackups = new Set(intact.flatMap(({ world }) => idsOf(world.get(key))));
     const previous = backups.slice(0, -1).findLast(({ world }) => world.has(key));
     ledger.unbacked((id) => !inEarlierBackups.has(id), previous?.world.get(key));
     const isDamaged = idsOf(last.world.get(key)).some((id) => !inEarlierBackups.has(id));
