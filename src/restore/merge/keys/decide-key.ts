@@ -90,10 +90,10 @@ function mayOverwrite(key: string, { wanted }: KeyHistory, situation: KeysSituat
 function wasRolledBack(
   liveEntry: BucketEntry | undefined,
   backedUp: BucketEntry | undefined,
-  { isForeign }: KeysSituation,
+  { isForeign, predatesBackup = false }: KeysSituation,
 ): boolean {
   if (isForeign || !liveEntry || !backedUp) return false;
-  return liveEntry.sequence < backedUp.sequence && liveEntry.time < backedUp.time;
+  return (predatesBackup || liveEntry.sequence < backedUp.sequence) && liveEntry.time < backedUp.time;
 }
 
 function restoreUnlessExpired({ entry }: OldEntry, { info, now }: KeysSituation): Action {

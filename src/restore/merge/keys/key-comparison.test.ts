@@ -32,6 +32,7 @@ const scene = fc.record({
   moment: fc.option(fc.nat(12), { nil: undefined, freq: 2 }),
   deletedAfter: fc.option(fc.nat(8), { nil: undefined, freq: 2 }),
   isForeign: fc.boolean(),
+  predatesBackup: fc.boolean(),
   patterns: fc.constantFrom([], [], ["a.*"], ["c"]),
 });
 type Scene = typeof scene extends fc.Arbitrary<infer Value> ? Value : never;
@@ -52,11 +53,17 @@ function messagesIn({ histories }: Scene, { isOther, has }: Scene["live"]): read
 }
 
 function planOf(given: Scene, isCompared: boolean): { readonly planned: object; readonly settled: number } {
-  const { moment, deletedAfter, isForeign } = given;
+  const { moment, deletedAfter, isForeign, predatesBackup } = given;
   const config = { name: "KV_B", allow_msg_ttl: true };
   const to = moment === undefined ? undefined : new Date((100 + moment) * 1_000);
   const deletions = deletedAfter === undefined ? [] : [{ after: deletedAfter, upTo: deletedAfter + 4 }];
-  const situation = { to, deletions, isForeign, selection: new KeySelection("key-value", given.patterns) };
+  const situation = {
+    to,
+    deletions,
+    isForeign,
+    predatesBackup,
+    selection: new KeySelection("key-value", given.patterns),
+  };
   const isAfterLoss = (from: Scene["live"]): boolean => given.backups.indexOf(from) >= given.beforeLoss;
   const read = (from: Scene["live"], kept: KeptKeys | undefined): BucketContents => {
     const origin = { config, created: undefined, lastSequence: 12, takenAt: new Date(0).toISOString(), subjects: 3 };

@@ -76,6 +76,7 @@ export class KeyComparison implements Disposable {
   readonly #isPointInTime: boolean;
   /** False for the backups of another installation. */
   readonly #hasComparableRevisions: boolean;
+  readonly #predatesBackup: boolean;
   /** The mass deletions to undo. */
   readonly #deletions: readonly DetectedDeletion[];
   readonly #keys = new SubjectTable();
@@ -96,11 +97,13 @@ export class KeyComparison implements Disposable {
     to,
     deletions = [],
     isForeign,
+    predatesBackup = false,
     selection,
-  }: Pick<KeysSituation, "to" | "deletions" | "isForeign" | "selection">) {
+  }: Pick<KeysSituation, "to" | "deletions" | "isForeign" | "predatesBackup" | "selection">) {
     this.#selection = selection;
     this.#isPointInTime = to !== undefined;
     this.#hasComparableRevisions = !isForeign;
+    this.#predatesBackup = predatesBackup;
     this.#deletions = deletions;
   }
 
@@ -180,7 +183,7 @@ export class KeyComparison implements Disposable {
     this.#setFlag(row, Live.equalsWanted, isSameChecksum && (isSameRevision || !this.#isPointInTime));
 
     // This happens when a server returns with an old disk.
-    const isOlderThanWanted = sequence < wantedSequence && time < wantedTime;
+    const isOlderThanWanted = (this.#predatesBackup || sequence < wantedSequence) && time < wantedTime;
     this.#setFlag(row, Live.isRolledBack, this.#hasComparableRevisions && isOlderThanWanted);
     this.#setFlag(row, Live.equalsBeforeLoss, !isMarker && checksum === this.#checksumBeforeLoss[row]);
   }

@@ -25,6 +25,8 @@ export interface KeysSituation {
   readonly mirrors?: readonly BucketContents[] | undefined;
   /** The backups may be from another installation, so their revisions cannot be compared with the live ones. */
   readonly isForeign?: boolean | undefined;
+  /** The live bucket was created before that of a backup, as on an old disk. Their revisions are not comparable then. */
+  readonly predatesBackup?: boolean | undefined;
   /** A restore rebuilt the bucket after the point in time, so its sequences say nothing about that time. */
   readonly isRestoredSince?: boolean | undefined;
   readonly selection: KeySelection;

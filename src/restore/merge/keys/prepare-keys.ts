@@ -36,13 +36,18 @@ export interface PreparedKeys extends PlannedKeys {
  */
 export async function prepareKeys(api: JetStreamApi, stream: string, options: KeysOptions): Promise<PreparedKeys> {
   const { to, isForeign } = options;
-  const kind = requireBucketKind((await api.streamInfo(stream)).config);
+  const { config, created } = await api.streamInfo(stream);
+  const kind = requireBucketKind(config);
+  // A point in time overwrites live values anyway.
+  const described = await Array.fromAsync(to ? [] : options.backups, ({ source }) => source.describe(options.signal));
+  const predatesBackup = described.some((backup) => Date.parse(backup.created ?? "") > Date.parse(created));
   const selection = new KeySelection(kind, options.keys);
   // Extra backups from around a mass deletion show which keys it removed.
   const detected = await deletionsToUndo(options);
   const { deletions, backups: evidenceBackups } = await findDeletionEvidence(options.backups, detected);
   // The chunks and the metadata of objects depend on each other, so an object store is read in one pass and kept whole.
-  using comparison = kind === "key-value" ? new KeyComparison({ isForeign, deletions, to, selection }) : undefined;
+  using comparison =
+    kind === "key-value" ? new KeyComparison({ isForeign, predatesBackup, deletions, to, selection }) : undefined;
   const reader = new BucketReader(api, { ...options, stream, kind, evidenceBackups });
   const { backups, evidence, mirrors, live, info, settled, markers, ignoredCopies } = await reader.read(comparison);
 
@@ -56,6 +61,7 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     evidence: [...evidence.keys()],
     markers,
     isForeign,
+    predatesBackup,
     isRestoredSince: options.historySinceMs !== undefined,
     selection,
     settled,
