@@ -10,6 +10,7 @@ import {
   type Attempt,
   type ConsumerSpec,
   isCopy,
+  type MessageView,
   type Place,
   type Setup,
   type StreamSpec,
@@ -109,6 +110,22 @@ export class Application implements AsyncDisposable {
       this.#nc(bucket),
       subjects.map((subject) => ({ subject, headers: [["KV-Operation", "DEL"]] })),
     );
+  }
+
+  /** As the official clients do: a description that says so, and then a purge of the chunks. */
+  async deleteObjects(store: StreamSpec, objects: readonly MessageView[]): Promise<void> {
+    for (const { id } of objects) {
+      const [chunk, description] = this.#messagesOf(store, id) as [Outgoing, Outgoing];
+      const marker = {
+        ...JSON.parse(String(description.payload)),
+        deleted: true,
+        size: 0,
+        chunks: 0,
+        digest: undefined,
+      };
+      await publishAll(this.#nc(store), [{ ...description, payload: JSON.stringify(marker) }]);
+      await this.request(store, "PURGE", { filter: chunk.subject });
+    }
   }
 
   async lowerLimit(stream: StreamSpec): Promise<void> {

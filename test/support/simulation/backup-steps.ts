@@ -199,6 +199,8 @@ function minReported(installation: Installation, { spec, view }: StreamLedger): 
   // The agent compares a purge with what the queue has a moment later, which may include new jobs.
   if (isQueue(spec) && installation.has("purge", streamKey(spec))) return Math.max(1, (view?.messageCount ?? 0) / 9);
   if (spec.kind === "kv") return installation.has("delete-keys") ? minDeletedKeys : 3;
+  // New objects offset deleted ones.
+  if (installation.has("delete-keys", streamKey(spec))) return minDeletedKeys + idsOf(view).length;
   return spec.maxMessages ? 5 : 1;
 }
 

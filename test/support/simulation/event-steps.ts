@@ -233,6 +233,8 @@ async function strikeStream(
   const { spec } = ledger;
   if (step.do === "flood") ledger.published(await application.publish(spec, spec.maxMessages ?? 0));
   else if (step.do === "overwrite-keys") ledger.published(await application.overwriteKeys(spec));
+  else if (step.do === "delete-keys" && spec.kind === "objects")
+    await application.deleteObjects(spec, ledger.view?.messages ?? []);
   else if (step.do === "delete-keys")
     await application.deleteKeys(spec, ledger.view?.messages.map(({ subject }) => subject) ?? []);
   else await application.request(spec, step.do === "purge" ? "PURGE" : "DELETE");

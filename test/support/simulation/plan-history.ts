@@ -50,11 +50,10 @@ export function planHistory(seed: number, number: number, options: PlanOptions =
 function withBucketPair(dice: Dice, { streams }: Setup, steps: readonly Step[]): readonly Step[] {
   const buckets = streams.filter(isBucket);
   if (buckets.length === 0) return steps;
-  const bucket = dice.pick(buckets);
-  const stream = streamKey(bucket);
+  const stream = streamKey(dice.pick(buckets));
   const refill: Step[] = [{ do: "start-application" }, { do: "publish", stream, count: 15 }, { do: "backup" }];
   const accident = (): Step[] => [
-    { do: dice.pick(["purge", "delete", ...(bucket.kind === "kv" ? (["delete-keys"] as const) : [])]), stream },
+    { do: dice.pick(["purge", "delete", "delete-keys"] as const), stream },
     ...(dice.chance(50) ? [{ do: "start-application" } as const] : []),
     ...(dice.chance(60) ? [{ do: "backup" } as const] : []),
   ];
