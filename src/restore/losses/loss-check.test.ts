@@ -381,3 +381,11 @@ it("reports what has no room in a stream that has diverged from another account'
     [["limits", 4]],
   );
 });
+
+it("names the keys of a renamed account's bucket that its successor has rewritten", async () => {
+  const scene = new MergeScene({});
+  const backup = scene.source({ ...(await scene.backUp()), account: "FORMER" }, { relation: "before" });
+  const keys = { kind: "key-value", to: null, keys: [], rewritten: { count: 1, names: ["a"] } };
+  const { reasons } = await review(scene, backup, { plan: planOf(scene, { action: "skip", merge: undefined, keys }) });
+  assert.deepEqual(reasons, ["rewritten"]);
+});

@@ -254,7 +254,7 @@ const typedKeys = 10;
 
 function rewritten(facts: StreamFacts): Part[] {
   const { plan, source, typedName } = facts;
-  if (!plan.keys?.rewritten || !(hadLoss(facts) || source.isSetAside)) return [];
+  if (!plan.keys?.rewritten || !(hadLoss(facts) || source.isSetAside || source.isLostInOtherAccount)) return [];
   const { count, names } = plan.keys.rewritten;
   const backup = backupTime(facts);
   // A star in the name of an object would select others too.

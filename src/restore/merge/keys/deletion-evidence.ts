@@ -60,7 +60,8 @@ export async function findDeletionEvidence(
  */
 export async function deletionAfterLoss(backups: readonly BucketBackup[]): Promise<readonly DetectedDeletion[]> {
   const { source } = backups.findLast((backup) => relationOf(backup.source) === "before") ?? {};
-  if (!(source instanceof RepositorySource)) return [];
+  // If the bucket was lost with its account, the live one is that of a successor, and its deletions are newer writes.
+  if (!(source instanceof RepositorySource) || source.state.entry.unreachable) return [];
   const after = source.state.entry.lastSequence;
   const { lastTime } = (await source.describe()).facts;
   return [{ after, upTo: after, lastWriteMs: lastTime ? Date.parse(lastTime) : undefined }];
