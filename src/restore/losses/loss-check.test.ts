@@ -262,6 +262,24 @@ describe("a loss", () => {
     assert.deepEqual([reasons, compared], [["unchecked"], []]);
   });
 
+  for (const fails of ["before", "during"]) {
+    it(`is reported as unchecked if the repository fails ${fails} a restore under another name`, async () => {
+      const { scene, early } = await afterPurge();
+      const repository = scene.repository.through(scene.repository.store);
+      const restore = (): void => {
+        scene.deniedReads = /./;
+      };
+      if (fails === "before") restore();
+      const options = { restore, choices: { as: scene.name } };
+      const { reasons, comparedInTarget } = await review(
+        Object.assign(scene, { repository }),
+        scene.source(early),
+        options,
+      );
+      assert.deepEqual([reasons, comparedInTarget], [["unchecked"], undefined]);
+    });
+  }
+
   it("does not count damaged messages as restored, and counts them once if backups overlap", async () => {
     const { scene, early, last } = await afterPurge();
     const damaged = (source: BackupSource, count: number) =>

@@ -79,14 +79,16 @@ export class LossCheck implements LossReview {
    */
   async #reviewTarget(ended: EndedStream, reviewed: ReviewedStream): Promise<ReviewedStream> {
     const backups = this.#backups;
-    if (backups.kind !== "read") return reviewed;
+    if (backups.kind === "sources") return reviewed;
     const { plan, sources, done, returned } = ended;
     const { stream } = plan;
     const before = this.#streamBeforeRestore(ended);
-    const found = await findTargetLosses(backups, { stream, before, isRebuilt: done !== undefined }).catch(ignoring());
-    if (found?.length === 0) return reviewed;
+    const search = { stream, before, isRebuilt: done !== undefined };
+    const found = backups.kind === "read" ? await findTargetLosses(backups, search).catch(ignoring()) : undefined;
+    const isReportedUnchecked = backups.kind === "unreadable" && reviewed.report !== undefined;
+    if (found?.length === 0 || isReportedUnchecked) return reviewed;
     const report = reviewed.report ?? { ...emptyReport, back: [{ stream, count: returned, unit: "message" }] };
-    if (!found)
+    if (!found || backups.kind !== "read")
       return { ...reviewed, report: joinReports([report, uncheckedReport(stream, suggested`relight status`)]) };
 
     // Without sources, no loss counts as restored, or as given up by a time in the other stream's history.
