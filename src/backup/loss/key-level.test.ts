@@ -4,7 +4,10 @@ import { dayMs, hourMs } from "../../time/duration.ts";
 import { type Counted, firstLevel, nextLevel } from "./key-level.ts";
 
 /** Backs up a bucket with these numbers of keys. Returns each report as "backup: deleted since backup". */
-function reports(levels: readonly number[], { everyMs = 300_000, byClients = true } = {}): readonly string[] {
+function reports(
+  levels: readonly number[],
+  { everyMs = 300_000, byClients = true, isOpen = false } = {},
+): readonly string[] {
   const timeOf = (at: number): string => new Date(at * everyMs).toISOString();
   const countAt = (at: number): Counted => {
     const keys = levels[at] ?? 0;
@@ -16,7 +19,7 @@ function reports(levels: readonly number[], { everyMs = 300_000, byClients = tru
   let level = firstLevel(countAt(0));
   for (let at = 1; at < levels.length; at++) {
     const backup = { record: { pack: "", offset: at - 1, length: 0 }, takenAt: timeOf(at - 1) };
-    const next = nextLevel({ level, backup }, countAt(at));
+    const next = nextLevel({ level, backup, isOpen }, countAt(at));
     level = next.level;
     if (!next.deletion) continue;
     const { deleted, backup: start, isReported } = next.deletion;
@@ -59,6 +62,12 @@ describe("KY-08: the number of a bucket's keys", () => {
 
   it("is a loss in a bucket that was tried out with a few keys before", () => {
     assert.deepEqual(reports([4, 3, 3, ...times(9, 503), 3]), ["12: 500 since 11"]);
+  });
+
+  it("is a second loss if a bucket is refilled and emptied again while the first is open", () => {
+    assert.deepEqual(reports([100, 0, 100, 0], { isOpen: true }), ["1: 100 since 0", "3: 100 since 2"]);
+    assert.deepEqual(reports([100, 0, 100, 0]), ["1: 100 since 0"]);
+    assert.deepEqual(reports([100, 20, 70, 20], { isOpen: true }), ["1: 80 since 0"]);
   });
 
   it("reports a weekly clean-up once, and then only what goes below its level", () => {

@@ -30,6 +30,8 @@ export interface LastLevel {
   readonly backup: Pick<StreamEntry, "record" | "takenAt">;
   /** A person has released the deletion that was reported, so the next one is news. */
   readonly isReleased?: boolean | undefined;
+  /** The last loss is a mass deletion that is neither undone nor released. */
+  readonly isOpen?: boolean | undefined;
 }
 
 /** Pure. */
@@ -42,7 +44,7 @@ export function lastLevelOf({
 }): LastLevel {
   const level = levelOf(record);
   const isOpen = entry.beforeLosses !== undefined && record.before[0]?.deletion !== undefined;
-  return { level, backup: entry, isReleased: level.fall?.isReported && !isOpen };
+  return { level, backup: entry, isReleased: level.fall?.isReported && !isOpen, isOpen };
 }
 
 export interface Counted extends KeyCount {
@@ -86,8 +88,12 @@ export function nextLevel(last: LastLevel, now: Counted): { level: KeyLevel; del
   const begun = earlier ?? { keys: before.keys, deleted: 0, backup: { record, takenAt } };
   const lowest = Math.min(keys, earlier?.lowest ?? keys);
   const fall = { ...begun, deleted: begun.deleted + step, lowest, at };
+  // An open loss makes no level usual. If the application has refilled the bucket, a second deletion takes newer values.
+  const { fellFrom = 0 } = usual;
+  const isRefilled = last.isOpen && fall.keys > fellFrom * (1 - least.inOneStep);
+  const usualKeys = Math.max(usual.keys, isRefilled ? fellFrom : 0);
   const isBelow = (from: number, deleted: number, share: number): boolean =>
-    Math.min(deleted, Math.min(from, usual.keys) - keys) >= Math.max(least.keys, share * Math.min(from, usual.keys));
+    Math.min(deleted, Math.min(from, usualKeys) - keys) >= Math.max(least.keys, share * Math.min(from, usualKeys));
   const isReported = earlier?.isReported === true;
   // The undo finds the end of a reported deletion by key name. This only updates its count, and prevents a second loss.
   const isMass = isReported

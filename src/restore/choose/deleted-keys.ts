@@ -33,10 +33,11 @@ export function deletionSince(
   count: KeyCount,
   isNamed: boolean,
 ): MassDeletion | undefined {
-  const { level, isReleased } = lastLevelOf({ entry: backup, record });
+  const last = lastLevelOf({ entry: backup, record });
+  const { level } = last;
   const usual = isNamed ? { keys: level.keys, since: backup.takenAt } : level.usual;
   const now = { ...count, at: currentDate().toISOString() };
-  const { deletion } = nextLevel({ level: { ...level, usual }, backup, isReleased }, now);
+  const { deletion } = nextLevel({ ...last, level: { ...level, usual } }, now);
   const deleted = Math.min(level.keys, count.deletions);
   const isEmptied = isNamed && count.keys === 0 && deleted >= 3;
   return deletion ?? (isEmptied ? { deleted, of: level.keys, backup, isReported: false } : undefined);
