@@ -4,7 +4,7 @@ import { sketchConsumer } from "../../../test/support/sketch-consumer.ts";
 import type { StreamConfig, StreamState } from "../../jetstream/api-types.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { lossBetween } from "../../restore/choose/loss-between.ts";
-import { hasResetCreation, type StreamEvidence } from "./creation-time.ts";
+import { hasResetCreation, hasSameCreation, type StreamEvidence } from "./creation-time.ts";
 
 interface Sketch extends Pick<StreamEvidence, "server" | "consumers"> {
   readonly config?: Partial<StreamConfig>;
@@ -64,4 +64,16 @@ decisionTable("an undo finds", (stream: Sketch) => lossBetween(...sketch(stream)
   "no loss after restarts": [{ config: capped }, undefined],
   "a recreation without a restart": [{ config: capped, server: { id: "first" } }, "created-anew"],
   "a purge, if the stream has continued": [{ state: drained }, "messages-lost"],
+});
+
+const restored = { created: hour(10), cluster: "east" };
+const isSame = (stream: Sketch): boolean => {
+  const [record, { info }] = sketch(stream);
+  return hasSameCreation(record, info);
+};
+decisionTable("an earlier creation time is that of another replica", isSame, {
+  "if the messages follow those of the backup": [{ backup: restored }, true],
+  "not on a standalone server": [{ backup: { ...restored, cluster: undefined } }, false],
+  "not if they are older": [{ backup: restored, state: { first_ts: hour(1) } }, false],
+  "not if they reuse its sequences": [{ backup: restored, state: { first_seq: 100 } }, false],
 });

@@ -30,11 +30,16 @@ export interface StreamEvidence {
 }
 
 /** Whether the stream's creation time fits the record. Pure. */
-export function hasSameCreation({ created, serverTime, state }: StreamRecord, info: StreamInfo): boolean {
+export function hasSameCreation({ created, serverTime, state, cluster }: StreamRecord, info: StreamInfo): boolean {
   if (info.created === created) return true;
-  // The stream was seen after the reported time, so it cannot have been recreated then.
   const reportedMs = Date.parse(info.created);
-  return Date.parse(created) < reportedMs && reportedMs < Date.parse(serverTime ?? state.last_ts);
+  // The stream was seen after the reported time, so it cannot have been recreated then.
+  if (Date.parse(created) < reportedMs) return reportedMs < Date.parse(serverTime ?? state.last_ts);
+  // After a restore in a cluster, one replica may report the time in the archive. An old disk has an earlier time too,
+  // but its messages do not follow those of the backup.
+  const { first_seq: firstSequence, first_ts: firstTime } = info.state;
+  const followsBackup = firstSequence > state.last_seq && Date.parse(firstTime) >= Date.parse(state.last_ts);
+  return cluster !== undefined && followsBackup;
 }
 
 /** Whether restarts since the backup can have changed the creation time. A recreation is still possible. Pure. */
