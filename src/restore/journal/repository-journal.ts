@@ -209,7 +209,8 @@ function toLastRestore(
   const startsOver = action === "create" || action === "replace";
   const renumberings = startsOver ? [] : [...(previous?.renumberings ?? [])];
   if (renumbered) {
-    const until = parseRfc3339(after.lastTime) ?? 0n;
+    // A mirror may still have renumbered messages that had expired in their origin.
+    const until = parseRfc3339(after.messages > 0 ? after.lastTime : at) ?? 0n;
     renumberings.push({
       ...renumbered,
       since: BigInt(renumbered.since),

@@ -32,7 +32,7 @@ export interface MergeSituation {
   readonly seemsConsumed: boolean;
   /** Its messages have to follow the new sequences of an origin. */
   readonly followsOrigin: boolean;
-  /** A mirror in the same run follows its new sequences, so it needs them even if all its lost messages have expired. */
+  /** A mirror follows its new sequences, so it needs them even if all its lost messages have expired. */
   readonly leadsMirror?: boolean | undefined;
   /** The cluster does not listen on the stream's subjects, so opening the stream would not be enough. */
   readonly isDeaf: boolean;

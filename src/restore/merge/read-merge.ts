@@ -5,6 +5,7 @@ import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import { type Holder, holderOf, isUnfilled } from "../../jetstream/name-holder.ts";
 import { leftoverText } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -31,7 +32,7 @@ import type { MergeFacts, MergeOrder, PlanMergeOptions } from "./merge-facts.ts"
 import { mayRerunJobs } from "./queue-merge.ts";
 import { type LiveSide, type OlderSide, readOlderSide } from "./read-older-side.ts";
 import { findRecreatedConsumers } from "./recreated-consumers.ts";
-import { originLastSequence } from "./relatives.ts";
+import { originLastSequence, type Relatives } from "./relatives.ts";
 
 /** The live stream and the older history, before they are compared. */
 interface MergeSides extends LiveSide, OlderSide, Pick<MergeFacts, "newer" | "currentConfig" | "config"> {
@@ -263,7 +264,7 @@ async function readSituation(
     reachesBackups: (live?.lastSequence ?? 0) >= older.lastSequence,
     // Unlike a mirror, a stream with sources keeps its sequences as long as it continues its own backup.
     followsOrigin: newer !== live && (isMirror || difference.alignment.relation !== "continued"),
-    leadsMirror: steps.renumbering !== undefined && relatives.backedUp.some(({ config }) => config.mirror),
+    leadsMirror: steps.renumbering !== undefined && hasMirrorWithHistory(currentConfig, relatives),
     isDeaf: live !== undefined && holder.stage !== undefined && (await isDeaf(session, live.info)),
     isBucket: !isMirror && bucketKind(currentConfig) !== undefined,
   };
@@ -271,6 +272,11 @@ async function readSituation(
   const evidence = { backup: backups.at(-1), restoredAt: pastRestores.lastRestore?.at };
   return { ...situation, seemsConsumed: await mayRerunJobs(session, difference, live, evidence) };
 }
+
+/** A mirror that keeps messages longer than its origin may be merged in a later run, when only the mirror lacks any. */
+const hasMirrorWithHistory = ({ max_age }: StreamConfig, { backedUp, copies }: Relatives): boolean =>
+  backedUp.some(({ config }) => config.mirror) ||
+  copies.some(({ kind, info }) => kind === "mirror" && limitOf(info.config.max_age) > limitOf(max_age));
 
 function isLossConfirmed(
   backups: readonly BackupSource[],
