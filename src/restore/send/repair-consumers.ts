@@ -26,7 +26,7 @@ export async function resetToFloors(
     const isKept = isLongLivedConsumer(config) && plan.expected.consumers.includes(name);
     return isKept && floorOf(consumer) > 0 && canBeReset(config, target.version);
   });
-  for (const consumer of chosen) await resetConsumerTo({}, api, plan.stream, consumer).catch(ignoring());
+  for (const consumer of chosen) await resetConsumerTo({}, api, plan.stream, consumer, facts).catch(ignoring());
   return chosen.length > 0;
 }
 

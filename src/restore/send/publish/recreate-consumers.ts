@@ -140,7 +140,7 @@ export class ConsumerRecreation {
     const closedConfig = closedToClients(this.#ownConfig(consumer), this.#stream, this.#api.inboxPrefix);
     const info = await this.#create(consumer.name, closedConfig, "create");
     if (method !== "reset") return await advanceConsumer(this.#context, this.#api, { info, floor, backlog });
-    await resetConsumerTo(this.#context, this.#api, this.#stream.name, consumer);
+    await resetConsumerTo(this.#context, this.#api, this.#stream.name, consumer, this.#facts);
     return await readConsumer(this.#context, this.#api, info);
   }
 
@@ -243,13 +243,12 @@ export async function resetConsumerTo(
   api: JetStreamApi,
   stream: string,
   consumer: ConsumerFacts,
+  { firstSequence }: Pick<StreamBounds, "firstSequence">,
 ): Promise<void> {
+  // A `by_start_time` consumer starts at an existing message, and the server refuses any earlier sequence.
+  const seq = Math.max(floorOf(consumer) + 1, firstSequence);
   const reset = (): Promise<unknown> =>
-    api.request(
-      `CONSUMER.RESET.${stream}.${consumer.name}`,
-      { seq: floorOf(consumer) + 1 },
-      { timeoutMs: resetTimeoutMs },
-    );
+    api.request(`CONSUMER.RESET.${stream}.${consumer.name}`, { seq }, { timeoutMs: resetTimeoutMs });
   // In a cluster, a request before or during the consumer's election gets no response. Repeating a reset is harmless.
   await retry(context, timings.twoElections, reset, gotNoAnswer);
 }
