@@ -122,6 +122,8 @@ export type OperatorStep =
       readonly hasDryRun?: boolean;
       /** Publishers continue while the commands run. */
       readonly hasTraffic?: boolean;
+      /** The workers catch up, and the operator runs the same commands again. */
+      readonly isRepeated?: boolean;
     }
   | { readonly do: "release" }
   /** Runs the commands of the warnings about expired backlogs. */

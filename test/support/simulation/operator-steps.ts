@@ -29,7 +29,10 @@ async function openAlarms(installation: Installation): Promise<Alarm[]> {
   );
 }
 
-export async function recover(installation: Installation, { via, ...manner }: Of<"recover">): Promise<void> {
+export async function recover(
+  installation: Installation,
+  { via, isRepeated, ...manner }: Of<"recover">,
+): Promise<void> {
   const isCompared = manner.hasDryRun && installation.isDisturbed && via !== "partial-merge";
   let checkOutcome = isCompared ? expectRestored(installation, via, await comparePlans(installation)) : undefined;
   if (via === "web" && (await undoOnWeb(installation))) {
@@ -55,6 +58,7 @@ export async function recover(installation: Installation, { via, ...manner }: Of
     checkOutcome?.();
     checkOutcome = undefined;
     await installation.startApplication();
+    if (isRepeated) await repeatAfterWork(installation, commands);
     await backUp(installation);
     // The operator takes a part first, and comes back for the rest in a later step.
     if (via === "partial-merge" || installation.isOver) return;
@@ -69,6 +73,16 @@ export async function recover(installation: Installation, { via, ...manner }: Of
     const text = `after its commands, this alarm is open and ${listIds(missing)} messages are missing: ${alarm.text} => ${alarm.cure}`;
     installation.report([{ invariant: 3, code: missing.length > 0 ? "not-restored" : "alarm-stays", text }], key);
   }
+}
+
+/** An operator who is unsure runs a command again. That must not bring back the jobs that were finished meanwhile. */
+async function repeatAfterWork(installation: Installation, commands: readonly Command[]): Promise<void> {
+  for (const [stream, { spec }] of installation.ledgers)
+    for (const pick of spec.consumers.keys())
+      await playApplicationStep(installation, { do: "work", stream, pick, count: 500 });
+  for (const command of commands) await change(installation, command);
+  await checkConsumers(installation);
+  await installation.startApplication();
 }
 
 /** No command can restore what only lost packs had. Relight then says how to accept that, which must end the alarms. */
@@ -248,6 +262,10 @@ export async function change(
   const { left = [] } = ran.summary as { left?: { step: string | null; text: string }[] };
   for (const { text } of left.filter(({ step }) => step?.startsWith("wait:")))
     installation.report([{ invariant: 3, code: "command-unusable", text: `${ran.brief} was still waiting: ${text}` }]);
+  // A dry run does not read every pack, and messages may expire after it.
+  const isPredictable = !installation.has("lost-packs") && !installation.parts.setup.streams.some(expiresQuickly);
+  if (preview && isPredictable && (preview.code === 1) !== (ran.code === 1))
+    installation.report([{ invariant: 4, code: "dry-run-differs", text: `${preview.brief}, but ${ran.brief}` }]);
   if (!preview || ran.code !== 0) return ran;
   for (const [key, { returning }] of read(ran)) {
     const predicted = read(preview).get(key)?.returning;

@@ -39,11 +39,10 @@ export function planHistory(seed: number, number: number, options: PlanOptions =
   const isQuiet = options.isQuiet || options.isRoutine;
   const played = isQuiet ? steps : withTraffic(dice, setup, steps);
   const slowed = withSlowConsumers(dice, setup, played);
-  return {
-    origin: `${seed}/${number}`,
-    setup,
-    steps: options.isRoutine ? slowed : withBucketPair(dice, setup, slowed),
-  };
+  const paired = options.isRoutine ? slowed : withBucketPair(dice, setup, slowed);
+  const isRepeated = swarmFeature(dice);
+  const repeat = (step: Step): Step => (step.do === "recover" && isRepeated() ? { ...step, isRepeated: true } : step);
+  return { origin: `${seed}/${number}`, setup, steps: paired.map(repeat) };
 }
 
 /** Lets two accidents hit one bucket before a recovery, which independent draws rarely do. */
