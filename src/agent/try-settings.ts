@@ -226,7 +226,7 @@ interface Found {
 
 /** A mistyped name would silently leave a stream without its backup or its target. */
 function tryNames(patterns: readonly string[], found: readonly Found[]): string {
-  const unused = patterns.filter((pattern) => !found.some(streamMatcher([pattern])));
+  const unused = [...new Set(patterns)].filter((pattern) => !found.some(streamMatcher([pattern])));
   if (unused.length === 0) return "every configured name and pattern matches a stream";
   const message = `no stream matches ${unused.join(", ")}`;
   // A pattern is often meant for streams that will be created later.

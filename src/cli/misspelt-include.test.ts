@@ -8,7 +8,7 @@ import { createStream } from "../../test/support/stream-setup.ts";
 it("status warns of a name in `include` that has no backup, until it is corrected", async () => {
   await using story = await RepositoryStory.start("2.15", { encrypted: false });
   const { server } = story;
-  for (const name of ["ORDERS", "PAYMENTS"]) await createStream(server.nc, { name });
+  for (const name of ["ORDERS", "PAYMENTS", "KV_conf"]) await createStream(server.nc, { name });
   const file = server.path("relight.yaml");
   const statusAfterBackup = async (include: string) => {
     writeFileSync(file, `server: ${server.server.url}\nrepository: repository\ninclude: ${include}\n`);
@@ -24,4 +24,7 @@ it("status warns of a name in `include` that has no backup, until it is correcte
   assert.match(misspeltPattern.stdout, /No backup found for PAYMNT\*/);
   const corrected = await statusAfterBackup("[ORDERS, 'PAYMENT*']");
   assert.equal(corrected.code, 0, corrected.stdout);
+  const withBucketName = await statusAfterBackup("[ORDERS, 'PAYMENT*', conf]");
+  assert.equal(withBucketName.code, 0, withBucketName.stdout);
+  assert.match(withBucketName.stdout, /3 streams are protected/);
 });

@@ -1,4 +1,6 @@
 import { usualLossMs, withoutUnnamedDuplicates } from "../../repository/losses/unreachable-accounts.ts";
+import { matchesStreamName } from "../../source/select-streams.ts";
+import { streamMeant } from "../../text/bucket-names.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import type { RepositoryFacts } from "./facts.ts";
 
@@ -10,7 +12,6 @@ export function judgedFacts(facts: RepositoryFacts): RepositoryFacts {
   const at = newestTime(streams.map(({ takenAt }) => takenAt));
   const content = {
     accounts: accounts.map((name) => ({ label: `account ${name}`, name })),
-    streams: null,
     exclude: [],
     loseAtMostMs: usualLossMs,
     backWithinMs: null,
@@ -18,6 +19,16 @@ export function judgedFacts(facts: RepositoryFacts): RepositoryFacts {
     verifiedWithinMs: null,
     provenWithinMs: null,
     ...facts.fileTargets,
+    streams: facts.fileTargets?.streams?.flatMap((name) => streamsMeant(name, streams)) ?? null,
   };
   return { ...facts, newest: { ...newest, targets: { at, content } } };
+}
+
+/** Without an agent, `relight backup` reads `include`, and there a name may be that of a bucket in any account. */
+function streamsMeant(name: string, streams: RepositoryFacts["streams"]): string[] {
+  const byAccount = Map.groupBy(streams, ({ account }) => account);
+  const meant = Array.from(byAccount.values(), (ofAccount) => streamMeant(name, ofAccount));
+  const buckets = meant.filter((stream) => stream !== name);
+  const isAlsoStream = streams.some((entry) => matchesStreamName(entry, name));
+  return [...new Set([...(isAlsoStream || buckets.length === 0 ? [name] : []), ...buckets])];
 }

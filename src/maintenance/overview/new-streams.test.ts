@@ -10,7 +10,8 @@ const unmatched = (targets: Partial<Targets>, more: Partial<RepositoryFacts> = {
 
 it("finds a name in the agent's `include` that matches no stream", () => {
   assert.deepEqual(unmatched({ streams: ["ORDERS", "APP/PAYMNTS"] }), ["PAYMNTS"]);
-  assert.deepEqual(unmatched({ streams: ["SHOP/ORDERS", "conf", "LATER_*", "TMP"], exclude: ["T*"] }), []);
+  assert.deepEqual(unmatched({ streams: ["conf"] }), ["conf"], "the agent needs the name of a bucket's stream");
+  assert.deepEqual(unmatched({ streams: ["SHOP/ORDERS", "LATER_*", "TMP"], exclude: ["T*"] }), []);
   const content = { streams: [{ account: "APP", stream: "NEW", since: ago(1) }] };
   assert.deepEqual(unmatched({ streams: ["NEW"] }, { newest: { "new-streams": { at: ago(1), content } } }), []);
 });

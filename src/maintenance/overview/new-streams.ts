@@ -1,7 +1,6 @@
 import { lossStatusFinder, presentStreams } from "../../repository/losses/loss-status.ts";
 import { coverage, streamMatcher } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { streamMeant } from "../../text/bucket-names.ts";
 import type { NewStream } from "./deleted-new-streams.ts";
 import type { RepositoryFacts } from "./facts.ts";
 
@@ -43,10 +42,7 @@ export function unmatchedIncludes({ streams, newest, fileTargets, unexpected }: 
   const isExcluded = streamMatcher(targets.exclude.map(bareName).filter((name) => name !== "*"));
   return [...new Set(included.map(bareName))].filter(
     (stream) =>
-      (!stream.includes("*") || failed.has(stream)) &&
-      !knownNames.has(stream) &&
-      !knownNames.has(streamMeant(stream, known)) &&
-      !isExcluded({ account: "", stream }),
+      (!stream.includes("*") || failed.has(stream)) && !knownNames.has(stream) && !isExcluded({ account: "", stream }),
   );
 }
 
