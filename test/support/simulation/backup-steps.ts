@@ -63,12 +63,13 @@ export async function backUp(installation: Installation, only?: string, startsAg
 
   const status = await readStatusAfterPurges(installation);
   const world = new Map([...installation.world].filter(([key]) => only === undefined || key === only));
-  for (const key of world.keys()) installation.ledgers.get(key)?.backedUp();
-  for (const key of world.keys()) judgeBacklogs(installation, key, status);
   const rows = currentRows(installation, status);
   const addresses = new Map(
     rows.map(({ account, stream }) => [installation.keyOf(account, stream) ?? "", `${account}/${stream}`]),
   );
+  // An agent backs up a renamed account only after its restart.
+  for (const key of world.keys()) if (addresses.has(key)) installation.ledgers.get(key)?.backedUp();
+  for (const key of world.keys()) judgeBacklogs(installation, key, status);
   const newPacks = (await relight.list("packs")).filter((path) => !packsBefore.has(path));
   installation.backups.push({ snapshot, time: new Date(relight.now()).toISOString(), world, addresses, newPacks });
   // Times have whole milliseconds, so the next write must not share this one.

@@ -321,7 +321,7 @@ export async function release(installation: Installation): Promise<void> {
   const after = await openAlarms(installation);
   // The command of an incident releases all of its streams.
   for (const { account, stream } of before.filter(({ cure }) => cure === alarm.cure))
-    if (ran.code === 0) installation.ledgers.get(installation.keyOf(account, stream) ?? "")?.excuse();
+    if (ran.code === 0) installation.ledgers.get(installation.keyOf(account, stream) ?? "")?.released();
   if (after.some(({ id }) => id === alarm.id) && !ran.summary.error?.hint)
     installation.report([
       { invariant: 3, code: "alarm-stays", text: `${ran.brief} left this alarm open: ${alarm.text}` },

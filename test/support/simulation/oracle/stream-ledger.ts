@@ -150,6 +150,12 @@ export class StreamLedger {
     for (const id of this.#absent.keys()) if (applies(id)) this.#absent.delete(id);
   }
 
+  /** The operator has given up the absent messages. If a restore returns them, they need a new backup. */
+  released(): void {
+    this.unbacked((id) => this.#absent.has(id));
+    this.excuse();
+  }
+
   /** The status names this stream after a backup. */
   reported(): void {
     for (const id of this.#absent.keys()) this.#reported.add(id);
