@@ -273,8 +273,15 @@ async function judgeAlarms(installation: Installation, status: Status): Promise<
   const sent = agent?.notifications.flatMap(({ began = [] }) => began).filter(isCritical) ?? [];
   for (const alarm of [...critical, ...sent]) {
     const isRealDamage = alarm.kind === "damaged" && installation.has("lost-packs");
+    // The agent may store the audit event only after a backup has found nothing.
+    const isRealPurge =
+      alarm.text.includes("was purged") &&
+      installation.has("purge", installation.keyOf(alarm.account, alarm.stream) ?? "");
     const isExplained =
-      installation.isDisturbed || isRealDamage || (isAboutLateBackups(alarm) && installation.has("pause"));
+      installation.isDisturbed ||
+      isRealDamage ||
+      isRealPurge ||
+      (isAboutLateBackups(alarm) && installation.has("pause"));
     if (!isExplained && !installation.explainedAlarms.has(alarm.id))
       reportFalseAlarm(installation, { ...alarm, text: `${alarm.kind}: ${alarm.text}` });
     installation.explainedAlarms.add(alarm.id);
