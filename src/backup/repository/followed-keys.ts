@@ -1,7 +1,7 @@
 // A continuous backup stores delete markers like any other message. If the bucket is lost before the next snapshot, no
 // server can show that a mass deletion came first, so the keys are counted in the followed state.
 
-import { bucketKind, objectDescription } from "../../archive/read/bucket-content.ts";
+import { bucketKind, isBucketName, objectDescription } from "../../archive/read/bucket-content.ts";
 import { type ArchivedMessage, copiedMessages } from "../../archive/read/message-source.ts";
 import { headerValues, isKeyMarker } from "../../formats/header-block.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -29,6 +29,7 @@ export async function checkFollowedKeys(
   followed: StreamEntry,
 ): Promise<FollowedKeys | undefined> {
   const { repository, now } = context;
+  if (!isBucketName(followed.stream)) return undefined;
   const reader = await StreamReader.open(repository, plainState(followed));
   const { record } = reader;
   if (!hasKeys(record)) return undefined;
