@@ -22,3 +22,22 @@ it("a copy deletes its small log objects only once it has the merged one and tha
   assert.deepEqual(await copyTwice(), [onlyInCopy, merged]);
   assert.deepEqual(source.deleted(), []);
 });
+
+it("a copy takes a chain only once it has the snapshot at which the chain begins", async (context) => {
+  const source = await RepositoryScene.start(context);
+  const target = await RepositoryScene.start(context);
+  const copy = async () => {
+    await copyLog(source.repository, target.repository, { since: 0, onDamaged: (name) => assert.fail(name) });
+    return await target.names("logs/");
+  };
+  await target.snapshot(9);
+  const { previous } = changeOf("A", 6);
+  const names = [
+    await source.log(smallLogName(8, 1), [changeOf("A", 8, { number: 5 })]),
+    await source.log(smallLogName(5, 2), [changeOf("B", 5, { number: 0, previous })]),
+    await source.log(smallLogName(4, 3), [changeOf("B", 4, { number: 1 })]),
+  ];
+  assert.deepEqual(await copy(), names.slice(0, 1));
+  await target.snapshot(5.5);
+  assert.deepEqual(await copy(), names);
+});

@@ -38,8 +38,11 @@ export async function copyLog(source: Repository, target: Repository, options: C
   // A merged object has the time of the snapshot after it. Its messages may have been deleted by then.
   const isNeeded = ({ until, isMerged }: LogName): boolean => (isMerged ? until > start : until >= start);
   const reader = new SegmentReader();
+  const newestMs = Number(snapshots.at(-1)?.time);
+  const deferredWriters = new Set<string>();
   for (const object of objects.filter((one) => isNeeded(one) && !isThere(one))) {
     signal?.throwIfAborted();
+    if (deferredWriters.has(object.writer)) continue;
     try {
       const index = await readLogIndex(source, object);
       const { changes, expired } = withoutExpiredChanges(
@@ -47,8 +50,12 @@ export async function copyLog(source: Repository, target: Repository, options: C
         await expiredIn(target, copies.get(object.writer) ?? [], object),
       );
       // The snapshot that has absorbed it is newer than this copy, so the next copy takes both.
-      if (object.until > Number(snapshots.at(-1)?.time) && changes.some(({ heldBy }) => heldBy && !ids.has(heldBy)))
+      if (object.until > newestMs && changes.some(({ heldBy }) => heldBy && !ids.has(heldBy))) continue;
+      // Race: a chain has begun at a snapshot that was taken during this copy. Without it, `verify` would report a hole.
+      if (changes.some(({ number, previous }) => number === 0 && Date.parse(previous) > newestMs)) {
+        deferredWriters.add(object.writer);
         continue;
+      }
       const loaded = (await loadChanges(source, changes)).map((change) => withHashesOf(target, change, reader));
       // Releases up to 1.2.0 may read the target, and would take a rewritten small object for a merged one.
       const name = object.isMerged ? object.name : logName(object.from, object.writer, object.first);
