@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { rm } from "node:fs/promises";
+import { access, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { clusterVersions } from "../../../test/support/cluster-versions.ts";
@@ -75,8 +75,10 @@ for (const version of clusterVersions("2.10", "2.15")) {
       await eventually(async () => {
         assert.ok((await api.streamInfo("KEYS")).cluster?.replicas?.every(({ current, lag }) => current && !lag));
       });
-      await follower.terminate("SIGTERM");
       const folder = join(follower.storeDirectory, "jetstream/APP/streams/KEYS/msgs");
+      // A current follower has the messages in its Raft log, but may not have stored them yet.
+      await eventually(() => access(join(folder, "3.blk")));
+      await follower.terminate("SIGTERM");
       await rm(join(folder, "2.blk"));
       await rm(join(folder, "index.db"), { force: true });
       await follower.launch();
