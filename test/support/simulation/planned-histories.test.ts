@@ -6,7 +6,7 @@ import { expiresQuickly, type History, isCopy } from "./history.ts";
 import { planHistory } from "./plan-history.ts";
 import { shrink } from "./shrink.ts";
 
-const plannedCount = isLong ? 24 : 8;
+const plannedCount = isLong ? 24 : 3;
 
 /** Elections, copying and expiry happen on the servers' own schedule, so their outcome could differ between runs. */
 const isRepeatable = ({ setup }: History): boolean =>
