@@ -46,6 +46,19 @@ export async function losePipeline(installation: Installation, step: PipelineSte
   await backUp(installation);
 }
 
+/** Relight cannot know that an in-memory consumer finished the backlog of the last backup before a restart reset it. */
+function mayHaveSkipped(
+  installation: Installation,
+  { account, stream, text }: BackupSummary["unexpected"][number],
+): boolean {
+  const key = installation.keyOf(account, stream) ?? "";
+  const backedUp = installation.backups.findLast(({ world }) => world.has(key))?.world.get(key);
+  return (installation.ledgers.get(key)?.spec.consumers ?? []).some(
+    ({ name, isInMemory }) =>
+      isInMemory && text.includes(`"${name}" lost its position`) && backedUp?.consumers[name]?.backlog.length,
+  );
+}
+
 /** `snapshot` is undefined unless the backup was complete. */
 async function backUpUnderLoad(
   installation: Installation,
@@ -72,7 +85,7 @@ async function backUpUnderLoad(
   if (ran.code !== 0 && !installation.isDisturbed) {
     // The restore that follows can end an alarm before the status is read, so a reported loss is judged here.
     const reported = ran.code === 16 ? (ran.summary.unexpected ?? []) : [];
-    for (const loss of reported) reportFalseAlarm(installation, loss);
+    for (const loss of reported) if (!mayHaveSkipped(installation, loss)) reportFalseAlarm(installation, loss);
     if (reported.length === 0) installation.report([{ invariant: 7, code: "backup-failed", text: ran.brief }]);
   }
   await installation.registerRuns();
