@@ -59,8 +59,8 @@ function withBucketPair(dice: Dice, { streams }: Setup, steps: readonly Step[]):
   const recovery: Step = { do: "recover", via: dice.pick(["alarms", "undo", "merge"] as const) };
   const pair = [...refill, ...accident(), ...accident(), recovery];
   const afterBackups = steps.flatMap((step, index) => (step.do === "backup" ? index + 1 : []));
-  // The last backup belongs to the history's final recovery and audit.
-  const position = dice.pick(afterBackups.slice(0, -1));
+  // The last backup belongs to the history's final recovery and audit, unless a pipeline has replaced that one.
+  const position = dice.pick(afterBackups.slice(0, Math.max(1, afterBackups.length - 1)));
   return steps.length + pair.length > 100 ? steps : steps.toSpliced(position, 0, ...pair);
 }
 
