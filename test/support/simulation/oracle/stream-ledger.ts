@@ -228,11 +228,11 @@ export class StreamLedger {
     if (announcement && view) this.excuse((id) => this.#unneeded.has(id));
     // Until a backup has the delivered copies, their loss only reopens the warning.
     const delivered = announcement?.isDelivery ? without(idsOf(view), idsOf(this.view)) : [];
-    // A later delivery ranks after an earlier one, and before the next publish.
-    const rank = Math.max(...this.#subjects.keys(), ...this.#appendedAfter.values()) + 0.001;
-    for (const id of delivered) {
+    // The copies rank in the order in which they were appended, and before the next publish.
+    const lastRank = Math.max(...this.#subjects.keys(), ...this.#appendedAfter.values());
+    for (const [index, id] of delivered.entries()) {
       this.#backedUp.delete(id);
-      this.#appendedAfter.set(id, rank);
+      this.#appendedAfter.set(id, lastRank + (index + 1) * 1e-6);
     }
     this.#attempts = [];
     if (announcement) this.backlogs.observe(this.view, view, true);
