@@ -88,13 +88,15 @@ export const isSelected = (stream: Named, { streams, exclude, shard }: BackupSel
 
 /** Like `isSelected`, but a name may also be that of a bucket, unless another `known` stream could be meant. Pure. */
 export function streamSelector(selection: BackupSelection, known: readonly Named[]): (stream: Named) => boolean {
+  const { streams: names } = selection;
+  if (!names) return (candidate) => isSelected(candidate, selection);
   const knownKeys = new Set(known.map(keyOf));
   return (candidate) => {
     const { account } = candidate;
     const bucket = candidate.stream.replace(/^(?:KV|OBJ)_/, "");
     const namesakes = [bucket, `KV_${bucket}`, `OBJ_${bucket}`].map((stream) => ({ account, stream }));
     const rivals = namesakes.filter((namesake) => knownKeys.has(keyOf(namesake)));
-    const streams = selection.streams?.map((name) => streamMeant(name, [candidate, ...rivals]));
+    const streams = names.map((name) => streamMeant(name, [candidate, ...rivals]));
     return isSelected(candidate, { ...selection, streams });
   };
 }

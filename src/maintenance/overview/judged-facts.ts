@@ -10,6 +10,7 @@ export function judgedFacts(facts: RepositoryFacts): RepositoryFacts {
   if (newest.targets || streams.length === 0) return facts;
   const accounts = [...new Set(withoutUnnamedDuplicates(streams).map(({ account }) => account))];
   const at = newestTime(streams.map(({ takenAt }) => takenAt));
+  const included = facts.fileTargets?.streams;
   const content = {
     accounts: accounts.map((name) => ({ label: `account ${name}`, name })),
     exclude: [],
@@ -19,16 +20,17 @@ export function judgedFacts(facts: RepositoryFacts): RepositoryFacts {
     verifiedWithinMs: null,
     provenWithinMs: null,
     ...facts.fileTargets,
-    streams: facts.fileTargets?.streams?.flatMap((name) => streamsMeant(name, streams)) ?? null,
+    streams: included ? withBucketStreams(included, streams) : null,
   };
   return { ...facts, newest: { ...newest, targets: { at, content } } };
 }
 
 /** Without an agent, `relight backup` reads `include`, and there a name may be that of a bucket in any account. */
-function streamsMeant(name: string, streams: RepositoryFacts["streams"]): string[] {
-  const byAccount = Map.groupBy(streams, ({ account }) => account);
-  const meant = Array.from(byAccount.values(), (ofAccount) => streamMeant(name, ofAccount));
-  const buckets = meant.filter((stream) => stream !== name);
-  const isAlsoStream = streams.some((entry) => matchesStreamName(entry, name));
-  return [...new Set([...(isAlsoStream || buckets.length === 0 ? [name] : []), ...buckets])];
+function withBucketStreams(names: readonly string[], streams: RepositoryFacts["streams"]): string[] {
+  const byAccount = [...Map.groupBy(streams, ({ account }) => account).values()];
+  return names.flatMap((name) => {
+    const buckets = byAccount.map((ofAccount) => streamMeant(name, ofAccount)).filter((stream) => stream !== name);
+    const keepsName = buckets.length === 0 || streams.some((entry) => matchesStreamName(entry, name));
+    return [...(keepsName ? [name] : []), ...new Set(buckets)];
+  });
 }

@@ -232,8 +232,8 @@ function mergeOne(
 }
 
 /**
- * A late ack could hit a renumbered pending message, so the consumer resumes before the first of them. Rewinding to the
- * first restored message would repeat all of its work, which a plan cannot predict: servers do not list pending messages.
+ * Resumes a consumer before its first pending message, which a late ack could hit after the renumbering. The plan has
+ * assumed this position, because servers do not list pending messages.
  */
 function mergeFromFloor(
   consumer: ArchivedConsumer,

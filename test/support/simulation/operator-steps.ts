@@ -256,7 +256,7 @@ export async function change(
     if (result) announcements.set(key, { ...result, maxRepeats: new Map([...result.maxRepeats, ...maxRepeats]) });
   }
   await installation.observeCommand(announcements);
-  checkUnrecoverable(installation, ran, read(ran).keys());
+  checkUnrecoverable(installation, ran, announcements.keys());
   if (ran.code === 2 || ran.summary.error?.code === "INTERNAL")
     installation.report([{ invariant: 3, code: "command-unusable", text: ran.brief }]);
   const { left = [] } = ran.summary as { left?: { step: string | null; text: string }[] };
