@@ -110,9 +110,12 @@ export class BackupGaps {
     const oldPacks = packsOf(await this.#read(earlier));
     const isNew = (pack: string): boolean => neededPacks.has(pack) && !oldPacks.has(pack);
     this.#packs ??= this.#repository.packs();
-    const untrimmed = (await this.#packs).filter(({ id, objects }) => isNew(id) && objects === undefined);
-    // Some stores round down to whole seconds, which must not date a pack before its own run.
-    return untrimmed.map(({ modified }) => new Date(+modified + (+modified % 1_000 ? 0 : 999)).toISOString());
+    const packs = await this.#packs;
+    // Some stores round down to whole seconds, which must not date a pack before its own run. Only the whole listing
+    // shows this: on any store, a single pack can be written exactly on a second.
+    const roundingMs = packs.every(({ modified }) => modified.getMilliseconds() === 0) ? 999 : 0;
+    const untrimmed = packs.filter(({ id, objects }) => isNew(id) && objects === undefined);
+    return untrimmed.map(({ modified }) => new Date(modified.getTime() + roundingMs).toISOString());
   }
 
   /** Undefined if that snapshot is gone, and the backup remains as a repeat or a pin. */

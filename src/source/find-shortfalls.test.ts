@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { MemoryStore } from "../../test/support/memory-store.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
@@ -173,6 +174,41 @@ describe("a point in time whose snapshots are gone", () => {
       else assert.equal(await read("RING", at), "3-5");
     });
   }
+
+  /** Lists each pack with the time that `dateOf` returns for its real one. */
+  function datePacks(dateOf: (ms: number) => number): void {
+    const listPacks = repository.packs.bind(repository);
+    repository.packs = async () =>
+      (await listPacks()).map((pack) => ({ ...pack, modified: new Date(dateOf(pack.modified.getTime())) }));
+  }
+
+  async function nextWholeSecond(): Promise<number> {
+    const ms = Math.ceil((Date.now() + 1) / 1_000) * 1_000;
+    while (Date.now() <= ms) await sleep(ms - Date.now() + 1);
+    return ms;
+  }
+
+  it("RT-49: a pack that was written exactly on a second shows a gap too", async () => {
+    await backUp(5);
+    const secondMs = await nextWholeSecond();
+    const removed = await backUp(5);
+    const at = await now();
+    await backUp(5, ["RING"]);
+    readAsEarlierRelease();
+    await forget(removed);
+    datePacks((ms) => (secondMs <= ms && ms <= at.getTime() ? secondMs : ms));
+    await assert.rejects(read("RING", at), lacks(/sequences 6 to 12/));
+  });
+
+  it("RT-49: a store that rounds down to seconds shows no gap where there is none", async () => {
+    await backUp(5);
+    await nextWholeSecond();
+    const at = await now();
+    await backUp(5, ["RING"]);
+    readAsEarlierRelease();
+    datePacks((ms) => ms - (ms % 1_000));
+    assert.equal(await read("RING", at), "3-5");
+  });
 
   it("RT-40: an expired repeat means the backup that it repeats", async () => {
     await backUp(5);
