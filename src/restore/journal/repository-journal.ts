@@ -203,7 +203,7 @@ export class RepositoryJournal implements SwapJournal {
 }
 
 function toLastRestore(
-  { action, after, at, renumbered }: RestoreRecord,
+  { action, after, at, backups, renumbered }: RestoreRecord,
   previous: LastRestore | undefined,
 ): LastRestore {
   const startsOver = action === "create" || action === "replace";
@@ -218,7 +218,8 @@ function toLastRestore(
       streamLastSequence: after.lastSequence,
     });
   }
-  return { ...after, at, renumberings };
+  const merges = startsOver ? [] : [...(previous?.merges ?? []), ...(action === "merge" ? [{ at, backups }] : [])];
+  return { ...after, at, renumberings, merges };
 }
 
 /** Each safety backup once, oldest first. */

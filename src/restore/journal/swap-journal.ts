@@ -65,4 +65,6 @@ export interface LastRestore extends RestoredState {
   readonly at?: string | undefined;
   /** How merges have renumbered the stream since a restore last created or replaced it, oldest first. */
   readonly renumberings?: readonly EarlierRenumbering[] | undefined;
+  /** The merges since then. `backups`: the times of those that each has restored in full. */
+  readonly merges?: readonly { readonly at: string; readonly backups: readonly string[] }[] | undefined;
 }

@@ -1,6 +1,3 @@
-import { removesAcknowledged } from "../../jetstream/limit-of.ts";
-import type { RestorePlan } from "../plan/restore-plan.ts";
-
 /** What a restore has asked for, as far as it concerns the last backup before one loss. */
 export interface LossCase {
   /** The restore has read all of that backup. */
@@ -22,19 +19,6 @@ export function classifyLoss({ isRead, isAfterChosenEnd, isPart }: LossCase): Lo
   if (isPart) return "compare";
   if (isAfterChosenEnd) return "given-up";
   return isRead ? "back" : "compare";
-}
-
-/**
- * How many lost messages a swap has left out although they are newer than live ones, as after the rollback of a full
- * stream. The limits would have kept them, so they are still lost. Pure.
- */
-export function countDisplaced({ action, config, expected, merge }: RestorePlan): number {
-  // A queue's loss must end, or its next undo would restore the jobs that workers have finished since this one.
-  if (action !== "merge" || merge?.way !== "swap" || removesAcknowledged(config)) return 0;
-  return merge.removedAgain
-    .filter(({ limit }) => limit === "max_msgs" || limit === "max_bytes")
-    .filter(({ lastSequence }) => lastSequence > expected.firstSequence)
-    .reduce((sum, { messages }) => sum + messages, 0);
 }
 
 /** The losses of a stream, and the point in time that a restore has chosen. */

@@ -6,6 +6,7 @@ import type { RestoredPart } from "../../repository/restores/restore-records.ts"
 import type { BackupSource } from "../../source/backup-source.ts";
 import { type History, openHistory } from "../../source/merge/history.ts";
 import { findMerge, type MergeOptions, mergeHistories } from "../../source/merge/merge-histories.ts";
+import { sumDisplaced } from "../../source/merge/within-limits.ts";
 import { repositoryStates } from "../../source/repository-source.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { prepareKeys } from "../merge/keys/prepare-keys.ts";
@@ -23,6 +24,8 @@ export interface Comparison {
   readonly select: MessageSelection | undefined;
   /** These have come back, although a queue or an append may no longer show them under their sequences. */
   readonly parts: readonly RestoredPart[];
+  /** The restore has read other backups, whose messages may have taken the sequences of these. */
+  readonly comparesAll: boolean;
 }
 
 /**
@@ -32,7 +35,7 @@ export interface Comparison {
 export async function countMissing(
   context: Context,
   session: Session,
-  { stream, backups, select, parts }: Comparison,
+  { stream, backups, select, parts, comparesAll }: Comparison,
 ): Promise<{ readonly count: number; readonly unit: DataUnit }> {
   const { signal } = context;
   const info = await session.api.streamInfo(stream);
@@ -50,17 +53,13 @@ export async function countMissing(
     { why: "gone", sequences: await inParts(context, history, lacking, parts) },
   ];
   const live = await liveHistory(session, info, signal);
-  const { returning, removed, alignment } = await findMerge(older, live, {
+  const { returning, removed } = await findMerge(older, live, {
     select,
     leaveOut,
+    comparesAll,
     signal,
     limits: { config, now: Date.parse(info.ts ?? "") || clockOf(context).now() },
     mayHaveNewTimes: config.storage === "memory" && !versionRules(session.api.hostVersion).memorySnapshots,
   });
-  // A full stream drops its oldest messages. So a message is missing if only older ones take its room.
-  const staying = alignment.newer.placeAll(live.sequences);
-  const displaced = removed
-    .filter(({ limit }) => limit === "max_msgs" || limit === "max_bytes")
-    .reduce((sum, { messages, lastSequence }) => sum + Math.min(messages, staying.countUpTo(lastSequence)), 0);
-  return { count: returning.count + displaced, unit: "message" };
+  return { count: returning.count + sumDisplaced(removed), unit: "message" };
 }

@@ -85,13 +85,13 @@ describe("the check after a restore that leaves 15 of 25 messages on the server"
     );
   });
 
-  const leavingOut = (firstSequence: number, config = scene.stream.config): Review => {
-    const removedAgain = [{ limit: "max_msgs", messages: 4, firstSequence: 16, lastSequence: 19 }];
-    return { plan: planOf(scene, { config, expected: { firstSequence }, merge: { way: "swap", removedAgain } }) };
+  const leavingOut = (displaced: number | undefined, config = scene.stream.config): Review => {
+    const removedAgain = [{ limit: "max_msgs", messages: 4, firstSequence: 16, lastSequence: 19, displaced }];
+    return { plan: planOf(scene, { config, merge: { way: "swap", removedAgain } }) };
   };
 
   it("keeps the loss open if older live messages take the room of lost ones", async () => {
-    const { missing, report } = await review(scene, scene.source(last), leavingOut(1));
+    const { missing, report } = await review(scene, scene.source(last), leavingOut(4));
     assert.deepEqual(missing, [4]);
     assert.deepEqual(
       report?.onlyInBackup.map(({ reason, count, isOpen }) => [reason, count, isOpen]),
@@ -100,7 +100,7 @@ describe("the check after a restore that leaves 15 of 25 messages on the server"
   });
 
   it("ends the loss if only the oldest messages do not fit, or if the stream is a queue", async () => {
-    for (const ended of [leavingOut(20), leavingOut(1, { ...scene.stream.config, retention: "workqueue" })]) {
+    for (const ended of [leavingOut(undefined), leavingOut(4, { ...scene.stream.config, retention: "workqueue" })]) {
       const { missing, report } = await review(scene, scene.source(last), ended);
       assert.deepEqual([missing, report?.onlyInBackup.map(({ isOpen }) => isOpen)], [[], [false]]);
     }

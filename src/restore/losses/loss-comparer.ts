@@ -10,7 +10,8 @@ import { isBackupDamaged } from "../choose/is-backup-damaged.ts";
 import type { EndedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { nanosecondsOf } from "../merge/keys/plan-keys.ts";
-import { classifyLoss, countDisplaced, givenUpByTime } from "./classify-loss.ts";
+import { countDisplaced } from "../plan/count-displaced.ts";
+import { classifyLoss, givenUpByTime } from "./classify-loss.ts";
 import { countMissing } from "./count-missing.ts";
 import type { Loss } from "./find-losses.ts";
 import { type LeftHistory, startOf, withHistory } from "./left-history.ts";
@@ -146,7 +147,8 @@ export class LossComparer {
     { isRead, select }: { readonly isRead: boolean; readonly select?: MessageSelection | undefined },
   ): Promise<Missing> {
     const { context, session } = this.#job;
-    const comparison = { stream: this.#ended.plan.stream, backups, select, parts: this.#hiddenParts(backups, isRead) };
+    const parts = this.#hiddenParts(backups, isRead);
+    const comparison = { stream: this.#ended.plan.stream, backups, select, parts, comparesAll: !isRead };
     const missing = await countMissing(context, session, comparison).catch(ignoring());
     return missing ?? { count: null, unit: "message" };
   }

@@ -8,6 +8,7 @@ import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import type { EndedStream } from "../job/loss-review.ts";
 import { allKeysPattern, uncertainReason } from "../merge/keys/deleted-by-accident.ts";
+import { countDisplaced } from "../plan/count-displaced.ts";
 import { entryWord } from "../plan/keys-plan.ts";
 import type { DataGap, DataInBackup, LossReport } from "../plan/loss-report.ts";
 import type { LossVerdict } from "./classify-loss.ts";
@@ -225,13 +226,14 @@ function withoutRoom(facts: StreamFacts): Part[] {
     .reduce((sum, { messages }) => sum + messages, 0);
   // A stream that has diverged from the backup has lost messages, also if no loss is recorded in this account.
   const hasDiverged = facts.plan.merge?.found === "went-back";
-  if (count === 0 || !(hadLoss(facts) || hasDiverged)) return [];
+  if (count === 0 || !(hadLoss(facts) || hasDiverged || facts.source.isSetAside)) return [];
   const backup = backupTime(facts);
   const copyCommand = restoreCommand(facts, backup, "side-by-side");
   const { losses, isRecorded, source, typedName } = facts;
   // A merge that has room for nothing is not recorded, so it resolves no loss.
   const unresolved = losses.filter(({ isRead, lacksRoom }) => lacksRoom || (isRead && !isRecorded));
-  if (source.isLostInOtherAccount && !isRecorded)
+  const isListedAsRestored = isRecorded && countDisplaced(facts.plan) === 0;
+  if ((source.isLostInOtherAccount || source.isSetAside) && !isListedAsRestored)
     return [
       { reason: "limits", count, backup, isOpen: true, command: restoreCommand(facts, "latest", "merge"), copyCommand },
     ];

@@ -7,12 +7,13 @@ import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { align } from "../../source/merge/align.ts";
 import { copiedAgain } from "../../source/merge/copied-again.ts";
-import { type Extended, extendByTwins } from "../../source/merge/extend-by-twins.ts";
+import { type Extended, extendByTwins, type TwinOptions } from "../../source/merge/extend-by-twins.ts";
 import { followEarlierMerges } from "../../source/merge/follow-earlier-merges.ts";
 import { renumberedMirror, renumberedSources } from "../../source/merge/follow-renumbering.ts";
 import { firstFrom, type History, openHistory } from "../../source/merge/history.ts";
 import { applyMerge, findMerge, type Merge, type MergeOptions } from "../../source/merge/merge-histories.ts";
 import type { EarlierRenumbering, Renumbering } from "../../source/merge/renumbering.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
 import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";
 import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
@@ -28,6 +29,8 @@ export interface MergeStepsOptions {
   readonly earlierRenumberings: readonly EarlierRenumbering[];
   /** The stream was restored or merged after its first backup, so its copies may have new sequences already. */
   readonly isRestoredSince: boolean;
+  /** See `AlignOptions`. */
+  readonly comparesAll: boolean;
   /** The moment that is restored; nanoseconds since 1970. Undefined: all that was lost comes back. */
   readonly until: bigint | undefined;
   /** The consumers that an unfinished merge has planned. */
@@ -106,27 +109,34 @@ export class MergeSteps {
       const newer = await this.following(await openHistory(source, this.#options.signal));
       this.firstCreated ??= newer.description.created;
       const mayHaveNewTimes = this.#options.isRestoredSince && isPublished(newer);
-      merged = merged ? applyMerge(await this.find(merged, newer, "backup", { mayHaveNewTimes }), newer) : newer;
+      const options = { mayHaveNewTimes, backedUpAt: merged && (await backupTimeNs(source)) };
+      merged = merged ? applyMerge(await this.find(merged, newer, "backup", options), newer) : newer;
     }
     return merged;
   }
 
   /** Runs one step: finds what `mergedSoFar` has and `newer` lacks, and the sequences of both in the result. */
-  async find(mergedSoFar: History, newer: History, step: Step, options: MergeOptions = {}): Promise<Merge> {
-    const { config, live, relatives, until, consumers, keepOrder, signal } = this.#options;
+  async find(
+    mergedSoFar: History,
+    newer: History,
+    step: Step,
+    options: MergeOptions & Pick<TwinOptions, "backedUpAt"> = {},
+  ): Promise<Merge> {
+    const { config, relatives, until, consumers, keepOrder, comparesAll, signal } = this.#options;
     // A twin is a mirror, or the origin of a mirror. It may have lost messages that no backup has. It is usable only
     // until a step renumbers messages, because it keeps the original sequences.
     const twins = twinsOf(this.#session, { config, older: mergedSoFar, newer }, relatives, signal);
     const { history: older, taken } = await extendByTwins(mergedSoFar, newer, this.#hasRenumbered ? [] : twins, {
       ...options,
       until,
-      live: step === "last" ? undefined : live,
       staysWithin: step !== "last",
     });
     this.taken.push(...taken);
 
     const after = await this.#lastReservedSequence(older, newer, step, options);
-    const merging = { ...options, consumers, keepOrder, signal, after };
+    const isCopy = config.mirror !== undefined || Boolean(config.sources?.length);
+    const hasCopies = isCopy || relatives.copies.length + relatives.backedUp.length > 0;
+    const merging = { ...options, consumers, keepOrder, comparesAll, hasCopies, signal, after };
     const merge = await this.#withoutDuplicates(await findMerge(older, newer, merging), newer, merging);
     const olderShift = merge.alignment.older.last;
     const newerShift = merge.alignment.newer.last;
@@ -232,6 +242,13 @@ export class MergeSteps {
 /** A stream that is only behind its backup has a shift too, but no message that the shift applies to. Pure. */
 export const renumbersMessages = ({ alignment }: Merge, newer: History): boolean =>
   newer.sequences.count > 0 && newer.sequences.last >= alignment.newer.firstMoved;
+
+/** By the server's clock where the record has it. The extra millisecond covers a time that was rounded down. */
+async function backupTimeNs(backup: BackupSource): Promise<bigint | undefined> {
+  if (!(backup instanceof RepositorySource)) return undefined;
+  const { takenAt, serverTime = takenAt } = await backup.repository.readRecord(backup.state.entry.record);
+  return BigInt(Date.parse(serverTime) + 1) * 1_000_000n;
+}
 
 async function isContinuedBy(older: History, live: History, options: MergeOptions = {}): Promise<boolean> {
   const alignment = await align(older, live, options).catch(ignoreUnlessCancelled);

@@ -7,6 +7,7 @@ import type { LoggedStream } from "../job/restore-log.ts";
 import { sourceText } from "../job/restored-stream.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
 import type { Choices } from "../plan/choices.ts";
+import { countDisplaced } from "../plan/count-displaced.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 
 export interface MergeEnd {
@@ -46,7 +47,7 @@ export function mergedStream(
 ): LoggedStream {
   const { stream } = prepared.plan;
   // Listing a backup as restored in full resolves the loss that followed it.
-  const isPartial = cut || missed || bucket?.keys?.length || moved?.isAlone;
+  const isPartial = cut || missed || bucket?.keys?.length || moved?.isAlone || countDisplaced(prepared.plan) > 0;
   const whole = isPartial ? [] : backups.flatMap(({ whole }) => whole ?? []);
   return {
     stream,

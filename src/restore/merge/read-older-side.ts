@@ -4,8 +4,8 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import type { ConsumerMoves } from "../../repository/restores/consumer-move.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { type History, openHistory } from "../../source/merge/history.ts";
-import { RepositorySource } from "../../source/repository-source.ts";
-import type { UnfinishedMerge } from "../journal/swap-journal.ts";
+import { RepositorySource, repositoryStates } from "../../source/repository-source.ts";
+import type { LastRestore, UnfinishedMerge } from "../journal/swap-journal.ts";
 import { localOriginOf } from "../plan/mirror-ahead.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { outdatedSwapError } from "../swap/swap-errors.ts";
@@ -59,6 +59,7 @@ export async function readOlderSide(
     relatives,
     earlierRenumberings,
     isRestoredSince: isRestoredSince(backups, options.journal.lastRestore(config.name)),
+    comparesAll: wasMergedWithout(backups, options.journal.lastRestore(config.name)),
     until,
     consumers,
     keepOrder,
@@ -93,6 +94,12 @@ function withJournaledBackups(
   const locations = new Set(journaled.map(({ location }) => location));
   return [...journaled, ...chosen.filter(({ location }) => !locations.has(location))];
 }
+
+/** Whether a merge has followed one of the backups, and has restored other ones, or only a part. Pure. */
+const wasMergedWithout = (sources: readonly BackupSource[], lastRestore: LastRestore | undefined): boolean =>
+  repositoryStates(sources).some(({ entry: { takenAt } }) =>
+    lastRestore?.merges?.some(({ at, backups }) => at > takenAt && !backups.includes(takenAt)),
+  );
 
 function pointInTimeNs(backup: BackupSource | undefined): bigint | undefined {
   const time = backup instanceof RepositorySource ? backup.state.until : undefined;

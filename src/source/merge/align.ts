@@ -1,8 +1,8 @@
 import { RelightError } from "../../errors.ts";
-import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { around, firstFrom, firstSince, type History, mayShareContent, type Stamp } from "./history.ts";
+import { type Places, placeByTime, probesCollision, readsMisplaced } from "./read-places.ts";
 import { Shifts } from "./shifts.ts";
 
 /** Where the messages of two histories are in the merged stream. A message that both have gets one place. */
@@ -12,7 +12,7 @@ export interface Alignment {
    * gave the same sequences to other messages. `created-anew`: they share nothing.
    */
   readonly relation: "continued" | "went-back" | "created-anew";
-  /** The older one moves only to where an earlier merge has moved its messages. */
+  /** The older one moves only to where an earlier merge has moved its messages, or to make room for older ones. */
   readonly older: Shifts;
   readonly newer: Shifts;
   /** The first sequence of the newer one after what they share. */
@@ -28,13 +28,15 @@ export interface AlignOptions {
   readonly mayHaveNewTimes?: boolean | undefined;
   /** Messages that get new sequences follow after this one. */
   readonly after?: number | undefined;
+  /** The newer one may have got messages from another backup, so no message vouches for those before it. */
+  readonly comparesAll?: boolean | undefined;
+  /** It is a mirror or source, or has one. Those can follow only a renumbering of the stream's end. */
+  readonly hasCopies?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** What two histories share. */
-interface Shared extends Pick<Alignment, "older" | "newer"> {
-  /** The last message of the newer one that belongs to the older one; 0 if there is none. */
-  readonly last: number;
+interface Shared extends Places {
   /** The first sequence after `last` whose message could be read. Without one, the stream's next sequence. */
   readonly younger?: number;
   readonly overlapsInTime?: boolean;
@@ -44,16 +46,12 @@ const upTo = (last: number): Shared => ({ last, older: new Shifts(), newer: new 
 
 /**
  * Finds what two histories share. A message keeps its time through every restore and merge, so times identify messages
- * where sequences do not. Only a few messages are read, unless a restore has changed the times.
+ * where sequences do not. Usually only a few messages are read.
  *
  * Throws RESTORE_REFUSED if they share messages in a way that no merge explains, and what the sources throw.
  */
 export async function align(older: History, newer: History, options: AlignOptions = {}): Promise<Alignment> {
-  const shared =
-    (options.mayHaveNewTimes && (await sharedByContent(older, newer))) ||
-    (await sharedWithLastRun(older, newer)) ||
-    (await sharedByTime(older, newer));
-  if (shared.last > 0 && !options.mayHaveNewTimes) await requireOwnSequences(older, newer, shared);
+  const shared = await findShared(older, newer, options);
   const isSameStream = shared.last > 0 || options.isRestored || isSameTime(older, newer);
   const listed = newer.sequences.above(shared.last).first || newer.lastSequence + 1;
   // Messages that consumers take from a live queue meanwhile are listed, but show no rollback.
@@ -80,21 +78,22 @@ export async function align(older: History, newer: History, options: AlignOption
   };
 }
 
-/**
- * A merge can give the messages of an earlier stream the sequences that this one has lost. They would pass for the lost
- * ones, and no room is left between them and the newer ones.
- */
-async function requireOwnSequences(older: History, newer: History, shared: Shared): Promise<void> {
-  const own = await firstFrom(older, 1);
-  const first = await firstFrom(newer, 1);
-  if (!own || !first || first.time >= own.time) return;
-  const { first: place } = shared.older.placeAll(older.sequences).intersection(shared.newer.placeAll(newer.sequences));
-  if (place === 0) return;
-  const at = (shifts: Shifts, { sequences }: History): number =>
-    shifts.placedIn(SequenceRanges.from([[place, place]]), sequences).first;
-  const saved = await firstFrom(older, at(shared.older, older));
-  const live = await firstFrom(newer, at(shared.newer, newer));
-  if (saved && live && live.time < own.time && live.time !== saved.time) throw outOfOrder(newer.source.stream);
+/** Probes a few messages. If they show no order, or one that loses a message, it reads them all. */
+async function findShared(older: History, newer: History, options: AlignOptions): Promise<Shared> {
+  const { mayHaveNewTimes, comparesAll = false, hasCopies, signal } = options;
+  const probed =
+    (mayHaveNewTimes && (await sharedByContent(older, newer))) ||
+    (await sharedWithLastRun(older, newer)) ||
+    (await sharedByTime(older, newer));
+  const pair = { older, newer, signal };
+  const isMisplaced = async (places: Places): Promise<boolean> =>
+    (await probesCollision(pair, places)) || (comparesAll && (await readsMisplaced(pair, places)));
+  if (probed && (mayHaveNewTimes || !(await isMisplaced(probed)))) return probed;
+  const end = mayHaveNewTimes || hasCopies ? undefined : await firstFrom(older, older.sequences.last);
+  const { before, since } = end ? await around(newer, end.time + 1n) : {};
+  const places = before && (await placeByTime(pair, before.sequence));
+  if (!places) throw outOfOrder(newer.source.stream);
+  return { ...places, younger: since?.sequence ?? newer.lastSequence + 1 };
 }
 
 const isSameTime = ({ description: one }: History, { description: other }: History): boolean =>
@@ -107,10 +106,11 @@ const isSameTime = ({ description: one }: History, { description: other }: Histo
 async function sharedWithLastRun(older: History, newer: History): Promise<Shared | undefined> {
   if (older.ascendsFrom === undefined) return undefined;
   const shared = await sharedByTime({ ...older, sequences: older.sequences.above(older.ascendsFrom - 1) }, newer);
-  return shared.last > 0 ? shared : undefined;
+  return shared?.last ? shared : undefined;
 }
 
-async function sharedByTime(older: History, newer: History): Promise<Shared> {
+/** Undefined if they share messages, but the probes find no order. */
+async function sharedByTime(older: History, newer: History): Promise<Shared | undefined> {
   const first = await firstFrom(newer, 1);
   const end = first && (await firstFrom(older, older.sequences.last));
   const nothingShared = { ...upTo(0), younger: first?.sequence ?? newer.lastSequence + 1 };
@@ -128,7 +128,7 @@ async function sharedByTime(older: History, newer: History): Promise<Shared> {
   const starts = new Set<number>();
   for (let isFirst = true; next; isFirst = false) {
     // Where times do not ascend, as after a merge of two sites, a search by time can lead back.
-    if (starts.has(next.sequence)) throw outOfOrder(newer.source.stream);
+    if (starts.has(next.sequence)) return undefined;
     starts.add(next.sequence);
     const pair = (await fits(older, next, shared)) ? undefined : await pairFrom(older, newer, next);
     if (pair) {
@@ -137,14 +137,14 @@ async function sharedByTime(older: History, newer: History): Promise<Shared> {
       const own = await firstFrom(older, next.sequence + shared.newer.last - shared.older.last);
       // A gap in the newer one can put `next` beyond the place of the pair in the older one.
       const olderHasOwn = own !== undefined && own.sequence < pair.older;
-      if (!isFirst && (ahead < 0 ? pair.newer !== next.sequence : olderHasOwn)) throw outOfOrder(newer.source.stream);
+      if (!isFirst && (ahead < 0 ? pair.newer !== next.sequence : olderHasOwn)) return undefined;
       const [olderFrom, newerFrom] = isFirst ? [0, 0] : [pair.older, pair.newer];
       shared = { ...shared, older: shared.older.with(olderFrom, ahead), newer: shared.newer.with(newerFrom, -ahead) };
       next = await firstFrom(newer, pair.newer);
     }
     if (next && (await fits(older, next, shared))) next = await firstMisfit(older, newer, [next, last], shared);
     else if (isFirst && !(await pairFrom(older, newer, last))) return { ...upTo(0), overlapsInTime: true };
-    else throw outOfOrder(newer.source.stream);
+    else return undefined;
   }
   return shared;
 }

@@ -18,8 +18,11 @@ export interface Twin {
 export interface TwinOptions extends AlignOptions {
   /** Take nothing after the last sequence of a newer history that continues the older one. */
   readonly staysWithin: boolean;
-  /** The live stream, if `newer` is a backup. */
-  readonly live?: History | undefined;
+  /**
+   * When `newer` was backed up, if it is a backup; nanoseconds since 1970. It cannot have lost a later message. After a
+   * rollback, it may have no new message that dates the loss, and a twin's later messages would extend the old history.
+   */
+  readonly backedUpAt?: bigint | undefined;
   /** Take nothing that was stored later; nanoseconds since 1970. */
   readonly until?: bigint | undefined;
 }
@@ -48,9 +51,7 @@ export async function extendByTwins(
     return { history: older, taken: [] };
   const isContinued = alignment.relation === "continued";
   const since = (await firstFrom(older, older.sequences.last))?.time ?? timeOf(older.description.created) ?? 0n;
-  const parting = isContinued
-    ? undefined
-    : ((await partingTime(newer, alignment.fork, since)) ?? (await regrowthTime(options.live, alignment.fork, since)));
+  const parting = isContinued ? undefined : await partingTime(newer, alignment.fork, since);
   const layers: (Part & { readonly stream: string; readonly history: History })[] = [];
   let found = new SequenceRanges();
   for (const { stream, lastSequence, open } of further) {
@@ -63,7 +64,7 @@ export async function extendByTwins(
     const twin = { ...history, sequences: history.sequences.intersection(after) };
     const diverges = isContinued ? await divergingTime(twin, newer) : undefined;
     const wanted = diverges === undefined ? twin.sequences.intersection(lacking) : twin.sequences;
-    const ends = [parting, diverges, options.until === undefined ? undefined : options.until + 1n];
+    const ends = [parting, diverges, options.backedUpAt, options.until === undefined ? undefined : options.until + 1n];
     const sequences = await storedBetween({ ...twin, sequences: wanted }, since, ends);
     if (sequences.count > 0) layers.push({ stream, history, source: history.source, sequences, shift: 0 });
     found = found.union(sequences);
@@ -89,15 +90,6 @@ async function partingTime(newer: History, fork: number, since: bigint): Promise
   const forkTime = (await firstFrom(newer, fork))?.time;
   if (!isNewStream) return forkTime;
   return forkTime !== undefined && since < forkTime && forkTime < created ? forkTime : created;
-}
-
-/**
- * A backup from just after a rollback has no new message that dates it, but the live stream may have. Without that time,
- * a mirror's copies of the new messages would extend the old history, and the live stream would seem to continue it.
- */
-async function regrowthTime(live: History | undefined, fork: number, since: bigint): Promise<bigint | undefined> {
-  const time = live && (await firstFrom(live, fork))?.time;
-  return time !== undefined && time > since ? time : undefined;
 }
 
 /** A stream that was set back goes on from the backup too, but with later messages than the twin has there. */

@@ -24,6 +24,8 @@ export interface History {
   readonly comingBack?: ReadonlySet<string>;
   /** A merged history whose times step back: they ascend again from this sequence. */
   readonly ascendsFrom?: number | undefined;
+  /** A merged history: the last message that each backup but the newest has contributed. */
+  readonly earlierEnds?: readonly number[] | undefined;
   /** A merged history: what the positions of its consumers no longer show. */
   readonly past?: ReadonlyMap<string, ConsumerPast>;
 }

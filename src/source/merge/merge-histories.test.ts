@@ -205,15 +205,14 @@ describe("merged histories", () => {
 
   it("MG-11: take no message from a mirror that was written after a rollback, and after the next backup", async () => {
     const [backup, afterRollback] = [streamOf(0, [1, 2, 3, 4]), streamOf(0, [1, 2])];
-    const takenFrom = async (mirrored: readonly number[], live: readonly number[]): Promise<number> => {
+    const takenFrom = async (mirrored: readonly number[]): Promise<number> => {
       const mirror = { stream: "M", lastSequence: mirrored.length, open: async () => streamOf(0, mirrored) };
-      const options = { staysWithin: true, live: streamOf(0, live) };
+      const options = { staysWithin: true, backedUpAt: 10n };
       return (await extendByTwins(backup, afterRollback, [mirror], options)).history.sequences.count - 4;
     };
-    const regrown = [1, 2, 11, 12, 13, 14];
-    assert.equal(await takenFrom(regrown, regrown), 0);
-    assert.equal(await takenFrom([1, 2, 3, 4, 5, 14], regrown), 1);
-    assert.equal(await takenFrom([1, 2, 3, 4, 5, 6], [1, 2, 3, 4]), 2, "an earlier merge is no regrowth");
+    assert.equal(await takenFrom([1, 2, 11, 12, 13, 14]), 0);
+    assert.equal(await takenFrom([1, 2, 3, 4, 5, 14]), 1);
+    assert.equal(await takenFrom([1, 2, 3, 4, 5, 6]), 2);
   });
 
   it("MG-11: take no message from a mirror that the backup has under an earlier sequence", async () => {
@@ -473,6 +472,99 @@ describe("merged histories", () => {
     const left = historyOf({ created: 2, messages: [{ sequence: 10, id: 30 }], last: 10, floor: 0 });
     assert.equal((await findMerge(backup, { ...anew, source: left.source })).returning.count, 8);
   });
+});
+
+describe("MG-61: histories that have different messages at a sequence before the ones that they share", () => {
+  /** "3:13 4:14" has the ids 13 and 14 at the sequences 3 and 4. */
+  function parse(created: number, outline: string): History {
+    const messages = outline.split(" ").map((pair) => {
+      const [sequence = 0, id = 0] = pair.split(":").map(Number);
+      return { sequence, id };
+    });
+    return historyOf({ created, messages, last: messages.at(-1)?.sequence ?? 0, floor: 0 });
+  }
+  const idsIn = async (history: History): Promise<string> => (await messagesIn(history)).map(({ id }) => id).join();
+  const refused = { code: "RESTORE_REFUSED", message: /different order/ };
+
+  // The second queue had finished 11 and 12 at its backup, and the rollback has revived them.
+  const revived = [parse(1, "1:1 2:2"), parse(2, "3:13 4:14 5:15"), parse(2, "1:11 2:12 3:13 4:16")] as const;
+
+  it("keep all of them, in the order of their times", async () => {
+    assert.equal(await idsIn(await mergeHistories(revived)), "1,2,11,12,13,14,15,16");
+    const rolledBackTwice = [parse(1, "1:1 2:2"), parse(1, "3:4 4:5"), parse(1, "1:1 2:3 3:4 4:5")] as const;
+    assert.equal(await idsIn(await mergeHistories(rolledBackTwice)), "1,2,3,4,5");
+  });
+
+  it("are refused if a copy would have to follow", async () => {
+    await assert.rejects(mergeHistories(revived, { hasCopies: true }), refused);
+  });
+
+  it("keep all of them if the merge of an earlier backup has put its own between them", async () => {
+    const histories = [parse(1, "1:1 2:2 3:5 4:6 5:7"), parse(1, "1:1 2:2 3:3 4:4 5:7")] as const;
+    assert.equal(await idsIn(await mergeHistories(histories, { comparesAll: true })), "1,2,3,4,5,6,7");
+  });
+
+  it("are refused if times that step back would hide a duplicate", async () => {
+    const histories = [parse(1, "1:1 2:2"), parse(1, "5:5 6:6 7:1 8:7")] as const;
+    await assert.rejects(mergeHistories(histories, { comparesAll: true }), refused);
+  });
+
+  it("have each message once after any accidents, or are refused, in whichever order they are undone", async () => {
+    const accidents = fc.array(
+      fc.record({
+        accident: fc.constantFrom("purge", "create-again", "go-back", "go-back"),
+        /** Shares of the last sequence: where a rollback ends and begins, and how far workers get afterwards. */
+        shares: fc.tuple(...Array.from({ length: 3 }, () => fc.constantFrom(0, 0.3, 0.6, 1))),
+        published: fc.nat(6),
+      }),
+      { minLength: 3, maxLength: 4 },
+    );
+    const orders = fc.constantFrom("together", "newest-first", "oldest-first");
+    const property = fc.asyncProperty(accidents, orders, async (all, order) => {
+      let now: Moment = { created: 1, messages: [], last: 0, floor: 0 };
+      let everStored: Modelled[] = [];
+      let id = 0;
+      const moments = all.map(({ accident, shares: [end = 0, start = 0, finished = 0], published }) => {
+        const keptLast = { purge: now.last, "go-back": Math.floor(end * now.last), "create-again": 0 }[accident];
+        const added = Array.from({ length: published }, (_, at) => ({ sequence: keptLast + at + 1, id: ++id }));
+        everStored = [...everStored.filter(({ sequence }) => sequence <= keptLast), ...added];
+        const last = keptLast + published;
+        const removed = Math.max(accident === "purge" ? keptLast : start * keptLast, finished * (last - 1));
+        const created = now.created + (accident === "create-again" ? 1 : 0);
+        now = { created, messages: everStored.filter(({ sequence }) => sequence > removed), last, floor: 0 };
+        return now;
+      });
+      const undoEach = async (backups: readonly Moment[]): Promise<History> => {
+        let live = historyOf(now);
+        for (const backup of backups) {
+          const merged = await mergeHistories([historyOf(backup), live], { comparesAll: true });
+          live = historyOf({ ...now, messages: await messagesIn(merged), last: merged.lastSequence });
+        }
+        return live;
+      };
+      const backups = moments.slice(0, -1);
+      const merged =
+        order === "together"
+          ? await mergeHistories(moments.map(historyOf) as [History])
+          : await undoEach(order === "oldest-first" ? backups : backups.toReversed()).catch(
+              ignoring("RESTORE_REFUSED"),
+            );
+      if (!merged) return;
+      const ids = (messages: readonly Modelled[]): number[] => messages.map((one) => one.id).sort((a, b) => a - b);
+      assert.deepEqual(ids(await messagesIn(merged)), [...new Set(ids(moments.flatMap(({ messages }) => messages)))]);
+    });
+    await fc.assert(property, { seed: 61, numRuns: process.env.RELIGHT_LONG ? 3_000 : 80 });
+  });
+});
+
+it("MG-06: a full stream's merge counts the newer messages that older ones displace, also if times step back", async () => {
+  const displacedBy = async (backup: History, live: History) => {
+    const { removed } = await findMerge(backup, live, { limits: { config: { name: "S", max_msgs: 4 }, now: 0 } });
+    return removed.map(({ messages, displaced }) => [messages, displaced]);
+  };
+  assert.deepEqual(await displacedBy(streamOf(0, [1, 2, 3]), streamOf(1, [11, 12, 13])), [[2, undefined]]);
+  assert.deepEqual(await displacedBy(streamOf(0, [1, 2, 3, 4, 5]), streamOf(0, [1, 2, 3])), [[1, 1]]);
+  assert.deepEqual(await displacedBy(streamOf(1, [11, 12, 13]), streamOf(0, [1, 2, 3])), [[2, 2]]);
 });
 
 it("the comparison of two histories ends also if their times do not ascend", async () => {

@@ -87,6 +87,7 @@ export async function findMerge(older: History, newer: History, options: MergeOp
         ...limits,
         returning: all.returning,
         returningBytes: bytesOf(older, lacking.count),
+        timesAscend: !alignment.overlapsInTime && older.ascendsFrom === undefined,
         staying,
         stayingBytes: bytesOf(newer, staying.count),
         read: (only, take) => drain(readParts(partsOf(all, newer), take, { only, signal })),
@@ -179,8 +180,10 @@ export function applyMerge(merge: Merge, newer: History): Merged {
   const ascendsFrom = alignment.overlapsInTime
     ? alignment.newer.place(alignment.fork)
     : older.ascendsFrom && alignment.older.place(older.ascendsFrom);
+  const earlierEnds = [...(older.earlierEnds ?? []).map((end) => alignment.older.place(end)), returning.last];
   const { comingBack } = merge;
-  return { source, description, sequences, lastSequence, consumers, outcomes, past, comingBack, ascendsFrom };
+  const history = { source, description, sequences, lastSequence, consumers };
+  return { ...history, outcomes, past, comingBack, ascendsFrom, earlierEnds };
 }
 
 /** Whether a message comes back behind one that stays, as after the purge of a subject. Limits remove that one first. Pure. */

@@ -13,6 +13,8 @@ export interface RemovedAgain {
   readonly messages: number;
   readonly firstSequence: number;
   readonly lastSequence: number;
+  /** Set if older messages take the room of so many. The limit alone would have kept those, so they are still lost. */
+  readonly displaced?: number | undefined;
 }
 
 /** A merged stream before its limits. All sequences are the merged ones. */
@@ -28,6 +30,8 @@ export interface LimitsCase {
   readonly read: (only: SequenceRanges, take: (batch: EntryBatch) => void) => Promise<void>;
   /** The first returning message that was stored at or after a time, in nanoseconds since 1970. */
   readonly firstSince: (time: bigint) => Promise<number | undefined>;
+  /** False if a later sequence can have an earlier time, as after the return of an old disk. */
+  readonly timesAscend: boolean;
   /** The server's time; ms since 1970. */
   readonly now: number;
 }
@@ -51,10 +55,39 @@ export async function withinLimits(
     const gone = (await limits[limit]()).intersection(returning);
     const { count, first, last } = gone;
     returning = returning.difference(gone);
-    if (count > 0) removed.push({ limit, messages: count, firstSequence: first, lastSequence: last });
+    if (count === 0) continue;
+    const limitsSize = limit === "max_msgs" || limit === "max_bytes";
+    const displaced = limitsSize ? Math.min(count, await countOlder(stream, returning.union(staying), gone)) : 0;
+    const span = { limit, messages: count, firstSequence: first, lastSequence: last };
+    removed.push(displaced > 0 ? { ...span, displaced } : span);
   }
   return { returning, removed };
 }
+
+/** How many of the `kept` messages are older than the newest one that is `gone`. */
+async function countOlder(
+  { timesAscend, read }: LimitsCase,
+  kept: SequenceRanges,
+  gone: SequenceRanges,
+): Promise<number> {
+  if (timesAscend) return kept.countUpTo(gone.last);
+  const readTimes = (only: SequenceRanges, take: (time: bigint) => void): Promise<void> =>
+    read(only, ({ rows, count }) => rows.timestamp.subarray(0, count).forEach(take));
+  let newestGone = 0n;
+  await readTimes(gone, (time) => {
+    if (time > newestGone) newestGone = time;
+  });
+  let olderCount = 0;
+  await readTimes(kept, (time) => {
+    if (time < newestGone) olderCount++;
+  });
+  // A restore by publishing gives old messages new times, so their sequences count too.
+  return Math.max(olderCount, kept.countUpTo(gone.last));
+}
+
+/** How many lost messages stay out only because older ones take their room. Pure. */
+export const sumDisplaced = (removed: readonly RemovedAgain[]): number =>
+  removed.reduce((sum, { displaced = 0 }) => sum + displaced, 0);
 
 const nanoseconds = (ms: number): bigint => BigInt(Math.round(ms)) * 1_000_000n;
 
