@@ -237,7 +237,8 @@ async function strikeStream(
     await application.deleteObjects(spec, ledger.view?.messages ?? []);
   else if (step.do === "delete-keys")
     await application.deleteKeys(spec, ledger.view?.messages.map(({ subject }) => subject) ?? []);
-  else await application.request(spec, step.do === "purge" ? "PURGE" : "DELETE");
+  else if (step.do === "purge") await application.request(spec, "PURGE", step.keep ? { keep: step.keep } : undefined);
+  else await application.request(spec, "DELETE");
   // Only an audit event tells the purge of a queue from its workers' progress.
   // With a leaf node, purge detection is off, although a new agent says so only after a moment.
   const hearsPurges = agent?.hearsPurges && installation.parts.setup.topology !== "leaf";

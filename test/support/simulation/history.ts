@@ -93,7 +93,9 @@ export type RoutineStep =
   | { readonly do: "copy-disks" };
 
 export type Accident =
-  | { readonly do: "purge" | "delete" | "flood" | "overwrite-keys" | "delete-keys"; readonly stream: string }
+  /** With `keep`, so many of the newest messages stay. */
+  | { readonly do: "purge"; readonly stream: string; readonly keep?: number }
+  | { readonly do: "delete" | "flood" | "overwrite-keys" | "delete-keys"; readonly stream: string }
   /** A backup sees a lower `max_msgs`, and then the application restores its own. */
   | { readonly do: "lower-limit"; readonly stream: string }
   /** The server that `pick` selects, or with `isTotal` every server, returns with an empty disk. */
@@ -117,7 +119,7 @@ export type OperatorStep =
   /** Starts with the commands of the alarms, or with a command from the guide, and then runs what Relight prints. */
   | {
       readonly do: "recover";
-      readonly via: "alarms" | "undo" | "merge" | "partial-merge" | "cluster-apply" | "web";
+      readonly via: "alarms" | "undo" | "merge" | "partial-merge" | "snapshot" | "cluster-apply" | "web";
       /** Each command has a dry run, and the plans of all interfaces are compared first. */
       readonly hasDryRun?: boolean;
       /** Publishers continue while the commands run. */

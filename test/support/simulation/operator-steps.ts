@@ -33,7 +33,7 @@ export async function recover(
   installation: Installation,
   { via, isRepeated, ...manner }: Of<"recover">,
 ): Promise<void> {
-  const isCompared = manner.hasDryRun && installation.isDisturbed && via !== "partial-merge";
+  const isCompared = manner.hasDryRun && installation.isDisturbed && via !== "partial-merge" && via !== "snapshot";
   let checkOutcome = isCompared ? expectRestored(installation, via, await comparePlans(installation)) : undefined;
   if (via === "web" && (await undoOnWeb(installation))) {
     await checkConsumers(installation);
@@ -121,6 +121,7 @@ async function guideCommands(installation: Installation, via: Of<"recover">["via
   const contexts = contextFlags(installation);
   if (via === "alarms" || via === "web" || (!installation.isDisturbed && via !== "undo")) return [];
   if (via === "merge") return contexts.map((context) => ["restore", "latest", "--if-exists", "merge", ...context]);
+  if (via === "snapshot") return await mergesOfFirstLosses(installation);
   if (via === "partial-merge") {
     const damaged = [...installation.ledgers.values()].filter(
       (ledger) => ledger.spec.kind === "limits" && ledger.missing("lost").length > 0,
@@ -144,6 +145,23 @@ async function guideCommands(installation: Installation, via: Of<"recover">["via
     ];
   const accidents = await listAccidents(installation);
   return accidents.map(({ account, stream, context }) => ["undo", `${account}/${stream}`, ...context]);
+}
+
+/** The operator begins with the oldest loss of each stream, by its snapshot. An undo would begin with the newest. */
+async function mergesOfFirstLosses(installation: Installation): Promise<Command[]> {
+  const commands: Command[] = [];
+  for (const [key, ledger] of installation.ledgers) {
+    const address = installation.backups.at(-1)?.addresses.get(key);
+    const lost = ledger.missing("lost");
+    if (ledger.spec.kind !== "limits" || !address || lost.length === 0) continue;
+    const listed = await listBackups(installation, address);
+    const backups = installation.backups.filter(({ snapshot }) => listed.includes(snapshot));
+    const lostIn = (index: number): number[] => idsOf(backups[index]?.world.get(key)).filter((id) => lost.includes(id));
+    const backup = backups.find((_, index) => lostIn(index).some((id) => !lostIn(index + 1).includes(id)));
+    const context = installation.parts.relight.contextOf(ledger.spec.place);
+    if (backup) commands.push(["restore", backup.snapshot, address, "--if-exists", "merge", "--context", context]);
+  }
+  return commands;
 }
 
 /** Runs the commands, and then those that an unsuccessful one prints. */

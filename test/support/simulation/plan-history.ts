@@ -42,7 +42,52 @@ export function planHistory(seed: number, number: number, options: PlanOptions =
   const paired = options.isRoutine ? slowed : withBucketPair(dice, setup, slowed);
   const isRepeated = swarmFeature(dice);
   const repeat = (step: Step): Step => (step.do === "recover" && isRepeated() ? { ...step, isRepeated: true } : step);
-  return { origin: `${seed}/${number}`, setup, steps: paired.map(repeat) };
+  const repeated = paired.map(repeat);
+  const hasSeries = !options.isRoutine && dice.chance(35);
+  return {
+    origin: `${seed}/${number}`,
+    setup,
+    steps: hasSeries ? withAccidentSeries(dice, setup, repeated) : repeated,
+  };
+}
+
+/**
+ * Lets two or three accidents hit one stream before a recovery. A rollback revives what workers or a limit removed since
+ * the copy of the disks, so the live stream can have messages from before those of its last backup.
+ */
+function withAccidentSeries(dice: Dice, { streams, topology }: Setup, steps: readonly Step[]): readonly Step[] {
+  const candidates = streams.filter((stream) => !isBucket(stream) && !isCopy(stream) && !stream.isLarge);
+  if (candidates.length === 0) return steps;
+  const spec = dice.pick(candidates);
+  const stream = streamKey(spec);
+  const mayKeepSome = spec.kind === "limits" && keepsEveryMessage(spec);
+  const removals: Step[] = [
+    { do: "purge", stream },
+    { do: "delete", stream },
+    ...(mayKeepSome ? [{ do: "purge", stream, keep: 4 } as const] : []),
+  ];
+  const start: Step = { do: "start-application" };
+  const use = (): Step[] => [
+    { do: "publish", stream, count: dice.between(5, 35) },
+    ...(dice.chance(50) ? [{ do: "work", stream, pick: dice.between(0, 11), count: 10 } as const] : []),
+  ];
+  const accident = (): Step[] => {
+    const isRollback = topology !== "cluster" && dice.chance(50);
+    const before: Step[] = isRollback ? [{ do: "copy-disks" }, start, ...use()] : [];
+    const blow: Step = isRollback ? { do: "rollback" } : dice.pick(removals);
+    return [...before, { do: "backup" }, blow, start, ...(dice.chance(80) ? use() : [])];
+  };
+  const accidents = Array.from({ length: dice.pick([2, 2, 3]) }, accident).flat();
+  const recovery: Step = { do: "recover", via: dice.pick(["alarms", "undo", "merge", "snapshot"] as const) };
+  return withInserted(dice, steps, [start, ...use(), ...accidents, { do: "backup" }, recovery]);
+}
+
+/** Inserts steps after a backup, unless the history would get too long. */
+function withInserted(dice: Dice, steps: readonly Step[], inserted: readonly Step[]): readonly Step[] {
+  const afterBackups = steps.flatMap((step, index) => (step.do === "backup" ? index + 1 : []));
+  // The last backup belongs to the history's final recovery and audit, unless a pipeline has replaced that one.
+  const position = dice.pick(afterBackups.slice(0, Math.max(1, afterBackups.length - 1)));
+  return steps.length + inserted.length > 100 ? steps : steps.toSpliced(position, 0, ...inserted);
 }
 
 /** Lets two accidents hit one bucket before a recovery, which independent draws rarely do. */
@@ -57,11 +102,7 @@ function withBucketPair(dice: Dice, { streams }: Setup, steps: readonly Step[]):
     ...(dice.chance(60) ? [{ do: "backup" } as const] : []),
   ];
   const recovery: Step = { do: "recover", via: dice.pick(["alarms", "undo", "merge"] as const) };
-  const pair = [...refill, ...accident(), ...accident(), recovery];
-  const afterBackups = steps.flatMap((step, index) => (step.do === "backup" ? index + 1 : []));
-  // The last backup belongs to the history's final recovery and audit, unless a pipeline has replaced that one.
-  const position = dice.pick(afterBackups.slice(0, Math.max(1, afterBackups.length - 1)));
-  return steps.length + pair.length > 100 ? steps : steps.toSpliced(position, 0, ...pair);
+  return withInserted(dice, steps, [...refill, ...accident(), ...accident(), recovery]);
 }
 
 /** Lets a limit overtake the consumers of a stream after some backups. A slow one catches up, and an abandoned one never. */
