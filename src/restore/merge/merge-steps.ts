@@ -13,6 +13,7 @@ import { renumberedMirror, renumberedSources } from "../../source/merge/follow-r
 import { firstFrom, type History, openHistory } from "../../source/merge/history.ts";
 import { applyMerge, findMerge, type Merge, type MergeOptions } from "../../source/merge/merge-histories.ts";
 import type { EarlierRenumbering, Renumbering } from "../../source/merge/renumbering.ts";
+import type { Shifts } from "../../source/merge/shifts.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";
@@ -75,6 +76,8 @@ export class MergeSteps {
   #hasRenumberedBackup = false;
   /** How the steps so far have renumbered the last backup. */
   #backupRenumbering: Renumbering | undefined;
+  /** The last backup and its shifts, if a step has renumbered the messages of a backup. */
+  #lastBackup: { readonly history: History; readonly shifts: Shifts } | undefined;
   readonly #session: Session;
   readonly #options: MergeStepsOptions;
 
@@ -133,10 +136,11 @@ export class MergeSteps {
     });
     this.taken.push(...taken);
 
-    const after = await this.#lastReservedSequence(older, newer, step, options);
+    const inherited = await this.#inheritedShifts(newer, options);
+    const after = await this.#lastReservedSequence(older, newer, step, { ...options, inherited });
     const isCopy = config.mirror !== undefined || Boolean(config.sources?.length);
-    const hasCopies = isCopy || relatives.copies.length + relatives.backedUp.length > 0;
-    const merging = { ...options, consumers, keepOrder, comparesAll, hasCopies, signal, after };
+    const hasCopies = isCopy || isCopied(relatives);
+    const merging = { ...options, consumers, keepOrder, comparesAll, hasCopies, inherited, signal, after };
     const merge = await this.#withoutDuplicates(await findMerge(older, newer, merging), newer, merging);
     const olderShift = merge.alignment.older.last;
     const newerShift = merge.alignment.newer.last;
@@ -147,12 +151,24 @@ export class MergeSteps {
 
     await this.#noteRenumbering(merge, newer, step);
     this.#hasRenumberedBackup = step === "backup" && (this.#hasRenumberedBackup || renumbersNewer);
+    this.#lastBackup = this.#hasRenumberedBackup ? { history: newer, shifts: merge.alignment.newer } : undefined;
     this.#hasRenumbered ||= newerShift + olderShift > 0;
     if (step === "backup" && merge.returning.count > 0) this.endBeforeLoss ??= older.lastSequence;
 
     // After a rollback, new messages must not reuse sequences that a copy has seen. A shift has skipped those already.
     const mayBeBehindCopies = step === "last" && !config.mirror && newerShift === 0;
     return mayBeBehindCopies ? { ...merge, continuesAfter: highestSeen(relatives.copies, undefined) } : merge;
+  }
+
+  /**
+   * Copies follow one shift. After a purge, `newer` shares no message with the last backup that could show it, and would
+   * get a shift of its own.
+   */
+  async #inheritedShifts(newer: History, options: MergeOptions): Promise<Shifts | undefined> {
+    const { config, relatives, isRestoredSince } = this.#options;
+    const last = this.#lastBackup;
+    if (!last || config.mirror || isRestoredSince || !isCopied(relatives)) return undefined;
+    return (await isContinuedBy(last.history, newer, options)) ? last.shifts : undefined;
   }
 
   /** If the stream was deleted or purged after its last backup, its copies still have the sequences of that backup. */
@@ -188,8 +204,8 @@ export class MergeSteps {
     step: Step,
     options: MergeOptions,
   ): Promise<number | undefined> {
-    const { config, live, relatives, signal } = this.#options;
-    if (config.mirror || relatives.copies.length + relatives.backedUp.length === 0) return undefined;
+    const { config, live, relatives, isRestoredSince, signal } = this.#options;
+    if (config.mirror || !isCopied(relatives)) return undefined;
     // `fork` is the first sequence of `newer` after the messages that both sides share.
     const { relation, fork } = await align(older, newer, options);
     if (relation === "continued") return undefined;
@@ -199,7 +215,9 @@ export class MergeSteps {
       const newerInLive = await align(newer, live).catch(ignoreUnlessCancelled);
       const earlierShifts = newerInLive?.older;
       if (earlierShifts && earlierShifts.last > 0) return earlierShifts.place(fork) - 1;
-      if (await isContinuedBy(older, live)) return undefined;
+      // A stream that a purge or max_age has emptied up to there seems to continue any backup, which shows no merge.
+      const mayBeMerged = isRestoredSince || live.sequences.upTo(older.lastSequence).count > 0;
+      if (mayBeMerged && (await isContinuedBy(older, live))) return undefined;
       // Both checks above match messages by timestamp. If that merge gave them new timestamps, the first live message
       // after `older` is taken to be the first renumbered one.
       const liveAfterOlder = live.sequences.above(older.lastSequence);
@@ -242,6 +260,8 @@ export class MergeSteps {
 /** A stream that is only behind its backup has a shift too, but no message that the shift applies to. Pure. */
 export const renumbersMessages = ({ alignment }: Merge, newer: History): boolean =>
   newer.sequences.count > 0 && newer.sequences.last >= alignment.newer.firstMoved;
+
+const isCopied = ({ copies, backedUp }: Relatives): boolean => copies.length + backedUp.length > 0;
 
 /** By the server's clock where the record has it. The extra millisecond covers a time that was rounded down. */
 async function backupTimeNs(backup: BackupSource): Promise<bigint | undefined> {

@@ -30,6 +30,8 @@ export interface AlignOptions {
   readonly after?: number | undefined;
   /** The newer one may have got messages from another backup, so no message vouches for those before it. */
   readonly comparesAll?: boolean | undefined;
+  /** The shifts of the last backup in the older one, if the newer one continues it. They apply if no message is shared. */
+  readonly inherited?: Shifts | undefined;
   /** It is a mirror or source, or has one. Those can follow only a renumbering of the stream's end. */
   readonly hasCopies?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -80,11 +82,12 @@ export async function align(older: History, newer: History, options: AlignOption
 
 /** Probes a few messages. If they show no order, or one that loses a message, it reads them all. */
 async function findShared(older: History, newer: History, options: AlignOptions): Promise<Shared> {
-  const { mayHaveNewTimes, comparesAll = false, hasCopies, signal } = options;
+  const { mayHaveNewTimes, comparesAll = false, hasCopies, inherited, signal } = options;
   const probed =
     (mayHaveNewTimes && (await sharedByContent(older, newer))) ||
     (await sharedWithLastRun(older, newer)) ||
     (await sharedByTime(older, newer));
+  if (inherited && probed?.last === 0 && !probed.overlapsInTime) return { ...probed, newer: inherited };
   const pair = { older, newer, signal };
   const isMisplaced = async (places: Places): Promise<boolean> =>
     (await probesCollision(pair, places)) || (comparesAll && (await readsMisplaced(pair, places)));

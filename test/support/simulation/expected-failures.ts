@@ -60,6 +60,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["mirror-of-twice-reset-origin"],
   },
   {
+    cause: "a merge refuses a mirror whose origin's limits have removed all messages from around its rollback",
+    codes: ["alarm-stays"],
+    after: ["mirror-of-turned-over-origin"],
+  },
+  {
     cause: "a merge refuses a loss whose sequences the messages of a renamed account have taken",
     codes: ["not-restored", "alarm-stays"],
     after: ["older-loss-undone-first"],

@@ -313,6 +313,10 @@ function noteKnownRefusals(installation: Installation, { summary }: Ran): void {
     const isMisaligned = /renumbered on its own|in a different order/.test(message);
     if (spec.kind === "mirror" && isMisaligned && installation.countResets(origin) > 1)
       installation.note("mirror-of-twice-reset-origin", key);
+    const originSpec = installation.ledgers.get(origin)?.spec;
+    const mayHaveTurnedOver = originSpec && (originSpec.maxMessages || expiresQuickly(originSpec));
+    if (spec.kind === "mirror" && isMisaligned && mayHaveTurnedOver && installation.has("rollback"))
+      installation.note("mirror-of-turned-over-origin", key);
     const isRenamedAndReset = installation.has("rename-account") && installation.countResets(key) > 1;
     if (isMisaligned && isRenamedAndReset) installation.note("older-loss-undone-first", key);
   }
