@@ -159,6 +159,28 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
     assert.deepEqual(await bucket.missing(), []);
   });
 
+  /** Deletes 105 keys and writes 5 while only a continuous backup runs, and then deletes the bucket. */
+  async function wipeAndDelete(name: string, bucket: Awaited<ReturnType<typeof createBucket>>): Promise<void> {
+    const home = stage.path("");
+    const follower = startRelight(home, ["backup", name, "--follow", "--server", stage.url, ...stage.repository]);
+    const awaitStored = (key: string) =>
+      eventually(
+        async () => assert.equal((await runRelight(home, ["cat", "latest", name, key, ...stage.repository])).code, 0),
+        200,
+      );
+    try {
+      await bucket.put(101, 105);
+      await awaitStored("u105");
+      await bucket.delete(1, 105);
+      await bucket.put(106, 110);
+      await awaitStored("u110");
+    } finally {
+      follower.child.kill("SIGKILL");
+      await follower.ended;
+    }
+    await jsRequest(stage.nc, `STREAM.DELETE.${bucket.stream}`);
+  }
+
   const lostBuckets = testedCases<[Variant, "deleted" | "recreated"]>(
     [
       ["del", "deleted"],
@@ -172,24 +194,7 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
       const name = `${variant}-${fate}`;
       const bucket = await createBucket(name, variant);
       const { config } = await jsRequest<{ config: object }>(stage.nc, `STREAM.INFO.${bucket.stream}`);
-      const home = stage.path("");
-      const follower = startRelight(home, ["backup", name, "--follow", "--server", stage.url, ...stage.repository]);
-      const awaitStored = (key: string) =>
-        eventually(
-          async () => assert.equal((await runRelight(home, ["cat", "latest", name, key, ...stage.repository])).code, 0),
-          200,
-        );
-      try {
-        await bucket.put(101, 105);
-        await awaitStored("u105");
-        await bucket.delete(1, 105);
-        await bucket.put(106, 110);
-        await awaitStored("u110");
-      } finally {
-        follower.child.kill("SIGKILL");
-        await follower.ended;
-      }
-      await jsRequest(stage.nc, `STREAM.DELETE.${bucket.stream}`);
+      await wipeAndDelete(name, bucket);
       if (fate === "recreated") await jsRequest(stage.nc, `STREAM.CREATE.${bucket.stream}`, config);
       assert.match(await stage.expect(16, "backup", "--allow-empty"), /(?:95 of 100|100 of 105) \w+ were deleted/);
       assert.equal(await bucket.isLossOpen(), true);
@@ -202,6 +207,15 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
       );
     });
   }
+
+  it("does not report such a deletion once a backup from before it was restored", async () => {
+    const bucket = await createBucket("restored-before");
+    const before = new Date().toISOString();
+    await wipeAndDelete("restored-before", bucket);
+    await stage.expect(0, "restore", before, "restored-before");
+    await stage.expect(0, "backup", "--allow-empty");
+    assert.deepEqual([Object.keys(await bucket.values()).length, await bucket.isLossOpen()], [100, false]);
+  });
 
   it("ignores locks that come and go afterwards", widens, async () => {
     const bucket = await createBucket("locks", "history");

@@ -447,3 +447,15 @@ describe("a missing memory stream", () => {
     await assertLost(scene);
   });
 });
+
+describe("a recreated stream whose only record cannot be read", () => {
+  for (const isRestored of [false, true]) {
+    it(isRestored ? "is no loss if a restore has created it" : "is a loss", async () => {
+      using scene = await BackupScene.start();
+      await scene.corruptPack(scene.entry().record.pack);
+      scene.server.create("S");
+      if (isRestored) await scene.recordRestore();
+      assert.equal((await scene.backUp()).includes("APP/S went-back"), !isRestored);
+    });
+  }
+});
