@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { countRequests, IdleAgent } from "../../test/support/idle-agent.ts";
+import { widens } from "../../test/support/tested-versions.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { readSites, writeSite } from "../repository/sites/site-list.ts";
@@ -19,7 +20,7 @@ async function becomeQuiet(agent: IdleAgent): Promise<void> {
   assert.fail("the agent keeps listing all folders");
 }
 
-it("an idle agent makes at most 16,500 requests a day beside those for the lease", async () => {
+it("an idle agent makes at most 16,500 requests a day beside those for the lease", widens, async () => {
   await using agent = await IdleAgent.start();
   await becomeQuiet(agent);
   const { byKind, others } = countRequests(await agent.run(30 * minuteMs));
@@ -36,7 +37,7 @@ it("a quiet agent reads another host's report within a minute, and then all fold
   assert.ok(countRequests(await agent.run(noticedWithinMs)).byKind.has("LIST confirmations/"));
 });
 
-it("a quiet agent reads another host's note about the site within a minute", async () => {
+it("a quiet agent reads another host's note about the site within a minute", widens, async () => {
   await using agent = await IdleAgent.start();
   await becomeQuiet(agent);
   const other = await agent.open();

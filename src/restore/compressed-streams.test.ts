@@ -92,9 +92,9 @@ type Case = readonly [version: string, store: "plain" | "encrypted", replicas: 1
 const cases = testedCases<Case>(
   [
     ["2.15", "encrypted", 1, true],
-    ["2.14", "plain", 1, true],
     ["2.10", "encrypted", 1, false],
   ],
+  ["2.14", "plain", 1, true],
   ["2.15", "plain", 1, true],
   ["2.15", "encrypted", 3, true],
   ["2.14", "encrypted", 1, false],
@@ -169,7 +169,7 @@ describe("restoring a compressed stream", () => {
     });
   }
 
-  it("V1-83: keeps its size within the duplicate window of an encrypted 2.15.1 server", async () => {
+  it("V1-83: keeps its size within the duplicate window of an encrypted 2.15.1 server", widens, async () => {
     await using story = await StoryServer.start("2.15.1", { encryptionKey });
     const scene = await createFilled(story.session, { compression: "s2", duplicate_window: hourNs });
     for (const sources of Object.values(await backUpTwice(scene, story.path("backup")))) {
@@ -202,7 +202,7 @@ describe("restoring a compressed stream", () => {
     }
   });
 
-  it("V1-83: keeps its size on an encrypted server if the restore changes a consumer", async () => {
+  it("V1-83: keeps its size on an encrypted server if the restore changes a consumer", widens, async () => {
     await using story = await StoryServer.start("2.15", { encryptionKey });
     const { api } = story.session;
     const scene = await createFilled(story.session, { compression: "s2" });

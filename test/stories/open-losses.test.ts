@@ -296,17 +296,18 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       assert.deepEqual(await stage.texts("S"), texts);
     });
 
-    it("takes no message of an earlier stream for a lost one with the same sequence", async () => {
-      await lose("S");
+    it("MG-61: takes no message of an earlier stream for a lost one with the same sequence", async () => {
+      const first = await lose("S");
       await stage.create("S");
-      await stage.publish("S.a", "second", 100);
+      const second = await stage.publish("S.a", "second", 100);
       await stage.expect(16, "backup");
       await purgeStream(stage.nc, "S", { keep: 10 });
       await stage.expect(16, "backup");
       const [, earlier = ""] = /--at (\S+)/.exec(await stage.expect(0, "undo")) ?? [];
       await reportOf("undo", "S", "--at", earlier);
-      assert.match(await stage.expect(1, "undo", "S", "--yes"), /side-by-side/);
       assert.deepEqual(await alarms(), ["S"]);
+      await reportOf("undo", "S");
+      assert.deepEqual([await stage.texts("S"), await alarms()], [[...first, ...second], []]);
     });
 
     it("RP-87: gives a bucket its TTL and its keys back", widens, async () => {
