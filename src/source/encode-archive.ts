@@ -5,7 +5,8 @@ import { V1Writer } from "../formats/archive/v1-writer.ts";
 import { V2Writer } from "../formats/archive/v2-writer.ts";
 import type { ArchiveEdit, EditTarget } from "../formats/edit/archive-edit.ts";
 import { ConsumerEditor } from "../formats/edit/consumer-editor.ts";
-import { describeHead, type EditedStream } from "../formats/edit/stream-editor.ts";
+import { fromStreamStart } from "../formats/edit/edit-consumers.ts";
+import { describeHead, type EditedStream, stateFromCounts } from "../formats/edit/stream-editor.ts";
 import type { Compress } from "../formats/s2/s2-encoder.ts";
 import type { Context } from "../system/context.ts";
 import type { BackupSource } from "./backup-source.ts";
@@ -46,9 +47,13 @@ export async function* encodeArchive(source: BackupSource, options: EncodeOption
   const known = isV2 ? (options.known ?? (await countMessages())) : undefined;
   const lastSequenceOf = ({ content }: EditedStream): number =>
     Math.max(content.lastSequence, options.continuesAfter ?? 0);
-  const head = known
-    ? describeHead({ ...known.content, lastSequence: lastSequenceOf(known) }, editConsumers(known.consumers))
-    : [];
+  const describeKnown = (edited: EditedStream) => {
+    const numbers = { ...edited.content, lastSequence: lastSequenceOf(edited) };
+    const { first_seq: firstSequence } = stateFromCounts(numbers);
+    const consumers = editConsumers(edited.consumers).map((consumer) => fromStreamStart(consumer, firstSequence));
+    return describeHead(numbers, consumers);
+  };
+  const head = known ? describeKnown(known) : [];
   // The loop below drives both callbacks: `begin` runs before the first part, and `end` after the last.
   let writer: V1Writer | V2Writer;
   let result: EditedStream | undefined;

@@ -52,6 +52,19 @@ export function withinStream(given: ArchivedConsumer, lastSequence: number): Arc
 }
 
 /**
+ * Raises the position of a consumer that a limit has overtaken to just before the stream's first message, which means the
+ * same. In a v2 archive, a server ignores the whole state of a consumer whose ack floor is lower. Pure.
+ */
+export function fromStreamStart(consumer: ArchivedConsumer, firstSequence: number): ArchivedConsumer {
+  const { state } = consumer;
+  const floor = firstSequence - 1;
+  if (!state || state.delivered.consumer === 0 || state.ackFloor.stream >= floor) return consumer;
+  if (state.pending.stream.some((sequence) => sequence <= floor)) return consumer;
+  const delivered = { ...state.delivered, stream: Math.max(state.delivered.stream, floor) };
+  return { ...consumer, state: { ...state, delivered, ackFloor: { ...state.ackFloor, stream: floor } } };
+}
+
+/**
  * Gives a consumer that starts at a sequence, and has no state, the state with the same meaning. The state can be
  * edited, but the configuration must not change: clients request the consumer with the start that they know. Pure.
  */
