@@ -47,8 +47,9 @@ export async function accidentSinceBackup(
   const count = base && (await countLiveKeys(search.session, base.record, info));
   const markers = () => (last.stream.startsWith("KV_") ? count?.markers : undefined);
   const later = { ...(await lookAtLive(search, last, known, info)), markers };
-  // After an append, or the undo of an empty backup, the stream still lacks the old sequences.
-  const keepsSequences = restored?.action === "append" || known.live.count === 0;
+  // After an append, or an undo that had nothing to restore, the stream still lacks the old sequences.
+  const hadNothingToRestore = known.live.count === 0 || (restored?.action === "keys" && restored.returned === 0);
+  const keepsSequences = restored?.action === "append" || hadNothingToRestore;
   const isUndoneInPlace = keepsSequences && isUndone(search.since(last), last);
   // After a restart, a cluster may tell the creation time of the backup again.
   const isSame = later.isRestored || info.created === known.created;

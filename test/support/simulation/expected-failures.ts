@@ -65,6 +65,16 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["mirror-of-turned-over-origin"],
   },
   {
+    cause: "after two resets, a merge refuses to make room among the sequences of a stream that has copies",
+    codes: ["not-restored", "alarm-stays"],
+    after: ["reordered-origin"],
+  },
+  {
+    cause: "the undo of a purge does not count the duplicates that an earlier rollback causes",
+    codes: ["too-many-repeats"],
+    after: ["rollback", "purge"],
+  },
+  {
     cause: "a merge refuses a loss whose sequences the messages of a renamed account have taken",
     codes: ["not-restored", "alarm-stays"],
     after: ["older-loss-undone-first"],

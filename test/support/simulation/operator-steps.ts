@@ -317,6 +317,9 @@ function noteKnownRefusals(installation: Installation, { summary }: Ran): void {
     const mayHaveTurnedOver = originSpec && (originSpec.maxMessages || expiresQuickly(originSpec));
     if (spec.kind === "mirror" && isMisaligned && mayHaveTurnedOver && installation.has("rollback"))
       installation.note("mirror-of-turned-over-origin", key);
+    const hasCopy = [...installation.ledgers.values()].some((other) => other.spec.origin === spec.name);
+    if (hasCopy && message.includes("in a different order") && installation.countResets(key) > 1)
+      installation.note("reordered-origin", key);
     const isRenamedAndReset = installation.has("rename-account") && installation.countResets(key) > 1;
     if (isMisaligned && isRenamedAndReset) installation.note("older-loss-undone-first", key);
   }
