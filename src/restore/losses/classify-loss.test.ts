@@ -32,5 +32,8 @@ describe("RP-85: a loss after a restore", () => {
     assert.deepEqual(givenUpByTime({ losses, chosenAt: "15", goesBack: false }), ["20"]);
     const oldestRead = losses.map((one) => ({ ...one, isRead: one.backup === "10" }));
     assert.deepEqual(givenUpByTime({ losses: oldestRead, chosenAt: "10", goesBack: false }), []);
+    const afterClosedLoss = [{ backup: "30", isRead: false, previousAt: "21" }];
+    assert.deepEqual(givenUpByTime({ losses: afterClosedLoss, chosenAt: "20", goesBack: false }), []);
+    assert.deepEqual(givenUpByTime({ losses: afterClosedLoss, chosenAt: "25", goesBack: false }), ["30"]);
   });
 });

@@ -23,8 +23,14 @@ export function classifyLoss({ isRead, isAfterChosenEnd, isPart }: LossCase): Lo
 
 /** The losses of a stream, and the point in time that a restore has chosen. */
 export interface ChosenTime {
-  /** The time of the last backup before each loss, and whether the restore has read that backup. */
-  readonly losses: readonly { readonly backup: string; readonly isRead: boolean }[];
+  readonly losses: readonly {
+    /** The time of the last backup before the loss. */
+    readonly backup: string;
+    /** The restore has read that backup. */
+    readonly isRead: boolean;
+    /** When a backup last found an earlier loss or a restore of the stream, which may be closed by now. */
+    readonly previousAt?: string | undefined;
+  }[];
   readonly chosenAt: string | undefined;
   /** The whole stream goes back to that time. A merge does not: it adds what the stream had then. */
   readonly goesBack: boolean;
@@ -32,11 +38,14 @@ export interface ChosenTime {
 
 /**
  * The backups whose newer messages a person has given up by choosing an earlier time. A merge is about one loss, the
- * first after that time, and says nothing of later ones. Pure.
+ * first after that time, and says nothing of later ones, also if it is repeated after it has closed that loss. Pure.
  */
 export function givenUpByTime({ losses, chosenAt, goesBack }: ChosenTime): readonly string[] {
   if (chosenAt === undefined) return [];
   const later = losses.flatMap(({ backup, isRead }) => (!isRead && backup > chosenAt ? backup : [])).sort();
   if (goesBack) return later;
-  return losses.some(({ isRead }) => isRead) ? [] : later.slice(0, 1);
+  const isAboutOtherLoss = losses.some(
+    ({ backup, isRead, previousAt = "" }) => isRead || (backup === later[0] && previousAt > chosenAt),
+  );
+  return isAboutOtherLoss ? [] : later.slice(0, 1);
 }

@@ -3,7 +3,9 @@ import { ignoring } from "../../errors.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import type { Repository } from "../../repository/repository.ts";
 import type { ComparedBackup, RestoredPart } from "../../repository/restores/restore-records.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, repositorySources, repositoryStates } from "../../source/repository-source.ts";
 import { isBackupDamaged } from "../choose/is-backup-damaged.ts";
@@ -46,7 +48,8 @@ export class LossComparer {
       const isRead = this.#hasReadBackupOf(loss);
       const entry = isRead ? undefined : loss.states.at(-1)?.entry;
       const isDamaged = entry && (await isBackupDamaged(this.#job, loss.repository, entry));
-      return { ...loss, isRead, ...(isDamaged && { isDamaged }) };
+      const previousAt = entry && (await findPreviousPinTime(loss.repository, entry));
+      return { ...loss, isRead, previousAt, ...(isDamaged && { isDamaged }) };
     });
     const givenUpBackupTimes = this.#findGivenUpBackupTimes(losses, streamBeforeRestore);
     const filterHasEnd = this.#filter?.before !== undefined || this.#filter?.lastSequence !== undefined;
@@ -204,6 +207,14 @@ function coversBackupOf({ backup: lastBackupTime, states }: Loss, source: Backup
   // The backups of an unchanged stream share one stream record, but each has its own time.
   const lastRecord = states.findLast(({ entry }) => entry.takenAt <= lastBackupTime)?.entry.record;
   return takenAt === lastBackupTime || isDeepStrictEqual(record, lastRecord);
+}
+
+/** An unreadable record may have any pin, so its own time stands in. */
+async function findPreviousPinTime(repository: Repository, entry: StreamEntry): Promise<string | undefined> {
+  const record = await repository.readRecord(entry.record).catch(ignoring());
+  if (!record) return entry.takenAt;
+  const [pin] = record.before;
+  return pin && (pin.restoredAt ?? pin.pinnedAt ?? pin.takenAt);
 }
 
 const findChosenTime = (sources: readonly BackupSource[]): string | undefined =>
