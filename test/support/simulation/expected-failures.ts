@@ -75,6 +75,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["rollback", "purge"],
   },
   {
+    cause: "before 2.15, a merge refuses a memory stream that has some of the backup's messages with new times",
+    codes: ["not-restored", "alarm-stays"],
+    after: ["republished-out-of-order"],
+  },
+  {
     cause: "a merge refuses a loss whose sequences the messages of a renamed account have taken",
     codes: ["not-restored", "alarm-stays"],
     after: ["older-loss-undone-first"],

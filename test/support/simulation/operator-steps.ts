@@ -52,6 +52,8 @@ export async function recover(
         ? firstCommands
         : alarms.flatMap(({ cure }) => printedCommands(cure).filter(isRecovery).slice(0, 1));
     if (firstCommands.length === 0) for (const { id } of alarms) attempts.set(id, 1);
+    // A command's own backup has found the conflict. The history's next backup answers it.
+    if (commands.length === 0 && alarms.some(({ kind }) => kind === "site")) return await backUp(installation);
     if (commands.length === 0) break;
     firstCommands = [];
     await follow(installation, commands, manner);
@@ -159,7 +161,9 @@ async function mergesOfFirstLosses(installation: Installation): Promise<Command[
     const lostIn = (index: number): number[] => idsOf(backups[index]?.world.get(key)).filter((id) => lost.includes(id));
     const backup = backups.find((_, index) => lostIn(index).some((id) => !lostIn(index + 1).includes(id)));
     const context = installation.parts.relight.contextOf(ledger.spec.place);
-    if (backup) commands.push(["restore", backup.snapshot, address, "--if-exists", "merge", "--context", context]);
+    if (!backup) continue;
+    installation.note("merged-snapshot", key);
+    commands.push(["restore", backup.snapshot, address, "--if-exists", "merge", "--context", context]);
   }
   return commands;
 }
@@ -320,6 +324,8 @@ function noteKnownRefusals(installation: Installation, { summary }: Ran): void {
     const hasCopy = [...installation.ledgers.values()].some((other) => other.spec.origin === spec.name);
     if (hasCopy && message.includes("in a different order") && installation.countResets(key) > 1)
       installation.note("reordered-origin", key);
+    if (message.includes("changed their timestamps") && installation.has("merged-snapshot", key))
+      installation.note("republished-out-of-order", key);
     const isRenamedAndReset = installation.has("rename-account") && installation.countResets(key) > 1;
     if (isMisaligned && isRenamedAndReset) installation.note("older-loss-undone-first", key);
   }
