@@ -80,7 +80,7 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["republished-out-of-order"],
   },
   {
-    cause: "a merge refuses a loss whose sequences the messages of a renamed account have taken",
+    cause: "a merge refuses a loss after the merge of an older one, or of a renamed account",
     codes: ["not-restored", "alarm-stays"],
     after: ["older-loss-undone-first"],
   },

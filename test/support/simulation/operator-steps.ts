@@ -327,7 +327,8 @@ function noteKnownRefusals(installation: Installation, { summary }: Ran): void {
     if (message.includes("changed their timestamps") && installation.has("merged-snapshot", key))
       installation.note("republished-out-of-order", key);
     const isRenamedAndReset = installation.has("rename-account") && installation.countResets(key) > 1;
-    if (isMisaligned && isRenamedAndReset) installation.note("older-loss-undone-first", key);
+    if (isMisaligned && (isRenamedAndReset || installation.has("merged-snapshot", key)))
+      installation.note("older-loss-undone-first", key);
   }
 }
 
