@@ -495,6 +495,12 @@ describe("MG-61: histories that have different messages at a sequence before the
     assert.equal(await idsIn(await mergeHistories(rolledBackTwice)), "1,2,3,4,5");
   });
 
+  it("are refused if a worker takes one of the revived jobs while they are read", async () => {
+    const [first, second, listed] = revived;
+    const live = { ...listed, source: parse(2, "2:12 3:13 4:16").source };
+    await assert.rejects(mergeHistories([first, second, live]), refused);
+  });
+
   it("are refused if a copy would have to follow", async () => {
     await assert.rejects(mergeHistories(revived, { hasCopies: true }), refused);
   });

@@ -89,7 +89,7 @@ function includesSorted(sorted: BigInt64Array, value: bigint): boolean {
  * Puts the messages of both histories in the order of their times, and moves each side only as far as the other one
  * needs. `last`: the last message of the newer one that is no younger than the older one's end.
  *
- * Undefined if the times give no clear order, or the histories are too large. Throws what the sources throw.
+ * Undefined if the times give no clear order, or the histories change or are too large. Throws what the sources throw.
  */
 export async function placeByTime({ older, newer, signal }: Pair, last: number): Promise<Places | undefined> {
   const overlap = newer.sequences.upTo(last);
@@ -98,6 +98,8 @@ export async function placeByTime({ older, newer, signal }: Pair, last: number):
     (read) => ({ ...read, at: 0, shifts: new Shifts() }),
   );
   const [saved, live] = sides as [(typeof sides)[number], (typeof sides)[number]];
+  // A message that a worker has taken meanwhile would get no place of its own, and hide the lost one that is there.
+  if (live.times.length < overlap.count) return undefined;
   let place = 0;
   let previousTime = -1n;
   let changes = 0;
