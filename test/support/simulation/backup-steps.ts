@@ -15,6 +15,7 @@ import { isBacklogWarning, judgeBacklogWarnings } from "./oracle/backlog-warning
 import { type Finding, idsOf, listIds, type StreamLedger } from "./oracle/stream-ledger.ts";
 import { announcementsOf, printedCommands } from "./read-output.ts";
 import { dayMs } from "./relight.ts";
+import { reportsOnlyLostPacks } from "./repository-steps.ts";
 
 export interface Status {
   readonly alarms: readonly Alarm[];
@@ -174,19 +175,25 @@ async function mergeSetAside(installation: Installation): Promise<void> {
   const outputs: string[] = [];
   const leftInBackup = new Set<string>();
   for (const cure of new Set((await readWarnings()).map((warning) => warning.cure))) {
-    type Report = { readonly loss_report: { readonly only_in_backup: readonly { stream: string; reason: string }[] } };
+    type Report = {
+      readonly streams: readonly { stream: string; status: string }[];
+      readonly loss_report: { readonly only_in_backup: readonly { stream: string; reason: string }[] };
+    };
     const merged = await relight.run<Report>([...(printedCommands(cure)[0] ?? []), "--yes"]);
     installation.note("recovery");
     await installation.observeCommand(announcementsOf(merged, installation));
     if (JSON.stringify(merged.summary).includes("in a different order")) installation.note("set-aside-reordered");
     for (const { stream, reason } of merged.summary.loss_report?.only_in_backup ?? [])
       if (reason === "limits" || reason === "rewritten") leftInBackup.add(stream);
+    if (reportsOnlyLostPacks(installation, merged))
+      for (const { stream, status } of merged.summary.streams ?? []) if (status === "failed") leftInBackup.add(stream);
     outputs.push(merged.brief);
   }
   if (outputs.length === 0) return;
   await relight.run(["backup", "--allow-empty"]);
   for (const { account, stream, text } of await readWarnings()) {
-    // The merge has said that the limits leave no room, or that both sets have written a key. The warning is still true.
+    // The merge has said that the limits leave no room, that both sets have written a key, or that the snapshot is
+    // damaged. The warning is still true.
     if (leftInBackup.has(stream ?? "")) continue;
     const finding = { invariant: 3, code: "alarm-stays", text: `${outputs.join("; ")} left open: ${text}` } as const;
     installation.report([finding], installation.keyOf(account, stream));
