@@ -27,6 +27,7 @@ export class Operator {
   /** The last plan of each run of a merge. */
   readonly #plans: {
     readonly returning: { readonly messages: number };
+    readonly removedAgain: readonly { readonly displaced?: number }[];
     readonly consumers: readonly { readonly name: string; readonly twice: number }[];
   }[] = [];
   readonly #began = Date.now();
@@ -79,6 +80,13 @@ export class Operator {
     if (run.killedAt === undefined) this.#checkUndo(words, run);
     else this.story.push(`${words.join(" ")}: killed ${point.isSent ? "after" : "before"} ${run.killedAt}`);
     return run.killedAt !== undefined;
+  }
+
+  /** If older messages take the room of lost ones, the loss stays open until the limit is raised or it is released. */
+  async releaseDisplaced(stream: string): Promise<void> {
+    if (!this.#plans.at(-1)?.removedAgain.some(({ displaced }) => displaced)) return;
+    const words = ["release", stream, "--repository", this.#repository];
+    this.#check(["release"], await runRelight(await this.#home(), words), [0]);
   }
 
   /** Whether a run has planned to bring messages back. */

@@ -105,6 +105,7 @@ export async function playRound(
     if (round.appends && !isGone && refused.length > 0) faults.push(`${refused.length} messages were refused`);
     await goOn();
     const { hadNoRoom } = operator;
+    if (!isQueue) await operator.releaseDisplaced(stream);
     if (round.isRepeated && !hadNoRoom && (await operator.undo(words)))
       faults.push("the same command changed the stream again");
     await agent?.stop();
