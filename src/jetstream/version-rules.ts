@@ -75,6 +75,11 @@ export interface VersionRules {
    * (before 2.12.9). Source: nats-server server/stream.go (`setupMirrorConsumer`).
    */
   readonly corruptsMirrorAhead: boolean;
+  /**
+   * An update can turn a mirror into an ordinary stream (2.12). An older follower rejects it silently, and accepts no
+   * publishes once it leads.
+   */
+  readonly promotesMirrors: boolean;
   /** A request can set a consumer to a sequence (2.14). */
   readonly resetsConsumers: boolean;
   /** An update can change a consumer's `mem_storage`, and keeps its position (up to 2.14.3). */
@@ -130,6 +135,7 @@ const capabilities: ReadonlySet<string> = new Set<keyof VersionRules>([
   "memorySnapshots",
   "namesUsers",
   "placesOnOfflineServers",
+  "promotesMirrors",
   "readsDeletes",
   "resetsConsumers",
   "updatesConsumerStorage",
@@ -182,6 +188,7 @@ function rulesOfRelease(version: ServerVersion): VersionRules {
     copiesByDurable: isAtLeast(version, 2, 14),
     repeatsSourceRequests: !isAtLeast(version, 2, 11, 11),
     resetsCreationTime: !isAtLeast(version, 2, 14),
+    promotesMirrors: isAtLeast(version, 2, 12),
     resetsConsumers: isAtLeast(version, 2, 14),
     clampsStartSequence: !isAtLeast(version, 2, 11) && !(is210 && version.patch >= 19 && version.patch <= 21),
     updatesConsumerStorage: !isAtLeast(version, 2, 14, 4),

@@ -1,9 +1,12 @@
 import type { Msg } from "@nats-io/nats-core";
 import { ignoring } from "../../errors.ts";
+import type { Context } from "../../system/context.ts";
+import { until } from "../../system/until.ts";
 import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import { parseServerVersion } from "../server-version.ts";
 import type { Session } from "../session.ts";
+import { timings } from "../timings.ts";
 import { type Host, hostsIn } from "./read-hosts.ts";
 import { answerIn, gather } from "./system-requests.ts";
 
@@ -25,6 +28,25 @@ export async function surveyLeaderVersions(
   const ask = (stream: string): Promise<unknown> =>
     api.request(`STREAM.INFO.${stream}`, undefined, { timeoutMs: answerMs }).catch(ignoring());
   await Promise.all(unknown.map(([, stream]) => ask(stream)));
+}
+
+/**
+ * Lets `api.hostVersion` cover the followers of a stream that no client uses yet. Only a leader shows its version, so
+ * each unknown follower is asked to lead. One that cannot stays unknown. Throws CANCELLED.
+ */
+export async function surveyFollowerVersions(context: Context, api: JetStreamApi, stream: StreamInfo): Promise<void> {
+  const { name } = stream.config;
+  const askLeader = async (): Promise<string | undefined> => {
+    const asked = api.request<StreamInfo>(`STREAM.INFO.${name}`, undefined, { timeoutMs: answerMs });
+    return (await asked.catch(ignoring()))?.cluster?.leader;
+  };
+  for (const { name: follower, offline } of stream.cluster?.replicas ?? []) {
+    if (offline || follower === api.info?.server_name || api.knowsHost(follower)) continue;
+    const placement = { preferred: follower };
+    const response = await api.request(`STREAM.LEADER.STEPDOWN.${name}`, { placement }).catch(ignoring());
+    if (response) await until(context, timings.stepDown, askLeader, (leader) => leader === follower);
+    await until(context, timings.election, askLeader);
+  }
 }
 
 interface Pong {

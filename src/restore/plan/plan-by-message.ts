@@ -31,7 +31,7 @@ export function messageRoute(
 }
 
 const mayMirror = (facts: ArchiveFacts, { version }: RestoreTarget): boolean =>
-  isAtLeast(version, 2, 12) && facts.messages > 0;
+  versionRules(version).promotesMirrors && facts.messages > 0;
 
 /** Whether the account has room for the temporary file stream beside the restored one. */
 function hasRoomForFiles(facts: ArchiveFacts, config: StreamConfig, target: RestoreTarget): boolean {

@@ -2,12 +2,14 @@ import { nuid } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import type { EntryBatch } from "../../../formats/archive/archive-sink.ts";
 import { type Message, messagesOf } from "../../../formats/message-batches.ts";
+import { surveyFollowerVersions } from "../../../jetstream/accounts/survey-versions.ts";
 import { ApiErrorCode } from "../../../jetstream/api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { interimNames } from "../../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import { timings } from "../../../jetstream/timings.ts";
+import { versionRules } from "../../../jetstream/version-rules.ts";
 import { readEdited } from "../../../source/read-edited.ts";
 import { type Context, type EventContext, uncancelled } from "../../../system/context.ts";
 import { until } from "../../../system/until.ts";
@@ -83,7 +85,10 @@ const capacityErrorCodes: ReadonlySet<unknown> = new Set([
   ApiErrorCode.noPeers,
 ]);
 
-/** If the server has no capacity for the copy, nothing is left of it, and the caller must publish the messages. */
+/**
+ * If the server has no capacity for the copy, or one of its replicas is too old, nothing is left of it, and the caller
+ * must publish the messages.
+ */
 async function tryMirrorCopy(
   context: EventContext<StreamRestoreEvent>,
   session: Session,
@@ -111,9 +116,30 @@ async function tryMirrorCopy(
     if (content.unpublishable) throw error;
     return error;
   });
-  if (!refusal) return { isCopied: true, notes: droppedHeaders.notes() };
-  const reason = `there was no capacity for a temporary file stream (${refusal.message})`;
+  const reason = refusal
+    ? `there was no capacity for a temporary file stream (${refusal.message})`
+    : await describeOldReplica(context, session.api, plan.config.name);
+  if (!reason) return { isCopied: true, notes: droppedHeaders.notes() };
+  if (content.unpublishable)
+    throw new RelightError("RESTORE_FAILED", `failed to restore "${plan.stream}": ${reason}`, {
+      context: { stream: plan.stream },
+      hint: "Finish the upgrade of the cluster, then rerun the command.",
+    });
+  if (!refusal) await removeInterim(session, plan.config.name, id);
   return { isCopied: false, notes: [`messages were republished with new timestamps because ${reason}`] };
+}
+
+/** Without the system account, a plan knows only the versions of servers that lead a stream. */
+async function describeOldReplica(context: Context, api: JetStreamApi, stream: string): Promise<string | undefined> {
+  const mirror = await api.streamInfo(stream);
+  const { name: cluster, replicas } = mirror.cluster ?? {};
+  if (replicas?.some(({ name }) => name !== api.info?.server_name && !api.knowsHost(name))) {
+    // A follower that lags is not made the leader.
+    await awaitPublishedReplicas(context, api, stream);
+    await surveyFollowerVersions(context, api, mirror);
+  }
+  const version = api.hostVersionIn(cluster);
+  return versionRules(version).promotesMirrors ? undefined : `the cluster still has a nats-server ${version.text}`;
 }
 
 /** Copies of the messages, a part at a time. */
