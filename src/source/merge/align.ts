@@ -67,8 +67,10 @@ export async function align(older: History, newer: History, options: AlignOption
   const sameStreamRelation = goesOn ? "continued" : "went-back";
   const relation = isSameStream ? sameStreamRelation : "created-anew";
   const isUnknown = options.mayHaveNewTimes && options.isRestored && shared.last === 0 && newer.sequences.count > 0;
+  // The merge of another backup can move these messages beyond their old end, where they look like a continuation.
+  const mayHaveMoved = relation === "went-back" || options.comparesAll;
   // The restore may have read another backup, as when two losses are undone in turn. Then no content is shared.
-  if (isUnknown && relation === "went-back" && (await mayShareContent(older, newer, options.signal)))
+  if (isUnknown && mayHaveMoved && (await mayShareContent(older, newer, options.signal)))
     throw unrecognisable(newer.source.stream);
   const further = relation === "continued" ? 0 : Math.max(olderEnd, options.after ?? 0) + 1 - forkPlace;
   return {
