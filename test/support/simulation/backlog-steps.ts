@@ -6,6 +6,14 @@ import { isCritical } from "./oracle/alarms.ts";
 import { isBacklogWarning, readWarning } from "./oracle/backlog-warnings.ts";
 import { listIds } from "./oracle/stream-ledger.ts";
 import { printedCommands } from "./read-output.ts";
+import type { Ran } from "./relight.ts";
+
+/** An append cannot repair a copy that has skipped the messages of a recreated origin, and exits with code 3 for it. */
+function reportsOnlyDownstreamStreams({ code, summary }: Ran): boolean {
+  const { streams = [] } = summary as { streams?: { status: string; faults?: { text: string }[] }[] };
+  const faults = streams.flatMap(({ status, faults = [] }) => (status === "restored" ? faults : [{ text: status }]));
+  return code === 3 && faults.length > 0 && faults.every(({ text }) => text.startsWith("downstream stream"));
+}
 
 /** Runs the command of each warning about an expired backlog, and raises the limit if its plan says so. */
 export async function deliverMissed(installation: Installation): Promise<void> {
@@ -37,7 +45,8 @@ export async function deliverMissed(installation: Installation): Promise<void> {
     if (mayBeForgotten && JSON.stringify(ran.lines).includes("no backup contains")) continue;
     const backlog = ledger.view?.consumers[consumer]?.backlog ?? [];
     const lacking = expiresQuickly(ledger.spec) ? [] : owed.filter((id) => !backlog.includes(id));
-    if (ran.code !== 0 || (lacking.length > 0 && !mayBeForgotten)) {
+    const isDelivered = ran.code === 0 || (installation.has("accident") && reportsOnlyDownstreamStreams(ran));
+    if (!isDelivered || (lacking.length > 0 && !mayBeForgotten)) {
       const text = `after ${ran.brief}, ${consumer} lacks ${listIds(lacking)} missed messages`;
       installation.report([{ invariant: 3, code: "not-restored", text }], key);
     }
