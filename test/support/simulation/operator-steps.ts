@@ -157,7 +157,8 @@ async function mergesOfFirstLosses(installation: Installation): Promise<Command[
     const lost = ledger.missing("lost");
     if (ledger.spec.kind !== "limits" || !address || lost.length === 0) continue;
     const listed = await listBackups(installation, address);
-    const backups = installation.backups.filter(({ snapshot }) => listed.includes(snapshot));
+    // The snapshot of another stream lists this one too, but is no backup of it.
+    const backups = installation.backups.filter(({ snapshot, world }) => listed.includes(snapshot) && world.has(key));
     const lostIn = (index: number): number[] => idsOf(backups[index]?.world.get(key)).filter((id) => lost.includes(id));
     const backup = backups.find((_, index) => lostIn(index).some((id) => !lostIn(index + 1).includes(id)));
     const context = installation.parts.relight.contextOf(ledger.spec.place);
