@@ -30,6 +30,8 @@ export interface MergeStepsOptions {
   readonly earlierRenumberings: readonly EarlierRenumbering[];
   /** The stream was restored or merged after its first backup, so its copies may have new sequences already. */
   readonly isRestoredSince: boolean;
+  /** A sequence means the same message in all backups, also if a cluster has changed the stream's creation time. */
+  readonly isOneHistory: boolean;
   /** See `AlignOptions`. */
   readonly comparesAll: boolean;
   /** The moment that is restored; nanoseconds since 1970. Undefined: all that was lost comes back. */
@@ -112,7 +114,8 @@ export class MergeSteps {
       const newer = await this.following(await openHistory(source, this.#options.signal));
       this.firstCreated ??= newer.description.created;
       const mayHaveNewTimes = this.#options.isRestoredSince && isPublished(newer);
-      const options = { mayHaveNewTimes, backedUpAt: merged && (await backupTimeNs(source)) };
+      const backedUpAt = merged && (await backupTimeNs(source));
+      const options = { mayHaveNewTimes, backedUpAt, isRestored: this.#options.isOneHistory };
       merged = merged ? applyMerge(await this.find(merged, newer, "backup", options), newer) : newer;
     }
     return merged;

@@ -59,6 +59,7 @@ export async function readOlderSide(
     relatives,
     earlierRenumberings,
     isRestoredSince: isRestoredSince(backups, options.journal.lastRestore(config.name)),
+    isOneHistory: options.missed !== undefined,
     comparesAll: wasMergedWithout(backups, options.journal.lastRestore(config.name)),
     until,
     consumers,
