@@ -57,7 +57,7 @@ export function announcementsOf({ args, code, lines }: Ran, streams: Streams): M
 }
 
 export function reportedSkips({ faults = [] }: { readonly faults?: readonly { readonly text: string }[] }) {
-  const pattern = /consumer "(\w+)" lost its position.* between sequences (\d+) and (\d+)$/;
+  const pattern = /consumer "(\w+)" lost its position.* between sequences (\d+) and (\d+)\b/;
   const matches = faults.map(({ text }) => pattern.exec(text)).filter((match) => match !== null);
   return new Map(matches.map(([, name = "", first, last]) => [name, [Number(first), Number(last)] as const]));
 }
