@@ -109,6 +109,19 @@ for (const version of testedVersions(["2.15"], "2.10", "2.9", "2.11", "2.12", "2
       assert.deepEqual(await store.contents(), { a: "the old content" });
     });
 
+    it("KY-06: removes the old chunks of an object that it restores, unless a renamed object uses them", async () => {
+      const store = await RawObjectStore.create(story.nc, "revived");
+      for (const name of ["deleted", "renamed"]) await store.put(name, `old ${name}`);
+      const options = { backups: [await backUp(store)], to: await thisMoment(), keys: ["deleted", "renamed"] };
+      const { nuid } = (await store.description("deleted")) ?? assert.fail();
+      await store.delete("deleted");
+      await store.publish(store.chunksOf(nuid), "restored by a merge");
+      await store.rename("renamed", "other");
+      await execute(await prepare(store, options));
+      assert.deepEqual(await store.contents(), { deleted: "old deleted", renamed: "old renamed", other: "old renamed" });
+      assert.deepEqual(await store.orphans(), []);
+    });
+
     /** Writes just before each description is fetched by its sequence. */
     function beforeEachFetch(test: TestContext, write: () => Promise<void>): void {
       const { api } = story.session;

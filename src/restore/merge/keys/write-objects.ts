@@ -44,6 +44,8 @@ class ObjectWrites {
   readonly #referenceCounts: ReadonlyMap<string, number>;
   /** The nuids of uploads whose metadata has certainly not been sent. They are rolled back after a failure. */
   readonly #uncommitted = new Set<string>();
+  /** The backed-up nuids of the objects that now have a new one. */
+  readonly #formerNuids = new Set<string>();
 
   constructor(run: KeysRun) {
     this.chunks = new ObjectChunks(run.api, run.info.config.name);
@@ -53,10 +55,10 @@ class ObjectWrites {
   }
 
   async writeAll(): Promise<void> {
-    const { writes } = this.#run.prepared;
+    const { writes, live } = this.#run.prepared;
     const hasChunks = ({ old }: KeyWrite): boolean => Boolean(old?.entry.object?.chunks);
     // Steps that free space come first. Links come last, after the objects that they point to.
-    await this.#purgeOrphans();
+    await this.#purgeUnused(orphanNuids(live));
     await this.#writeWithoutChunks(writes.filter(({ old }) => !old));
     try {
       await this.#window.run(async () => {
@@ -66,19 +68,21 @@ class ObjectWrites {
       await Promise.all([...this.#uncommitted].map((nuid) => this.chunks.purge(nuid)));
     }
     await this.#writeWithoutChunks(writes.filter((write) => write.old && !hasChunks(write)));
+    // The merge of a lost store can restore the chunks of an object whose deletion is in a later backup.
+    const isLeftOver = (nuid: string): boolean => live.chunks.has(nuid) && !this.#referenceCounts.has(nuid);
+    await this.#purgeUnused([...this.#formerNuids].filter(isLeftOver));
   }
 
-  /** Removes the chunks that interrupted runs have left without an object. */
-  async #purgeOrphans(): Promise<void> {
-    const { api, info, prepared, signal } = this.#run;
-    const planned = new Set(orphanNuids(prepared.live));
-    if (planned.size === 0) return;
+  /** Removes those of the chunks that still have no object. */
+  async #purgeUnused(nuids: readonly string[]): Promise<void> {
+    const { api, info, signal } = this.#run;
+    if (nuids.length === 0) return;
     // Read the store again: a concurrent run may have committed these chunks since the plan.
     const before = await api.streamInfo(info.config.name);
-    const orphans = orphanNuids(await readLiveContents(api, before, { kind: "objects", signal }));
+    const used = (await readLiveContents(api, before, { kind: "objects", signal })).usedNuids();
     // The read is consistent only if nothing was written meanwhile.
     if ((await api.streamInfo(info.config.name)).state.last_seq !== before.state.last_seq) return;
-    for (const nuid of orphans) if (planned.has(nuid)) await this.chunks.purge(nuid);
+    for (const nuid of nuids) if (!used.has(nuid)) await this.chunks.purge(nuid);
   }
 
   /** Writes what has no chunks: deletions, links and empty objects. */
@@ -150,6 +154,7 @@ class ObjectWrites {
     this.#uncommitted.delete(nuid);
     notWritten ??= await this.#writeMetadata(write, { ...object, nuid });
     if (notWritten) await this.chunks.purge(nuid);
+    else if (object.nuid) this.#formerNuids.add(object.nuid);
     this.#run.settle(write, notWritten);
   }
 
