@@ -62,15 +62,16 @@ async function countStoredKeys({ signal }: CountContext, reader: StreamReader, s
   const isMarker = (message: ArchivedMessage): boolean =>
     isObjectStore ? objectDescription(message)?.deleted === true : isKeyMarker(message.headers);
   const markers = new Map<string, Marker>();
+  // The `state` of a followed record can be older than its messages, so the subjects must be counted too.
+  const subjects = new Set<string>();
   for await (const messages of copiedMessages(reader.read.bind(reader), { select, signal })) {
     for (const message of messages) {
       const { subject, sequence, time, headers } = message;
       const isOfClient = isObjectStore || headerValues(headers, "KV-Operation").length > 0;
+      subjects.add(subject);
       if (isMarker(message)) markers.set(subject, { sequence, isOfClient, timeMs: Number(time / 1_000_000n) });
       else markers.delete(subject);
     }
   }
-  const count = tallyMarkers([...markers.values()], { ...state, last_seq: through }, since);
-  // An object has a subject for its chunks, and one for its description.
-  return isObjectStore ? { ...count, keys: Math.floor(count.keys / 2) } : count;
+  return tallyMarkers([...markers.values()], { ...state, last_seq: through, num_subjects: subjects.size }, since);
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { BackupScene } from "../../../test/support/backup-scene.ts";
-import { entryV2 } from "../../../test/support/natsarc-writer.ts";
+import { entryV2, type TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
 import { apiFailure } from "../../../test/support/readable-server.ts";
 import { sequences } from "../../../test/support/repository-scene.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
@@ -14,26 +14,42 @@ import { FollowedLosses } from "./followed-losses.ts";
 
 /** Publishes a message to S, and stores it only in the log of a continuous backup. */
 async function publishFollowed(scene: BackupScene, end?: ChainEnd): Promise<void> {
+  scene.server.publish("S", 1);
+  await logMessages(
+    scene,
+    "S",
+    [{ name: "S", sequence: scene.server.stream("S").lastSequence, payload: "payload" }],
+    end,
+  );
+}
+
+/** Logs consecutive messages, together with the state that the server has now. */
+async function logMessages(
+  scene: BackupScene,
+  stream: string,
+  messages: readonly (TestEntryV2 & { readonly sequence: number })[],
+  end?: ChainEnd,
+): Promise<void> {
   const { server, repository } = scene;
-  server.publish("S", 1);
-  const { created, state } = server.streamInfo("S");
-  const sequence = state.last_seq;
+  const { created, state } = server.streamInfo(stream);
+  const first = messages[0]!.sequence;
+  const last = messages.at(-1)!.sequence;
   const now = Date.now();
-  const content = Buffer.from(entryV2({ name: "S", sequence, time: BigInt(now) * 1_000_000n, payload: "payload" }));
-  const extent = { first: sequence, last: sequence, firstTime: now, messages: 1, bytes: content.length };
-  const number = sequence - scene.entry().lastSequence - 1;
+  const content = Buffer.concat(messages.map((message) => entryV2({ ...message, time: BigInt(now) * 1_000_000n })));
+  const extent = { first, last, firstTime: now, messages: messages.length, bytes: content.length };
+  const number = first - scene.entry(stream).lastSequence - 1;
   const change = {
     account: "APP",
-    stream: "S",
+    stream,
     created,
     chain: "chain",
     number,
-    previous: scene.entry().takenAt,
-    after: sequence - 1,
-    came: sequences(sequence, sequence),
+    previous: scene.entry(stream).takenAt,
+    after: first - 1,
+    came: sequences(first, last),
     segments: [{ ...extent, content, name: repository.hash.ofSegment(content) }],
     marks: [],
-    seen: { at: new Date().toISOString(), from: now, to: now, state, through: sequence, gone: new SequenceRanges() },
+    seen: { at: new Date().toISOString(), from: now, to: now, state, through: last, gone: new SequenceRanges() },
     end,
   };
   const name = logName(now, "0000000a", number);
@@ -94,6 +110,40 @@ it("keeps the followed messages of a deleted stream, including those logged duri
   assert.deepEqual(await scene.backUp(), ["APP/S vanished"]);
   assert.equal(await countWithoutLog(scene, scene.entry().record), 12);
 });
+
+for (const [added, expected] of [
+  [0, ["APP/KV_B messages-lost", "APP/KV_B vanished"]],
+  [20, ["APP/KV_B vanished"]],
+] as const) {
+  it(`counts ${added} new keys against 20 deleted ones, although the logged state is older than both`, async (test) => {
+    using scene = await BackupScene.start();
+    const { server } = scene;
+    server.create("KV_B", { subjects: ["$KV.B.>"] });
+    server.publish("KV_B", 10);
+    const bucket = server.stream("KV_B");
+    bucket.messages.splice(
+      0,
+      20,
+      ...bucket.messages.map((message) => ({ ...message, subject: `$KV.B.${message.seq}` })),
+    );
+    const streamInfo = server.streamInfo.bind(server);
+    test.mock.method(server, "streamInfo", (name: string) => {
+      const info = streamInfo(name);
+      return { ...info, state: { ...info.state, num_subjects: info.state.messages } };
+    });
+    await scene.backUp();
+
+    const headers = "NATS/1.0\r\nKV-Operation: DEL\r\n\r\n";
+    const changes = Array.from({ length: 20 + added }, (_, index) => ({
+      name: `$KV.B.${index + 1}`,
+      sequence: 21 + index,
+      ...(index < 20 ? { headers } : { payload: "value" }),
+    }));
+    await logMessages(scene, "KV_B", changes);
+    server.streams.delete("KV_B");
+    assert.deepEqual(await scene.backUp(), expected);
+  });
+}
 
 for (const wentBack of [true, undefined] as const) {
   it(`${wentBack ? "reports a rollback" : "ignores an interruption"} that only the follower saw`, async () => {

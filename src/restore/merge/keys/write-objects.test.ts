@@ -118,7 +118,11 @@ for (const version of testedVersions(["2.15"], "2.10", "2.9", "2.11", "2.12", "2
       await store.publish(store.chunksOf(nuid), "restored by a merge");
       await store.rename("renamed", "other");
       await execute(await prepare(store, options));
-      assert.deepEqual(await store.contents(), { deleted: "old deleted", renamed: "old renamed", other: "old renamed" });
+      assert.deepEqual(await store.contents(), {
+        deleted: "old deleted",
+        renamed: "old renamed",
+        other: "old renamed",
+      });
       assert.deepEqual(await store.orphans(), []);
     });
 
