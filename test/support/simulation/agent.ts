@@ -122,7 +122,9 @@ export class Agent implements AsyncDisposable {
   }
 
   async #get<Document>(path: string): Promise<Document> {
-    return (await (await fetch(this.#url(path), { headers: { cookie: this.#cookie } })).json()) as Document;
+    const response = await fetch(this.#url(path), { headers: { cookie: this.#cookie } });
+    if (!response.ok) throw new Error(`GET ${path} -> ${response.status}: ${await response.text()}`);
+    return (await response.json()) as Document;
   }
 
   /** The open alarms by the web API, and their number by the metrics. */
