@@ -172,7 +172,7 @@ class Cursor {
 
 function rangesIn(bytes: Buffer): Range[] {
   const ranges: Range[] = [];
-  for (const cursor = new Cursor(bytes); !cursor.isAtEnd; ) {
+  for (const cursor = new Cursor(bytes); !cursor.isAtEnd;) {
     const first = (ranges.at(-1)?.[1] ?? -1) + 1 + cursor.number();
     ranges.push([first, first + cursor.number()]);
   }
@@ -189,7 +189,7 @@ function memberOf(ranges: readonly Range[]): (sequence: number) => boolean {
 }
 
 function* messagesIn(segment: Buffer): Generator<Message> {
-  for (const cursor = new Cursor(segment); !cursor.isAtEnd; ) {
+  for (const cursor = new Cursor(segment); !cursor.isAtEnd;) {
     const subjectLength = cursor.number();
     const zigzag = cursor.bigint();
     const seq = cursor.number();

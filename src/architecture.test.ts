@@ -189,7 +189,7 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
       files.map((file) => [file, product.flatMap(({ from, to, own }) => (own && from === file ? [to] : []))]),
     );
     // What imports only files that are in no circle is in none; what is left in the end imports each other.
-    for (let before = -1; before !== next.size; ) {
+    for (let before = -1; before !== next.size;) {
       before = next.size;
       for (const [file, imported] of next) if (!imported.some((one) => next.has(one))) next.delete(file);
     }

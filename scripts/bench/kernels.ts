@@ -118,7 +118,7 @@ for (const [payloadBytes, headerText] of [
 
 function drain(decoder: S2Decoder, window: Window, frames: readonly Uint8Array[]): void {
   for (const frame of frames) {
-    for (let rest = frame; rest.length > 0; ) {
+    for (let rest = frame; rest.length > 0;) {
       rest = rest.subarray(decoder.push(rest));
       window.consume(window.length);
     }

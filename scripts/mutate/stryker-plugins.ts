@@ -16,7 +16,7 @@ import {
   type TestRunner,
   TestStatus,
 } from "@stryker-mutator/api/test-runner";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { runTests, type TestChoice } from "./collected-tests.ts";
 import { nearbyTests } from "./nearby-tests.ts";
 

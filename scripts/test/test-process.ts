@@ -4,7 +4,7 @@ import asyncHooks from "node:async_hooks";
 import { flushCompileCache } from "node:module";
 import { pathToFileURL } from "node:url";
 import { inspect } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { rememberDerivedKeys } from "../../test/support/remember-derived-keys.ts";
 import { shareWorkers } from "../../test/support/share-workers.ts";
 import { setSurroundings, surroundings } from "../../test/support/surroundings.ts";

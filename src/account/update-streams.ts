@@ -58,7 +58,7 @@ export async function updateStreams(
     options.onResult?.(result);
   };
   let target = await observeAllowed(session);
-  for (let waiting = sources; waiting.length > 0; ) {
+  for (let waiting = sources; waiting.length > 0;) {
     let moved = false;
     const blocked: { readonly one: UpdateSource; readonly result: UpdateResult }[] = [];
     for (const one of waiting) {

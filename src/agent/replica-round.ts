@@ -65,7 +65,7 @@ export async function continueReplicaChecks(
   let left = budget;
   // The repair of a damaged stream begins with a reading of all of it.
   for (let check of checks.filter(({ damage }) => damage === undefined)) {
-    for (let goesOn = true; goesOn; ) {
+    for (let goesOn = true; goesOn;) {
       if (left <= 0) return;
       const [first, bytes] = await steps.read(check, check.left, Math.min(left, partBytes));
       left -= bytes > 0 ? Math.max(bytes, leastBytes) : 0;
@@ -118,7 +118,7 @@ export async function readDamageAgain(checks: readonly ReplicaCheck[], steps: Ro
 }
 
 async function findDamage(check: ReplicaCheck, range: SequenceRun, steps: RoundSteps): Promise<VerifiedPart> {
-  for (let left = range; ; ) {
+  for (let left = range; ;) {
     const [part] = await steps.read(check, left, againBytes);
     if (part.kind !== "whole" || part.left === undefined) return part;
     left = part.left;

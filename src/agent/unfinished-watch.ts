@@ -45,7 +45,7 @@ export class UnfinishedWatch {
   /** Keeps `view.seen` up to date until the signal is aborted. Never throws. */
   async run(): Promise<void> {
     const { clock, signal } = this.#context;
-    for (let tookMs = 0; ; ) {
+    for (let tookMs = 0; ;) {
       const ms = Math.min(Math.max(pauseMs.shortest, pausePerLook * tookMs), pauseMs.longest);
       await clock.sleep(this.#since.size > 0 ? pauseMs.shortest : ms, signal);
       if (signal.aborted) break;

@@ -30,7 +30,7 @@ export function readFrom(path: string, take: Parameters<ReadArchive>[0]): void {
   let file: number | undefined;
   try {
     file = openSync(path, "r");
-    for (let bytes = 1; bytes > 0; ) {
+    for (let bytes = 1; bytes > 0;) {
       bytes = readSync(file, buffer, 0, buffer.length, null);
       if (bytes > 0 && take(buffer.subarray(0, bytes)) === false) return;
     }

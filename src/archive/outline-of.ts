@@ -11,7 +11,7 @@ export function outlineOf(path: string, kernels: Kernels): ArchiveOutline | unde
     const read = (at: number, length: number): Uint8Array => {
       if (length > buffer.length) buffer = new Uint8Array(length);
       const bytes = buffer.subarray(0, length);
-      for (let have = 0; have < length; ) {
+      for (let have = 0; have < length;) {
         const count = readSync(source, bytes, have, length - have, at + have);
         if (count === 0) throw new RelightError("ARCHIVE_DAMAGED", "the file was truncated while it was being read");
         have += count;

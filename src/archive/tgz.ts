@@ -35,7 +35,7 @@ async function* decoded(path: string): AsyncGenerator<Uint8Array> {
   const decoder = new S2Decoder(window);
   for await (const piece of createReadStream(path, { highWaterMark: 1024 * 1024 })) {
     const bytes = piece as Uint8Array;
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       at += decoder.push(bytes.subarray(at));
       if (window.length === 0) continue;
       yield window.slice(0, window.length).slice();
@@ -80,7 +80,7 @@ async function unpackFiles(source: string, scratch: string): Promise<KeptFile[]>
         files.push({ name: entry.name, size: entry.size, path });
         queue.push({ path, bytes: new Uint8Array() });
       }
-      for (let left = entry.size; left > 0; ) {
+      for (let left = entry.size; left > 0;) {
         while (window.length === 0) yield;
         const count = Math.min(left, window.length);
         if (keep) queue.push({ path, bytes: window.slice(0, count).slice() });
@@ -121,7 +121,7 @@ async function unpackFiles(source: string, scratch: string): Promise<KeptFile[]>
 }
 
 async function writeAll(pieces: readonly { readonly path: string; readonly bytes: Uint8Array }[]): Promise<void> {
-  for (let index = 0; index < pieces.length; ) {
+  for (let index = 0; index < pieces.length;) {
     const path = (pieces[index] as { path: string }).path;
     await using file = await open(path, "a", 0o600);
     for (; index < pieces.length && pieces[index]?.path === path; index++) {

@@ -33,7 +33,7 @@ export function entryOutliner(): Outliner {
     messages: ({ kernels, rows, count }) => {
       const area = areas.get(kernels) ?? new BuildArea(kernels);
       areas.set(kernels, area);
-      for (let from = 0; from < count; ) {
+      for (let from = 0; from < count;) {
         const to = Math.min(count, from + runMessages - (total % runMessages));
         const { sequence } = rows;
         open ??= { first: sequence[from] as number, hash: createHash("sha256") };

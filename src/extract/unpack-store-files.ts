@@ -25,7 +25,7 @@ export async function unpackStoreFiles(source: AsyncIterable<Uint8Array>, direct
   let ended = false;
   try {
     for await (const piece of source) {
-      for (let at = 0; at < piece.length; ) {
+      for (let at = 0; at < piece.length;) {
         at += decoder.push(piece.subarray(at));
         ended ||= parser.next().done === true;
         for (const step of steps.splice(0)) await files.take(step);
@@ -46,7 +46,7 @@ function* parse(window: Window, steps: Step[]): Parsing {
     if (!isStoreFile(entry.name))
       throw damaged("unexpected file in stream archive", { entry: entry.name, offset: entry.offset });
     steps.push({ begin: entry.name });
-    for (let left = entry.size; left > 0; ) {
+    for (let left = entry.size; left > 0;) {
       while (window.length === 0) yield;
       const count = Math.min(left, window.length);
       steps.push({ bytes: window.slice(0, count).slice() });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { headersOf } from "../../test/support/entry-batch.ts";
 import { headerBlock, headerFields, headerValues, isKeyMarker } from "./header-block.ts";
 
@@ -40,10 +40,10 @@ describe("a block of headers", () => {
     assert.deepEqual(headerBlock([]), new Uint8Array(0));
   });
 
-  it("is the same after it was written and read", () => {
+  it("is the same after it was written and read", async () => {
     const text = fc.string({ unit: fc.constantFrom("a", "B", "-", "7", "ö", "語"), minLength: 1, maxLength: 8 });
     const field = fc.record({ name: text, value: fc.oneof(fc.constant(""), text) }, { noNullPrototype: true });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(field, { maxLength: 6 }), (fields) => {
         assert.deepEqual(headerFields(headerBlock(fields)), fields);
       }),

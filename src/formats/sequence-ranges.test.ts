@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRelightError } from "../errors.ts";
 import { SequenceRanges } from "./sequence-ranges.ts";
 import { SequenceSetBuilder } from "./sequence-set-builder.ts";
@@ -134,8 +134,8 @@ describe("SequenceRanges", () => {
     }
   });
 
-  it("agrees with a plain set in every operation", () => {
-    fc.assert(
+  it("agrees with a plain set in every operation", async () => {
+    await fc.assert(
       fc.property(sets, sets, fc.nat(125), (a, b, limit) => {
         const left = rangesOf(a);
         const right = rangesOf(b);
@@ -174,8 +174,8 @@ describe("SequenceRanges", () => {
 });
 
 describe("SequenceSetBuilder", () => {
-  it("takes sequences in any order, with repeats", () => {
-    fc.assert(
+  it("takes sequences in any order, with repeats", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(200), { maxLength: 300 }), (sequences) => {
         const builder = new SequenceSetBuilder();
         for (const [index, sequence] of sequences.entries()) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { StreamComparer } from "./stream-comparer.ts";
 
 interface Told {
@@ -61,13 +61,13 @@ describe("StreamComparer", () => {
     );
   });
 
-  it("finds the same for parts of any size", () => {
+  it("finds the same for parts of any size", async () => {
     const message = fc.tuple(fc.integer({ min: 1, max: 60 }), fc.integer({ min: 0, max: 2 }));
     const replica = fc.uniqueArray(message, { selector: ([sequence]) => sequence, maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(replica, { minLength: 1, maxLength: 4 }),
-        fc.infiniteStream(fc.integer({ min: 1, max: 9 })),
+        fc.iterator(fc.integer({ min: 1, max: 9 })),
         (replicas, steps) => {
           const messages = replicas.map((one) => [...one].sort(([a], [b]) => a - b));
           const expected = new StreamComparer(messages.map((_, index) => `n${index}`));
@@ -83,7 +83,7 @@ describe("StreamComparer", () => {
           while (cut.upTo < 60) {
             for (const [index, all] of messages.entries()) {
               const from = cut.upToOf(`n${index}`);
-              const to = Math.min(60, from + steps.next().value);
+              const to = Math.min(60, from + steps.next().value!);
               const part = all.filter(([sequence]) => sequence > from && sequence <= to);
               cut.add(
                 `n${index}`,

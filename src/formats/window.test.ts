@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRelightError } from "../errors.ts";
 import { Kernels, slackBytes } from "./kernels/kernels.ts";
 import { Window } from "./window.ts";
@@ -15,11 +15,11 @@ function add(window: Window, bytes: Uint8Array): void {
 }
 
 describe("Window", () => {
-  it("is a queue of bytes, whatever is added and consumed in whatever order, and its neighbours stay whole", () => {
+  it("is a queue of bytes, whatever is added and consumed in whatever order, and its neighbours stay whole", async () => {
     const steps = fc.array(fc.oneof(fc.record({ add: fc.nat(3000) }), fc.record({ consume: fc.nat(4000) })), {
       maxLength: 60,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, fc.integer({ min: 1, max: 2000 }), (list, capacity) => {
         const kernels = Kernels.create();
         const before = kernels.allocate(64);

@@ -7,12 +7,7 @@ import { quotedOnWindows, usersShell } from "./windows-shells.ts";
  * flag before them along. `typed` holds words as a person types them, with their flags.
  */
 export type CommandValue =
-  | string
-  | number
-  | undefined
-  | null
-  | readonly string[]
-  | { readonly typed: readonly string[] };
+  string | number | undefined | null | readonly string[] | { readonly typed: readonly string[] };
 
 /** Flags whose values must not be printed. */
 const secret = /^--(?:system-)?(?:password|token|seed|jwt)$/;

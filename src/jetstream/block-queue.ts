@@ -33,7 +33,7 @@ export class BlockQueue implements AsyncIterable<Uint8Array> {
   /** Copies a chunk. Afterwards the caller may reuse its memory. */
   push(chunk: Uint8Array): void {
     this.#bytes += chunk.length;
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       this.#current ??= this.#free.pop() ?? spareBytes.take(blockBytes);
       const length = Math.min(blockBytes - this.#length, chunk.length - at);
       this.#current.set(length === chunk.length ? chunk : chunk.subarray(at, at + length), this.#length);

@@ -10,7 +10,7 @@ it("a silence is none while something is heard, nor where the process itself sto
     looks.push(tooLong);
     if (tooLong) verdict.resolve();
   });
-  for (const until = performance.now() + 1_000; performance.now() < until; );
+  for (const until = performance.now() + 1_000; performance.now() < until;);
   await new Promise((resolve) => setImmediate(resolve));
   assert.ok(looks.length <= 1 && !looks.includes(true), "a second of standing still is one look");
   silence.heard();

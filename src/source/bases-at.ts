@@ -175,7 +175,7 @@ async function jumpForward({ repository, at, proposeAt }: Search, proposed: Stre
 /** Moves back while the base has seen anything after the point in time, because it lacks the values replaced since. */
 async function goBackToBase(search: Search, proposed: StreamState): Promise<StreamState> {
   const { repository, at } = search;
-  for (let state = proposed; ; ) {
+  for (let state = proposed; ;) {
     const record = await repository.readRecord(state.entry.record);
     const observedServerMs = await lastObservedServerMs(repository, record);
     if (observedServerMs <= at.getTime()) return await goBackToRunBefore(search, state, record);
@@ -220,7 +220,7 @@ function findEarliestBaseTime(record: StreamRecord, at: Date): string {
  * a slow answer makes that difference seem larger.
  */
 async function advanceToLastBase({ repository, at, proposeAt }: Search, start: StreamState): Promise<StreamState> {
-  for (let state = start; ; ) {
+  for (let state = start; ;) {
     const { entry, next } = state;
     if (next === undefined || next.takenAt <= entry.takenAt) return state;
     const record = await repository.readRecord(next.record);
@@ -249,7 +249,7 @@ async function goBackToRunBefore(
   record: StreamRecord,
 ): Promise<StreamState> {
   const aheadMs = aheadMsOf(record);
-  for (let state = proposed; ; ) {
+  for (let state = proposed; ;) {
     const takenStoreMs = Date.parse(state.entry.takenAt);
     if (takenStoreMs - aheadMs < at.getTime()) return state;
     const older = await proposeAt(Math.min(takenStoreMs - 1, toStoreMs(at, aheadMs)), keyOf(record));

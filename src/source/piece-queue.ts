@@ -22,7 +22,7 @@ export class PieceQueue {
   }
 
   write(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       this.#open ??= spare.pop() ?? Buffer.allocUnsafeSlow(pieceBytes);
       const length = Math.min(pieceBytes - this.#filled, bytes.length - at);
       copyBytes(bytes.subarray(at, at + length), this.#open, this.#filled);

@@ -289,7 +289,7 @@ export class StreamReader {
         last >= firstSequence && first <= lastSequence && selected.countUpTo(last) > selected.countUpTo(first - 1);
       let segments = part.segments.filter(isWanted);
       // A retry loop. After an error, reading resumes at the segments' new location, or after the damaged segment.
-      for (let segmentIndex = 0; segmentIndex < segments.length; ) {
+      for (let segmentIndex = 0; segmentIndex < segments.length;) {
         try {
           const rest = segments.slice(segmentIndex);
           const pieces = isProbe

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { inTurns } from "./in-parallel.ts";
 
 describe("inTurns", () => {
@@ -9,7 +9,7 @@ describe("inTurns", () => {
     const limit = 10;
     const anyWork = fc.record({ weight: fc.integer({ min: 1, max: 14 }), steps: fc.nat(3), fails: fc.boolean() });
     return fc.assert(
-      fc.asyncProperty(fc.array(anyWork), async (works) => {
+      fc.property(fc.array(anyWork), async (works) => {
         const turns = inTurns(limit);
         const order: number[] = [];
         let load = 0;

@@ -31,7 +31,7 @@ async function createStreams(nc: NatsConnection): Promise<void> {
 async function payloadsOf(nc: NatsConnection, name: Name): Promise<readonly string[]> {
   const { state } = await jsRequest<{ state: { messages: number } }>(nc, `STREAM.INFO.${name}`);
   const payloads = [];
-  for (let seq = 1; payloads.length < state.messages; ) {
+  for (let seq = 1; payloads.length < state.messages;) {
     const request = { seq, next_by_subj: name };
     const { message } = await jsRequest<{ message: { seq: number; data: string } }>(
       nc,

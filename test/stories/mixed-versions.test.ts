@@ -72,7 +72,7 @@ for (const layout of isLong ? allLayouts : [usualLayout]) {
     const stored = async (stream: string): Promise<string[]> => {
       const { first_seq: first, messages } = (await info(stream)).state;
       const texts: string[] = [];
-      for (let seq = first; texts.length < messages; ) {
+      for (let seq = first; texts.length < messages;) {
         type Answer = { readonly message: { readonly seq: number; readonly data: string } };
         const { message } = await jsRequest<Answer>(servers.nc, `STREAM.MSG.GET.${stream}`, { seq, next_by_subj: ">" });
         texts.push(atob(message.data).trim());

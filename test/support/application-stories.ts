@@ -35,7 +35,7 @@ const acknowledged = ({ sent }: Publisher): string[] => sent.flatMap(({ seq, tex
 /** An ordered consumer of nats.js is silent for over a minute. */
 async function expectAll(client: RealClient, texts: readonly string[]): Promise<void> {
   const lacking = (): string[] => texts.filter((text) => !client.got.includes(text));
-  for (const end = Date.now() + 180_000; lacking().length > 0 && Date.now() < end; ) await sleep(100);
+  for (const end = Date.now() + 180_000; lacking().length > 0 && Date.now() < end;) await sleep(100);
   assert.deepEqual(lacking().slice(0, 5), [], `${client.kind} lacks ${lacking().length} messages\n${client.said}`);
 }
 
@@ -197,7 +197,7 @@ async function interestOrigin(setting: Setting): Promise<boolean> {
     await publisher.stop();
   }
   const all = [...old, ...acknowledged(publisher)];
-  for (const end = Date.now() + 60_000; (await stage.info("ALL")).state.messages < all.length && Date.now() < end; )
+  for (const end = Date.now() + 60_000; (await stage.info("ALL")).state.messages < all.length && Date.now() < end;)
     await sleep(100);
   assert.deepEqual((await stage.texts("ALL")).sort(), all.sort());
   assert.equal((await stage.info("EDGE")).state.consumer_count, 1);

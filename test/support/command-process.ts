@@ -13,8 +13,7 @@ export interface CommandOrder extends Surroundings {
 
 export type ParentMessage = { readonly id: string; readonly order: CommandOrder } | "list-handles";
 export type CommandMessage =
-  | { readonly kind: "returned"; readonly id: string }
-  | { readonly kind: "handles"; readonly text: string };
+  { readonly kind: "returned"; readonly id: string } | { readonly kind: "handles"; readonly text: string };
 
 rememberDerivedKeys();
 shareWorkers({ built: false });

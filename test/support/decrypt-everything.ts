@@ -71,7 +71,7 @@ async function piecesOf(
   const keyEnd = 10 + bytes.readUInt16LE(8);
   const key = await keys.decrypt(bytes.subarray(10, keyEnd));
   const pieces: Buffer[] = [];
-  for (let at = keyEnd + (magic === "RELIGHT2" ? 4 : 0); at < bytes.length; ) {
+  for (let at = keyEnd + (magic === "RELIGHT2" ? 4 : 0); at < bytes.length;) {
     at = gaps.get(at) ?? at;
     const nonce = Buffer.alloc(12);
     nonce.writeBigUInt64BE(BigInt(at), 4);
@@ -98,7 +98,7 @@ function frameLength(peek: (from: number, length: number) => Buffer): number {
   const flags = peek(4, 1).readUInt8();
   const isSingle = (flags & 32) !== 0;
   let at = 5 + (isSingle ? 0 : 1) + ([0, 1, 2, 4][flags & 3] ?? 0) + ([isSingle ? 1 : 0, 2, 4, 8][flags >> 6] ?? 0);
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     const block = peek(at, 3).readUIntLE(0, 3);
     const isOneByte = ((block >> 1) & 3) === 1;
     at += 3 + (isOneByte ? 1 : block >> 3);

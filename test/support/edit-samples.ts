@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { EditSpec } from "../../src/formats/edit/run-edit.ts";
 import { encodeConsumerState, pendingAcks, redelivered } from "../../src/formats/filestore/consumer-state.ts";
 import { HighwayHash } from "../../src/formats/filestore/highway-hash.ts";

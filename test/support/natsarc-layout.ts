@@ -13,7 +13,7 @@ export interface EntryLayout {
 export function entryScanLayout(decoded: Uint8Array): EntryLayout[] {
   const entries: EntryLayout[] = [];
   const text = new TextDecoder();
-  for (let at = "NATSARC1".length; at < decoded.length; ) {
+  for (let at = "NATSARC1".length; at < decoded.length;) {
     const offset = at;
     const uvarint = (): number => {
       let value = 0;

@@ -42,7 +42,7 @@ export function pagedStore(store: Store, { objects, pageNames, onRequest }: Page
   return changedStore(store, {
     list: async (prefix) => {
       const all: StoredObject[] = [];
-      for (let isLast = false; !isLast; ) {
+      for (let isLast = false; !isLast;) {
         const next = await page(prefix, all.at(-1)?.name);
         all.push(...next.objects);
         isLast = next.isLast;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { PlanRequest, UsableBackup } from "../../src/cluster/plan/plan-request.ts";
 import type { ObservedStream, Probe } from "../../src/cluster/state/cluster-state.ts";
 import type { LedgerStream } from "../../src/cluster/state/ledger.ts";

@@ -51,7 +51,7 @@ export const write = (url: string, texts: readonly string[], stream = "ORDERS", 
 export const read = (url: string, stream = "ORDERS"): Promise<readonly string[]> =>
   withConnection(url, async (nc) => {
     const texts: string[] = [];
-    for (let seq = 1; ; ) {
+    for (let seq = 1; ;) {
       type Answer = { readonly message: { readonly seq: number; readonly data: string } };
       const answer = await jsRequest<Answer>(nc, `STREAM.MSG.GET.${stream}`, { seq, next_by_subj: ">" }).catch(
         (error) => {

@@ -37,7 +37,7 @@ export async function createStream(
 async function awaitListed(nc: NatsConnection, name: string): Promise<void> {
   await eventually(async () => {
     const names: string[] = [];
-    for (let total = 1; names.length < total && !names.includes(name); ) {
+    for (let total = 1; names.length < total && !names.includes(name);) {
       const page = await jsRequest<{ total: number; streams: string[] | null }>(nc, "STREAM.NAMES", {
         offset: names.length,
       });

@@ -30,7 +30,7 @@ export function unpackS2(encoded: Uint8Array): Uint8Array {
   const window = new Window(Kernels.create());
   const decoder = new S2Decoder(window);
   const pieces: Uint8Array[] = [];
-  for (let at = 0; at < encoded.length; ) {
+  for (let at = 0; at < encoded.length;) {
     at += decoder.push(encoded.subarray(at));
     pieces.push(window.slice(0, window.length).slice());
     window.consume(window.length);

@@ -90,7 +90,7 @@ export class UndoScene {
   async stored(): Promise<Stored[]> {
     type Answer = { readonly message?: { readonly seq: number; readonly time: string; readonly data?: string } };
     const found: Stored[] = [];
-    for (let seq = 1; ; ) {
+    for (let seq = 1; ;) {
       const asked = JSON.stringify({ seq, next_by_subj: ">" });
       const { message } = (
         await this.nc.request(`$JS.API.STREAM.MSG.GET.${this.name}`, asked, { timeout: 30_000 })

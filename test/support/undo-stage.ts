@@ -139,7 +139,7 @@ export class UndoStage implements AsyncDisposable {
   async stored(stream: string): Promise<StoredText[]> {
     type Answer = { readonly message?: { seq: number; time: string; data?: string; hdrs?: string } };
     const found: StoredText[] = [];
-    for (let seq = 1; ; ) {
+    for (let seq = 1; ;) {
       const asked = JSON.stringify({ seq, next_by_subj: ">" });
       const answer = await this.nc.request(`$JS.API.STREAM.MSG.GET.${stream}`, asked, { timeout: 30_000 });
       const { message } = answer.json<Answer>();

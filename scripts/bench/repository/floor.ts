@@ -38,7 +38,7 @@ async function backUp(): Promise<void> {
   const compressing: Promise<Buffer>[] = [];
   const write = async (compressed: Promise<Buffer>): Promise<unknown> => file.write(cipher.update(await compressed));
   for await (const chunk of (await snapshotStream(wire, "EVENTS")).chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       at += decoder.push(chunk.subarray(at));
       if (window.length === 0) continue;
       const block = window.kernels.bytes.slice(window.start, window.end);

@@ -20,7 +20,7 @@ export class PieceFile {
   }
 
   write(piece: Uint8Array): void {
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       const length = Math.min(this.#pending.length - this.#used, piece.length - at);
       this.#pending.set(piece.subarray(at, at + length), this.#used);
       this.#used += length;
@@ -32,7 +32,7 @@ export class PieceFile {
   /** Writes the buffer to the file. */
   flush(): void {
     this.#guarded(() => {
-      for (let at = 0; at < this.#used; ) at += writeSync(this.#file, this.#pending, at, this.#used - at);
+      for (let at = 0; at < this.#used;) at += writeSync(this.#file, this.#pending, at, this.#used - at);
     });
     this.#written += this.#used;
     this.#used = 0;
@@ -42,7 +42,7 @@ export class PieceFile {
   /** Overwrites the beginning of the file. */
   replaceHead(head: Uint8Array): void {
     this.#guarded(() => {
-      for (let at = 0; at < head.length; ) at += writeSync(this.#file, head, at, head.length - at, at);
+      for (let at = 0; at < head.length;) at += writeSync(this.#file, head, at, head.length - at, at);
     });
   }
 

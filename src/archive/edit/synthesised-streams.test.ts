@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { editArchiveBytes } from "../../../test/support/edit-archive-bytes.ts";
 import { type Sample, samples, writeV1, writeV2 } from "../../../test/support/edit-samples.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
@@ -58,7 +58,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.12", "2.14")) {
       };
       // A consumer of 2.9 steps through a gap sequence by sequence, which never ends for a gap of billions.
       const readable = ({ lastSequence }: Sample): boolean => version !== "2.9" || lastSequence < 1_000_000;
-      const chosen = fc.sample(samples.filter(readable), { numRuns: count, seed: 20_261_124 });
+      const chosen = await fc.sample(samples.filter(readable), { numRuns: count, seed: 20_261_124 });
       for (const [index, sample] of chosen.entries()) {
         await sent(sample, "v1", index);
         if (version === "2.15") await sent(sample, "v2", index);

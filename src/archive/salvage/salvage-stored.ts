@@ -104,7 +104,7 @@ async function toFile<Result>(
   const file = guarded(() => openSync(path, "wx", 0o600));
   try {
     return await work((piece) => {
-      for (let at = 0; at < piece.length; ) at += guarded(() => writeSync(file, piece, at));
+      for (let at = 0; at < piece.length;) at += guarded(() => writeSync(file, piece, at));
     });
   } finally {
     closeSync(file);

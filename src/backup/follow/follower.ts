@@ -317,7 +317,7 @@ export class Follower {
   async #store(stepped: Promise<unknown>, signal: AbortSignal): Promise<void> {
     const done = stepped.then(() => true);
     let stored: Promise<void> | undefined;
-    for (let isDone = false; !isDone && !signal.aborted; ) {
+    for (let isDone = false; !isDone && !signal.aborted;) {
       isDone = (await Promise.race([done, this.#clock.sleep(patienceMs, signal)])) === true;
       const news = [...this.#promises.news(this.#accounts)];
       stored = this.#context.writer.flush().then(() => {

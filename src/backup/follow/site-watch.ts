@@ -20,7 +20,7 @@ export async function passSiteToFollower(site: Site, follower: Follower, signal:
 export async function watchSite(context: EndlessContext, site: Site, follower: Follower): Promise<void> {
   const { signal } = context;
   const clock = clockOf(context);
-  for (let pauseMs = shortestPauseMs; ; ) {
+  for (let pauseMs = shortestPauseMs; ;) {
     await clock.sleep(pauseMs, signal);
     if (signal.aborted) return;
     const began = clock.monotonic();

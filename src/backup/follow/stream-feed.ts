@@ -165,7 +165,7 @@ export class StreamFeed {
     const maxConcurrency = allowsTail(session, info)
       ? Number.POSITIVE_INFINITY
       : maxInFlight * this.backlog.averageBytes;
-    for (let isAll = false; !isAll; ) {
+    for (let isAll = false; !isAll;) {
       this.isQueued = true;
       isAll = await writer.turns.take(Math.min(this.backlog.bytes, maxConcurrency), async (turn) => {
         this.isQueued = false;

@@ -19,8 +19,7 @@ import type { StoreContext } from "./store-context.ts";
 import { type StoredInRun, storeStream } from "./store-stream.ts";
 
 export type StreamInRun =
-  | ({ readonly account: string; readonly stream: string; readonly status: "stored" } & StoredInRun)
-  | FailedStream;
+  ({ readonly account: string; readonly stream: string; readonly status: "stored" } & StoredInRun) | FailedStream;
 
 /** What a run did for one account. */
 export interface AccountInRun

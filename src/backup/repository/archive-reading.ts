@@ -77,7 +77,7 @@ export class ArchiveReading implements RunningCheck {
   async #read({ path, cipher }: ArchiveFile, sink: MessageSink): Promise<CheckedArchive> {
     await using file = await open(path);
     const piece = new Uint8Array(pieceBytes);
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       if (this.#state === "cancelled") throw new RelightError("CANCELLED", "archive read cancelled");
       if (position < this.#availableBytes) {
         const { bytesRead } = await file.read(

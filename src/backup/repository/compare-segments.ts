@@ -96,7 +96,7 @@ export class SegmentComparer implements SegmentComparison {
   messages(batch: EntryBatch): void {
     this.#recordArrivals(batch);
     this.#range.onMessages?.(batch.count);
-    for (let rest = onlySequences(batch, this.#live); rest.count > 0 && this.#remaining.length > 0; ) {
+    for (let rest = onlySequences(batch, this.#live); rest.count > 0 && this.#remaining.length > 0;) {
       const end = firstRowAfter(rest, (this.#remaining.at(-1) as Segment).last);
       this.#cutter.messages({ ...rest, count: end });
       rest = rowsOf(rest, end, rest.count);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { comparedInFull, dueSlice, defaultCompareWithinMs as week } from "./comparison-slice.ts";
@@ -15,7 +15,7 @@ const entryOf = (stream: string, ms: number, compared?: Compared): StreamEntry =
   ({ account: "APP", stream, takenAt: timeOf(ms), compared }) as StreamEntry;
 
 describe("the slice that a backup compares with the server", () => {
-  it("RP-49: covers every segment within a week, and none much more often", () => {
+  it("RP-49: covers every segment within a week, and none much more often", async () => {
     const everyMs = fc.constantFrom(1, 6, 24, 48).map((hours) => hours * 3_600_000);
     const property = fc.property(fc.integer({ min: 1, max: 300 }), everyMs, fc.string(), (count, every, name) => {
       const record = recordOf(count);
@@ -33,7 +33,7 @@ describe("the slice that a backup compares with the server", () => {
       }
       assert.ok(read <= 14 * count, `${read} of ${count}`);
     });
-    fc.assert(property, { seed: 23, numRuns: 60 });
+    await fc.assert(property, { seed: 23, numRuns: 60 });
   });
 
   it("RP-49: begins with the whole of a segment that a merge has joined with compared ones", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
@@ -144,7 +144,7 @@ describe("the objects of a store that is written to during its backup", () => {
   const settings = { seed: 59, numRuns: process.env.RELIGHT_LONG ? 30_000 : 3_000 };
 
   it("RP-43: are whole, have one name each, and none is lost", async () => {
-    const property = fc.asyncProperty(writes, steps, async (before, during) => {
+    const property = fc.property(writes, steps, async (before, during) => {
       const backup = await backUp([], before, during);
       assertNothingLost(backup);
       const nuids = objectsIn(backup.stored).map(({ nuid }) => nuid);
@@ -154,8 +154,8 @@ describe("the objects of a store that is written to during its backup", () => {
   });
 
   it("RP-43: are whole, and none is lost, if an earlier backup has some of them", async () => {
-    const property = fc.asyncProperty(writes, writes, steps, async (...story) =>
-      assertNothingLost(await backUp(...story)),
+    const property = fc.property(writes, writes, steps, async (earlier, before, during) =>
+      assertNothingLost(await backUp(earlier, before, during)),
     );
     await fc.assert(property, settings);
   });

@@ -59,7 +59,7 @@ async function backUpDuring(
   for (const { id: snapshot, round } of made) {
     await story.restore({ snapshot });
     const messages: Restored[] = [];
-    for (let seq = 1; ; ) {
+    for (let seq = 1; ;) {
       const query = { seq, next_by_subj: ">" };
       const answer = await story.server.nc.request(`$JS.API.STREAM.MSG.GET.${name}`, JSON.stringify(query), {
         timeout: 60_000,

@@ -107,8 +107,7 @@ function printConverted(converted: ConvertedStream): void {
 
 /** A backup is of one stream, or of an account. */
 export type Converted =
-  | EditedBackup
-  | { readonly streams: readonly ConvertedStream[]; readonly notes: readonly string[] };
+  EditedBackup | { readonly streams: readonly ConvertedStream[]; readonly notes: readonly string[] };
 
 export function convertRenderer(dryRun: boolean): Renderer<Converted, ConvertedStream> {
   const single = editRenderer("archive convert");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { environmentLine, parseEnvironmentFile } from "./environment-file.ts";
 
 /** The values are those that systemd 252 has read. */
@@ -18,9 +18,9 @@ describe("a service's file of variables", () => {
     for (const [text, variables] of cases) assert.deepEqual(parseEnvironmentFile(text), variables, text);
   });
 
-  it("gives back each value that setup has added", () => {
+  it("gives back each value that setup has added", async () => {
     const values = fc.string({ unit: fc.constantFrom(..."a \t\n'\"\\`$#;=é") });
-    fc.assert(
+    await fc.assert(
       fc.property(values, values, (A, B) => {
         assert.deepEqual(parseEnvironmentFile(environmentLine("A", A) + environmentLine("B", B)), { A, B });
       }),

@@ -33,7 +33,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
 
     /** Retries if a leader was elected between the two probes, which happens on a busy machine. */
     async function change(wanted: StreamChange, request: Partial<ChangeStreamRequest> = {}): Promise<ChangeOutcome> {
-      for (const until = Date.now() + waitTimeoutMs; ; ) {
+      for (const until = Date.now() + waitTimeoutMs; ;) {
         const outcome = await changeOnce(wanted, request);
         const electing = outcome.blockers.some(({ code }) => code === "meta-leader" || code === "no-leader");
         if (!electing || Date.now() > until) return outcome;

@@ -53,7 +53,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
     }
     /** If the stopped server led a group, that group must elect a leader first. */
     async function removeSettled(server: string): Promise<ChangeOutcome> {
-      for (const until = Date.now() + waitTimeoutMs; ; ) {
+      for (const until = Date.now() + waitTimeoutMs; ;) {
         const outcome = await remove(server);
         if (!/leader/.test(JSON.stringify(outcome.blockers)) || Date.now() > until) return outcome;
       }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { randomRequest } from "../../../test/support/random-situation.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isLong, testSeed } from "../../../test/support/tested-versions.ts";
@@ -161,18 +161,18 @@ describe("for every cluster state, no plan", () => {
   const seed = testSeed;
   /** To make a plan takes longer than to check it, so the short run checks the same plans against all rules. */
   let planned: readonly (readonly [PlanRequest, ClusterPlan])[] | undefined;
-  const always = (check: (request: PlanRequest, plan: ClusterPlan) => void): void => {
+  const always = async (check: (request: PlanRequest, plan: ClusterPlan) => void): Promise<void> => {
     const property = fc.property(randomRequest, (request) => check(request, planCluster(request)));
     if (isLong) {
-      fc.assert(property, { numRuns });
+      await fc.assert(property, { numRuns });
       return;
     }
-    planned ??= fc.sample(randomRequest, { numRuns, seed }).map((request) => [request, planCluster(request)]);
+    planned ??= (await fc.sample(randomRequest, { numRuns, seed })).map((request) => [request, planCluster(request)]);
     try {
       for (const [request, plan] of planned) check(request, plan);
     } catch (error) {
       // This finds the same state, and makes it smaller.
-      fc.assert(property, { numRuns, seed });
+      await fc.assert(property, { numRuns, seed });
       throw error;
     }
   };
@@ -180,9 +180,9 @@ describe("for every cluster state, no plan", () => {
     planned = undefined;
   });
 
-  it("CP-80: removes a server if that costs a quorum, or an R1 stream without a usable backup", () => {
+  it("CP-80: removes a server if that costs a quorum, or an R1 stream without a usable backup", async () => {
     let removals = 0;
-    always((request, plan) => {
+    await always((request, plan) => {
       for (const step of plan.steps) {
         if (!isRemoval(step) || step.blockers.length > 0 || step.target.stream !== null) continue;
         removals++;
@@ -192,9 +192,9 @@ describe("for every cluster state, no plan", () => {
     assert.ok(removals > numRuns / 100, `only ${removals} removals were seen`);
   });
 
-  it("CP-81: deletes what is left of a stream without a usable backup or the operator's release", () => {
+  it("CP-81: deletes what is left of a stream without a usable backup or the operator's release", async () => {
     let deletions = 0;
-    always((request, plan) => {
+    await always((request, plan) => {
       for (const { kind, target, blockers } of plan.steps) {
         if (kind !== "delete-stub" || blockers.length > 0) continue;
         deletions++;
@@ -205,9 +205,9 @@ describe("for every cluster state, no plan", () => {
     assert.ok(deletions > numRuns / 1000, `only ${deletions} deletions were seen`);
   });
 
-  it("CP-82: acts with two possible leaders", () => {
+  it("CP-82: acts with two possible leaders", async () => {
     let held = 0;
-    always((request, plan) => {
+    await always((request, plan) => {
       if (!twoLeaders(request)) return;
       held++;
       for (const { kind } of plan.steps) assert.ok(kind === "wait" || kind === "ask", kind);
@@ -216,9 +216,9 @@ describe("for every cluster state, no plan", () => {
     assert.ok(held > numRuns / 300, `only ${held} such cluster states were seen`);
   });
 
-  it("CP-83: has two removals without a wait for the first between them", () => {
+  it("CP-83: has two removals without a wait for the first between them", async () => {
     let pairs = 0;
-    always((request, plan) => {
+    await always((request, plan) => {
       const removals = plan.steps.filter(isRemoval);
       for (const [index, later] of removals.entries()) {
         const before = closure(plan, later);
@@ -235,9 +235,9 @@ describe("for every cluster state, no plan", () => {
     assert.ok(pairs > numRuns / 300, `only ${pairs} pairs were seen`);
   });
 
-  it("CP-84: scales down without a survivor that has the data, or while a dead peer is not flagged offline", () => {
+  it("CP-84: scales down without a survivor that has the data, or while a dead peer is not flagged offline", async () => {
     let downs = 0;
-    always((request, plan) => {
+    await always((request, plan) => {
       for (const step of plan.steps) {
         if (step.kind !== "scale-down" || step.blockers.length > 0) continue;
         downs++;
@@ -247,8 +247,8 @@ describe("for every cluster state, no plan", () => {
     assert.ok(downs > numRuns / 1000, `only ${downs} were seen`);
   });
 
-  it("CP-85: has a step twice or before one that it waits for, or breaks its schema", () => {
-    always((request, plan) => {
+  it("CP-85: has a step twice or before one that it waits for, or breaks its schema", async () => {
+    await always((request, plan) => {
       schemas.check("cluster-plan", JSON.parse(JSON.stringify(clusterPlanJson(plan))));
       const seen = new Set<string>();
       for (const { id, after, state, blockers, safe } of plan.steps) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { contactsOf, judgeUnattended, silentMs } from "../../../test/support/check-unasked.ts";
 import { randomRequest } from "../../../test/support/random-situation.ts";
 import {
@@ -17,9 +17,9 @@ import { planCluster } from "../plan/plan-cluster.ts";
 import { viewOf } from "../plan/view.ts";
 
 describe("what may be done unasked, whatever the cluster state", () => {
-  it("UN-11: removes only one server, which is offline, and costs no quorum and no stream without a fresh backup", () => {
+  it("UN-11: removes only one server, which is offline, and costs no quorum and no stream without a fresh backup", async () => {
     let done = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(nearlySafe, (situation) => {
         const request = sketchRequest(situation);
         const names = request.clusterState.later.servers.map(({ name }) => name);
@@ -56,8 +56,8 @@ describe("what may be done unasked, whatever the cluster state", () => {
     assert.ok(done > 30, `only ${done} of the random cluster states may be acted on, so that this proves little`);
   });
 
-  it("UN-11: holds for the random cluster states of the planner's tests, too", () => {
-    fc.assert(
+  it("UN-11: holds for the random cluster states of the planner's tests, too", async () => {
+    await fc.assert(
       fc.property(randomRequest, (random) => {
         // A word is none that was given to a watch, and without one little is gone in them.
         const { may } = judgeUnattended(random, contactsOf({}, all));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { archiveFixture } from "../../../test/support/fixtures.ts";
 import { join, packS2, unpackS2 } from "../../../test/support/test-archive.ts";
 import { isRelightError } from "../../errors.ts";
@@ -69,11 +69,11 @@ const sample = fc.constantFrom(...samples);
 /** `npm run soak -- fuzz` sets the number of inputs; `npm test` uses a few. */
 const runs = Number(process.env.RELIGHT_FUZZ ?? 0);
 const limits = (ms: number): fc.Parameters<unknown> =>
-  runs > 0 ? { numRuns: runs } : { numRuns: 5_000, interruptAfterTimeLimit: ms };
+  runs > 0 ? { numRuns: runs } : { numRuns: 5_000, plugins: [fc.interruptAfterTimeLimit(ms)] };
 
 describe("archives with arbitrary damage", () => {
-  it("V1-63 V2-64 end in a report or in damage when their decoded bytes were changed", () => {
-    fc.assert(
+  it("V1-63 V2-64 end in a report or in damage when their decoded bytes were changed", async () => {
+    await fc.assert(
       fc.property(sample, fc.array(change, { minLength: 1, maxLength: 4 }), ({ decoded }, changes) => {
         survives(packS2(changes.reduce(apply, decoded), { compress: false }), 100_000);
       }),
@@ -81,8 +81,8 @@ describe("archives with arbitrary damage", () => {
     );
   });
 
-  it("V1-63 V2-64 end in a report or in damage when their compressed bytes were changed", () => {
-    fc.assert(
+  it("V1-63 V2-64 end in a report or in damage when their compressed bytes were changed", async () => {
+    await fc.assert(
       fc.property(
         sample,
         fc.array(change, { minLength: 1, maxLength: 4 }),
@@ -95,8 +95,8 @@ describe("archives with arbitrary damage", () => {
     );
   });
 
-  it("V1-63 V2-64 end in damage when they are anything at all", () => {
-    fc.assert(
+  it("V1-63 V2-64 end in damage when they are anything at all", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 3000 }), (bytes) => {
         survives(packS2(bytes, { compress: false }), 1000);
         survives(packS2(join([new TextEncoder().encode("NATSARC1"), bytes]), { compress: false }), 1000);

@@ -32,7 +32,7 @@ export class ConsumerInserter {
    */
   push(bytes: Uint8Array): readonly Uint8Array[] {
     if (this.#done) return [bytes];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       at += this.#decoder.push(bytes.subarray(at));
       const head = this.#window.length > 0 ? this.#newHead() : undefined;
       if (head === undefined) continue;

@@ -30,7 +30,7 @@ export function* readLongConsumer(context: WalkContext, size: number): Parsing<C
   /** Bytes that are kept, and the last part of them as text. */
   let held = 0;
   let tail = "";
-  for (let left = size; left > 0; ) {
+  for (let left = size; left > 0;) {
     const wanted = Math.min(left, pieceBytes);
     yield* need(window, wanted);
     const piece = window.slice(0, wanted);

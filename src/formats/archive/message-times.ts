@@ -36,7 +36,7 @@ export class MessageTimes {
       this.#headSequence.set(sequences.subarray(0, head), this.#count);
       this.#headTime.set(times.subarray(0, head), this.#count);
     }
-    for (let row = Math.max(0, count - kept); row < count; ) {
+    for (let row = Math.max(0, count - kept); row < count;) {
       const at = (this.#count + row) % kept;
       const piece = Math.min(count - row, kept - at);
       this.#tailSequence.set(sequences.subarray(row, row + piece), at);

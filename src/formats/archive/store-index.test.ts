@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { editArchiveBytes } from "../../../test/support/edit-archive-bytes.ts";
 import { headersOf } from "../../../test/support/entry-batch.ts";
 import { archiveV2, type TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
@@ -29,7 +29,7 @@ const few: readonly TestEntryV2[] = [1, 2, 5, 9, 10].map((sequence) => {
 const hasIndex = ({ index, indexMatches }: ArchiveReport): boolean => index === "index.db" && indexMatches;
 
 describe("the index of an archive that is written", () => {
-  it("V1-76 matches the records, whatever is missing between them", () => {
+  it("V1-76 matches the records, whatever is missing between them", async () => {
     const steps = fc.array(
       fc.tuple(fc.oneof(fc.constant(1), fc.integer({ min: 1, max: 1500 })), fc.integer({ max: 9, min: 0 })),
       {
@@ -37,7 +37,7 @@ describe("the index of an archive that is written", () => {
         maxLength: 300,
       },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (drafts) => {
         let sequence = 0;
         const messages = drafts.map(([step, subject]) => {

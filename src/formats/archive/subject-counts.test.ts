@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { entryBatch } from "../../../test/support/entry-batch.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { SubjectCounts } from "./subject-counts.ts";
@@ -45,13 +45,13 @@ function count(counts: SubjectCounts, kernels: Kernels, blocks: readonly (readon
 }
 
 describe("counting subjects while blocks are built", () => {
-  it("agrees with a map of strings", () => {
+  it("agrees with a map of strings", async () => {
     const subject = fc.oneof(
       fc.stringMatching(/^[a-c]{1,3}$/),
       fc.string({ minLength: 1, maxLength: 40 }),
       fc.string({ minLength: 1, maxLength: 9, unit: "binary" }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(subject, { maxLength: 40 }), { maxLength: 6 }), (blocks) => {
         const kernels = Kernels.create();
         const counts = new SubjectCounts(kernels);

@@ -33,7 +33,7 @@ export class SubjectCounts {
 
   /** Counts the rows of a block. Returns false if there are too many subjects; the counts are then useless. */
   count(rows: EntryRows, from: number, to: number, block: number): boolean {
-    for (let row = from; row < to; ) {
+    for (let row = from; row < to;) {
       const before = this.#room;
       const { count, room, arena } = this.#kernels.countSubjects(rows, row, to, block, {
         at: this.#table,

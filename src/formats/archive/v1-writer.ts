@@ -97,7 +97,7 @@ export class V1Writer {
   messages(batch: EntryBatch): void {
     this.#sources?.messages(batch);
     const { rows, count } = batch;
-    for (let row = 0; row < count; ) {
+    for (let row = 0; row < count;) {
       this.#useKey();
       const built = this.#kernels.buildRecords(rows, row, count, {
         out: this.#at,

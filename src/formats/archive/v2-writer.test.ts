@@ -46,7 +46,7 @@ function write(
 /** The decoded sizes of the blocks of an S2 stream. */
 function blockSizes(archive: Uint8Array): number[] {
   const sizes: number[] = [];
-  for (let at = 0; at < archive.length; ) {
+  for (let at = 0; at < archive.length;) {
     const length = (archive[at + 1] ?? 0) | ((archive[at + 2] ?? 0) << 8) | ((archive[at + 3] ?? 0) << 16);
     if (archive[at] === 1) sizes.push(length - 4);
     if (archive[at] === 0) {

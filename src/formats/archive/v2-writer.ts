@@ -66,7 +66,7 @@ export class V2Writer {
 
   /** Adds live messages from a reader. */
   messages({ rows, count }: EntryBatch): void {
-    for (let row = 0; row < count; ) {
+    for (let row = 0; row < count;) {
       const area = { out: this.#buffer, outEnd: this.#buffer + this.#capacity };
       const built = this.#kernels.buildEntries(rows, row, count, area);
       row += built.count;

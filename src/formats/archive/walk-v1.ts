@@ -131,7 +131,7 @@ function* walkBlock(
   const key = blockKey(stream, block);
   sink.blockStart(block);
   let lastChecksum = 0n;
-  for (let rest = size; rest > 0; ) {
+  for (let rest = size; rest > 0;) {
     const end = window.start + Math.min(window.length, rest);
     // Set the key each time, as the sink may write other records with the same kernels.
     kernels.setHighwayKey(key);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRelightError } from "../../errors.ts";
 import { backupJsonName, isStreamName, parseBackupJson } from "./backup-json.ts";
 import { type ConfigEntry, formatConfigEntry, parseConfigEntry } from "./config-layout.ts";
@@ -54,8 +54,8 @@ describe("a file of the configuration layout", () => {
     );
   });
 
-  it("is never anything but an entry or an error of the catalogue", () => {
-    fc.assert(
+  it("is never anything but an entry or an error of the catalogue", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.string(), fc.json()), (text) => {
         try {
           parse(text);

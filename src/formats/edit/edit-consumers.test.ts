@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type ConsumerState, pendingAcks, redelivered } from "../filestore/consumer-state.ts";
 import { SequenceRanges } from "../sequence-ranges.ts";
 import { ConsumerEditor } from "./consumer-editor.ts";
@@ -126,12 +126,12 @@ describe("the position of a consumer in an edited stream", () => {
     assert.deepEqual([[...pending.consumer], [...pending.time], [...again.count]], [[30, 40], [150n, 200n], [3]]);
   });
 
-  it("V2-73 stays possible: not beyond the stream, the floor not beyond the delivery, pending messages kept ones", () => {
+  it("V2-73 stays possible: not beyond the stream, the floor not beyond the delivery, pending messages kept ones", async () => {
     const numbers = fc
       .uniqueArray(fc.integer({ min: 1, max: 60 }), { maxLength: 40 })
       .map((list) => list.sort((a, b) => a - b));
     const where = fc.tuple(fc.integer({ min: 0, max: 60 }), fc.integer({ min: 0, max: 60 }), numbers);
-    fc.assert(
+    await fc.assert(
       fc.property(where, numbers, fc.nat(20), fc.boolean(), ([a, b, waits], kept, behind, renumbered) => {
         const floor = Math.min(a, b);
         const delivered = Math.max(a, b);

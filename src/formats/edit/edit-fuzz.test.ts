@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { specs } from "../../../test/support/edit-samples.ts";
 import { archiveFixture } from "../../../test/support/fixtures.ts";
 import { uvarint } from "../../../test/support/index-db-writer.ts";
@@ -108,11 +108,11 @@ const changes = fc.array(change, { minLength: 1, maxLength: 3 });
 /** `npm run soak -- fuzz` sets the number of inputs; `npm test` uses a few. */
 const runs = Number(process.env.RELIGHT_FUZZ ?? 0);
 const limits = (ms: number): fc.Parameters<unknown> =>
-  runs > 0 ? { numRuns: runs } : { numRuns: 5_000, interruptAfterTimeLimit: ms };
+  runs > 0 ? { numRuns: runs } : { numRuns: 5_000, plugins: [fc.interruptAfterTimeLimit(ms)] };
 
 describe("an edit of an archive with arbitrary damage", () => {
-  it("ends in a result or in a refusal when the decoded bytes were changed", () => {
-    fc.assert(
+  it("ends in a result or in a refusal when the decoded bytes were changed", async () => {
+    await fc.assert(
       fc.property(sample, changes, specs, format, ({ decoded }, list, spec, to) => {
         survives(packS2(list.reduce(apply, decoded), { compress: false }), spec, to, 100_000);
       }),
@@ -120,7 +120,7 @@ describe("an edit of an archive with arbitrary damage", () => {
     );
   });
 
-  it("gives a result or an error if it contradicts itself", () => {
+  it("gives a result or an error if it contradicts itself", async () => {
     const odd = fc.constantFrom(2 ** 31, 2 ** 53 - 1, 2 ** 53, -1, 0.5, "7", null);
     const number = fc.oneof({ weight: 60, arbitrary: fc.nat(12) }, { weight: 1, arbitrary: odd });
     const pair = fc.record({ consumer_seq: number, stream_seq: number });
@@ -155,7 +155,7 @@ describe("an edit of an archive with arbitrary damage", () => {
       payload: fc.uint8Array({ maxLength: 9 }),
     });
     const positions = fc.record({ first_seq: number, last_seq: number, messages: number }, { requiredKeys: [] });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(message, { maxLength: 8 }),
         consumers,
@@ -180,8 +180,8 @@ describe("an edit of an archive with arbitrary damage", () => {
     );
   });
 
-  it("ends in a result or in a refusal when the compressed bytes were changed", () => {
-    fc.assert(
+  it("ends in a result or in a refusal when the compressed bytes were changed", async () => {
+    await fc.assert(
       fc.property(sample, changes, specs, format, fc.integer({ min: 50, max: 5000 }), (one, list, spec, to, piece) => {
         survives(list.reduce(apply, one.archive), spec, to, piece);
       }),
@@ -189,8 +189,8 @@ describe("an edit of an archive with arbitrary damage", () => {
     );
   });
 
-  it("ends in a result or in a refusal when the archive is anything at all", () => {
-    fc.assert(
+  it("ends in a result or in a refusal when the archive is anything at all", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 3000 }), specs, format, (bytes, spec, to) => {
         survives(packS2(bytes, { compress: false }), spec, to, 1000);
         survives(packS2(join([new TextEncoder().encode("NATSARC1"), bytes]), { compress: false }), spec, to, 1000);

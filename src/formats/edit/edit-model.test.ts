@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type OracleConsumer, oracleEdit } from "../../../test/support/edit-oracle.ts";
 import { consumerConfig, type Sample, samples, specs, writeV1, writeV2 } from "../../../test/support/edit-samples.ts";
 import { readBatch } from "../../../test/support/entry-batch.ts";
@@ -124,8 +124,8 @@ function check(source: Sample, archive: Uint8Array, spec: EditSpec, format: "v1"
 
 describe("an edit of any stream gives the same result as one of plain lists", () => {
   for (const format of ["v1", "v2"] as const) {
-    it(`${format === "v2" ? "V2-70: " : ""}from a v2 archive to a ${format} archive`, () => {
-      fc.assert(
+    it(`${format === "v2" ? "V2-70: " : ""}from a v2 archive to a ${format} archive`, async () => {
+      await fc.assert(
         fc.property(samples, specs, fc.integer({ min: 1, max: 5000 }), (source, spec, piece) => {
           check(source, writeV2(source), spec, format, piece);
         }),
@@ -133,8 +133,8 @@ describe("an edit of any stream gives the same result as one of plain lists", ()
       );
     });
 
-    it(`from a v1 archive with dead messages to a ${format} archive`, () => {
-      fc.assert(
+    it(`from a v1 archive with dead messages to a ${format} archive`, async () => {
+      await fc.assert(
         fc.property(samples, specs, fc.integer({ min: 1, max: 12 }), (source, spec, perBlock) => {
           check(source, writeV1(source, perBlock), spec, format, 2000);
         }),
@@ -143,8 +143,8 @@ describe("an edit of any stream gives the same result as one of plain lists", ()
     });
   }
 
-  it("and a dry run says the same, without writing", () => {
-    fc.assert(
+  it("and a dry run says the same, without writing", async () => {
+    await fc.assert(
       fc.property(samples, specs, (source, spec) => {
         const archive = writeV2(source);
         const { report, head } = runEdit({
@@ -161,8 +161,8 @@ describe("an edit of any stream gives the same result as one of plain lists", ()
     );
   });
 
-  it("and once more the same edit changes nothing more", () => {
-    fc.assert(
+  it("and once more the same edit changes nothing more", async () => {
+    await fc.assert(
       fc.property(samples, specs, fc.constantFrom("v1", "v2"), (source, { subjectRules: _, ...spec }, format) => {
         const { renumber: __, ...again } = spec;
         const selectAgain = spec.renumber ? {} : again;

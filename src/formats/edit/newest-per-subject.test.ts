@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { entryBatch, headersOf, readBatch } from "../../../test/support/entry-batch.ts";
 import type { TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
 import { type NewestOptions, NewestPerSubject } from "./newest-per-subject.ts";
@@ -64,7 +64,7 @@ describe("the newest messages of each subject", () => {
     assert.deepEqual(newest({ count: 1 }, messages), [[3, 4, 6, 7], { "per-subject": 3 }]);
   });
 
-  it("are what a list would give", () => {
+  it("are what a list would give", async () => {
     const message = fc.record({
       name: fc.constantFrom("a", "b", "größe.語", "$KV.x.y"),
       headers: fc.constantFrom(
@@ -78,7 +78,7 @@ describe("the newest messages of each subject", () => {
       fc.record({ count: fc.integer({ min: 1, max: 4 }) }),
       fc.constant({ count: 1, dropRemovedKeys: true }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(message, { maxLength: 30 }),
         options,

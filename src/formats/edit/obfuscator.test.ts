@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRelightError } from "../../errors.ts";
 import { Obfuscator } from "./obfuscator.ts";
 
@@ -136,10 +136,10 @@ describe("names that are obfuscated as the nats CLI does it", () => {
 });
 
 describe("a token", () => {
-  it("depends on the secret and the original only, and is as long, or 16 characters", () => {
+  it("depends on the secret and the original only, and is as long, or 16 characters", async () => {
     const secret = new Uint8Array(32).fill(1);
     const other = new Obfuscator(new Uint8Array(32).fill(2));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(
           fc.string({ minLength: 1, maxLength: 120, unit: fc.constantFrom("a", "Z", "0", "-", "\0", "ö", "語", "😀") }),

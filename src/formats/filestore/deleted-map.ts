@@ -76,7 +76,7 @@ function appendBits(ranges: SequenceRanges, base: number, bits: number): void {
     ranges.appendRun(base, base + 31);
     return;
   }
-  for (let rest = bits; rest !== 0; ) {
+  for (let rest = bits; rest !== 0;) {
     const first = 31 - Math.clz32(rest & -rest);
     // The next zero bit ends the run of ones that starts at `first`; without one, it ends at bit 31.
     const holes = ~(rest >>> first);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { feedParser } from "../../../test/support/feed-parser.ts";
 import { ByteWriter } from "../byte-writer.ts";
 import { type BlockToIndex, encodeDeletedMap, encodeIndexDb, type IndexedSubject } from "./encode-index-db.ts";
@@ -44,8 +44,8 @@ const blocks = fc
   });
 
 describe("encoding index.db", () => {
-  it("V1-76 is read back as it was, whatever is missing in its blocks", () => {
-    fc.assert(
+  it("V1-76 is read back as it was, whatever is missing in its blocks", async () => {
+    await fc.assert(
       fc.property(blocks, fc.uniqueArray(fc.string({ minLength: 1 })), (given, names) => {
         const subjects = names.map((name, index): IndexedSubject => {
           return {
@@ -107,7 +107,7 @@ describe("encoding index.db", () => {
       };
       all.push(node);
       root ??= node;
-      for (let parent = root; parent !== node; ) {
+      for (let parent = root; parent !== node;) {
         const side = node.base < parent.base ? 0 : 1;
         parent.children[side] ??= node;
         parent = parent.children[side] as Node;

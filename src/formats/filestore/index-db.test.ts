@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { feedParser } from "../../../test/support/feed-parser.ts";
 import { indexDb, type TestIndex } from "../../../test/support/index-db-writer.ts";
 import { isRelightError } from "../../errors.ts";
@@ -70,9 +70,9 @@ describe("parsing index.db", () => {
     });
   }
 
-  it("V1-32 reads maps of deletes of both versions, whatever the order of their nodes", () => {
+  it("V1-32 reads maps of deletes of both versions, whatever the order of their nodes", async () => {
     const holes = fc.uniqueArray(fc.integer({ min: 100, max: 20_000 }), { minLength: 1, maxLength: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(holes, fc.constantFrom<1 | 2>(1, 2), (deleted, mapVersion) => {
         const index = parse(indexDb("S", { mapVersion, blocks: [{ number: 1, first: 100, last: 20_000, deleted }] }));
         const expected: number[] = [];

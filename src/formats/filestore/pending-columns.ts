@@ -84,7 +84,7 @@ export class PendingColumns {
       if (sorted[row] === sorted[row - 1]) throw new MalformedBytes("duplicate sequence number in consumer state");
     }
     for (let row = 0; row < sorted.length; row++) {
-      for (let place = placeOf(stream[row] as number, sorted); place !== row; ) {
+      for (let place = placeOf(stream[row] as number, sorted); place !== row;) {
         swap(stream, row, place);
         swap(consumer, row, place);
         if (time[row] !== time[place]) swap(time, row, place);

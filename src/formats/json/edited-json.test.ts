@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isRelightError } from "../../errors.ts";
 import { parseJson } from "./parse-json.ts";
 import { readEditedJson } from "./read-edited-json.ts";
@@ -57,8 +57,8 @@ describe("JSON that people have edited", () => {
     }
   });
 
-  it("gives the same values as JSON.parse, and the line of each field", () => {
-    fc.assert(fc.property(fc.json(), (text) => assert.deepEqual(parseJson(text).value, JSON.parse(text))));
+  it("gives the same values as JSON.parse, and the line of each field", async () => {
+    await fc.assert(fc.property(fc.json(), (text) => assert.deepEqual(parseJson(text).value, JSON.parse(text))));
     assert.equal(parseJson('{\n"config": {\n\n"max_msgs": 1 }}').lines.get("config.max_msgs"), 4);
   });
 });

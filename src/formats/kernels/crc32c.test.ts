@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { randomBytes, type SampleReference, sampleBytes } from "../../../test/support/kernel-samples.ts";
 import { Kernels } from "./kernels.ts";
 
@@ -63,8 +63,8 @@ describe("CRC-32C", () => {
     }
   });
 
-  it("agrees with the definition for any bytes at any address", () => {
-    fc.assert(
+  it("agrees with the definition for any bytes at any address", async () => {
+    await fc.assert(
       fc.property(fc.nat(12_000), fc.nat(15), fc.nat(1_000_000), (length, shift, seed) => {
         const bytes = randomBytes(length, seed);
         assert.equal(crc(bytes, shift), crcByDefinition(bytes));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readBatch } from "../../../test/support/entry-batch.ts";
 import type { ReadMessage } from "../../../test/support/read-messages.ts";
 import { EntryRows, Kernels, RowFlag, slackBytes } from "./kernels.ts";
@@ -50,8 +50,8 @@ const sample = fc.record({
 const order: Sample = { subject: "ORDERS.new", headers: "", payload: "one" };
 
 describe("the scan of a consumer's deliveries", () => {
-  it("reads all messages, wherever the connection cuts them", () => {
-    fc.assert(
+  it("reads all messages, wherever the connection cuts them", async () => {
+    await fc.assert(
       fc.property(fc.array(sample, { minLength: 1, maxLength: 20 }), fc.nat(), fc.boolean(), (list, cut, hasDomain) => {
         const domain = hasDomain ? "hub.ACCOUNTHASH." : "";
         const all = Buffer.concat(
@@ -120,7 +120,7 @@ describe("the scan of a consumer's deliveries", () => {
     }
   });
 
-  it("survives any bytes", () => {
+  it("survives any bytes", async () => {
     const piece = fc.constantFrom(
       "MSG ",
       "HMSG ",
@@ -132,7 +132,7 @@ describe("the scan of a consumer's deliveries", () => {
       "9".repeat(25),
       "",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 12 }), (pieces) => {
         const bytes = Buffer.from(pieces.join(""));
         const { next } = scan(bytes);

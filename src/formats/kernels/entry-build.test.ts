@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { entryV2, type TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
 import { join } from "../../../test/support/test-archive.ts";
 import { EntryRows, Kernels } from "./kernels.ts";
@@ -22,7 +22,7 @@ function rebuilt(entries: Uint8Array, areaBytes: number): Uint8Array {
   const { count } = kernels.scanEntries(at, at + entries.length, rows);
   const out = kernels.allocate(areaBytes);
   const pieces: Uint8Array[] = [];
-  for (let row = 0; row < count; ) {
+  for (let row = 0; row < count;) {
     const built = kernels.buildEntries(rows, row, count, { out, outEnd: out + areaBytes });
     assert.ok(built.count > 0 && built.next <= out + areaBytes);
     pieces.push(kernels.bytes.slice(out, built.next));
@@ -32,8 +32,8 @@ function rebuilt(entries: Uint8Array, areaBytes: number): Uint8Array {
 }
 
 describe("buildEntries", () => {
-  it("writes the same bytes that a scan has read", () => {
-    fc.assert(
+  it("writes the same bytes that a scan has read", async () => {
+    await fc.assert(
       fc.property(fc.array(message, { maxLength: 50 }), fc.integer({ min: 1200, max: 20_000 }), (messages, area) => {
         const entries = join(messages.map((entry: TestEntryV2) => entryV2(entry)));
         assert.deepEqual(rebuilt(entries, area), entries);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { entryBytes, type SampleMessage, uvarint } from "../../../test/support/kernel-samples.ts";
 import { EntryRows, Kernels, RowFlag, slackBytes } from "./kernels.ts";
 
@@ -56,7 +56,7 @@ describe("the scan of NATSARC1 entries", () => {
     assert.deepEqual([...rows.flags.subarray(0, scan.count)], [0, headers, headers | ttl, headers, headers]);
   });
 
-  it("preserves any message", () => {
+  it("preserves any message", async () => {
     const messages = fc.record(
       {
         sequence: fc.bigInt({ min: 1n, max: 2n ** 53n - 1n }),
@@ -67,7 +67,7 @@ describe("the scan of NATSARC1 entries", () => {
       },
       { requiredKeys: ["sequence", "timestamp", "subject", "payload"] },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(messages, { maxLength: 10 }), (list) => {
         const archive = Buffer.concat(list.map((item) => entryBytes(item as SampleMessage)));
         const at = place(archive);
@@ -114,7 +114,7 @@ describe("the scan of NATSARC1 entries", () => {
     const at = place(archive);
     const sequences: number[] = [];
     const stops: string[] = [];
-    for (let from = at; from < at + archive.length; ) {
+    for (let from = at; from < at + archive.length;) {
       const { count, next, stop } = kernels.scanEntries(from, at + archive.length, few);
       sequences.push(...few.sequence.subarray(0, count));
       stops.push(stop);
@@ -163,8 +163,8 @@ describe("the scan of NATSARC1 entries", () => {
     assert.equal(scanHead([0, 0, 0, 0, 0]).stop, "closing");
   });
 
-  it("survives any bytes", () => {
-    fc.assert(
+  it("survives any bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         const at = place(bytes);
         const { next, stop, need } = kernels.scanEntries(at, at + bytes.length, rows);
@@ -218,7 +218,7 @@ describe("the search for Nats-TTL", () => {
     }
   });
 
-  it("agrees with a plain search in any header", () => {
+  it("agrees with a plain search in any header", async () => {
     const pieces = fc.constantFrom(
       "\r\nNats-TTL:",
       "\r\n",
@@ -232,7 +232,7 @@ describe("the search for Nats-TTL", () => {
       "\r\nNats-TTL",
       "1234567",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(pieces, { minLength: 1, maxLength: 12 }), (list) => {
         const header = list.join("");
         assert.equal(flagged(header), header.includes("\r\nNats-TTL:"));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { beforeEach, describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { randomBytes, recordBytes, type SampleMessage } from "../../../test/support/kernel-samples.ts";
 import { Kernels, RecordRows, RowFlag, slackBytes } from "./kernels.ts";
 
@@ -103,7 +103,7 @@ describe("the scan of filestore records", () => {
     assert.equal(found.find((row) => row.sequence === 6)?.payload, "to be deleted without erasure");
   });
 
-  it("preserves any message", () => {
+  it("preserves any message", async () => {
     const bytes = (most: number): fc.Arbitrary<Uint8Array> => fc.uint8Array({ maxLength: most });
     const messages = fc.record(
       {
@@ -117,7 +117,7 @@ describe("the scan of filestore records", () => {
       { requiredKeys: ["sequence", "timestamp", "subject", "payload"] },
     );
     const latin1 = (value: Uint8Array | undefined): string => Buffer.from(value ?? []).toString("latin1");
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(messages, { maxLength: 12 }), (list) => {
         const block = Buffer.concat(list.map((item) => recordBytes(kernels, item as SampleMessage)));
         const at = place(kernels, block);
@@ -200,7 +200,7 @@ describe("the scan of filestore records", () => {
     const at = place(kernels, block);
     const sequences: number[] = [];
     const stops: string[] = [];
-    for (let from = at; from < at + block.length; ) {
+    for (let from = at; from < at + block.length;) {
       const { count, next, stop } = kernels.scanRecords(from, at + block.length, few, true);
       sequences.push(...few.sequence.subarray(0, count));
       stops.push(stop);
@@ -302,8 +302,8 @@ describe("the scan of filestore records", () => {
     assert.equal(kernels.scanRecords(at, at + record.length, rows, true).stop, "bad-hash");
   });
 
-  it("survives any bytes", () => {
-    fc.assert(
+  it("survives any bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.boolean(), (bytes, verify) => {
         const at = place(kernels, bytes);
         const scan = kernels.scanRecords(at, at + bytes.length, rows, verify);

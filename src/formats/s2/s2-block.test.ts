@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { jsonLike, randomBytes, sampleBytes } from "../../../test/support/kernel-samples.ts";
 import { decodeS2Block } from "../../../test/support/s2-reference.ts";
 import { Kernels, slackBytes } from "../kernels/kernels.ts";
@@ -111,8 +111,8 @@ function assemble(list: readonly Tag[]): [block: Uint8Array, size: number] {
 }
 
 describe("S2-8: a block", () => {
-  it("decodes as the plain reference does, for any run of legal tags in any form", () => {
-    fc.assert(
+  it("decodes as the plain reference does, for any run of legal tags in any form", async () => {
+    await fc.assert(
       fc.property(fc.array(tags, { maxLength: 25 }), (list) => {
         const [block, size] = assemble(list);
         fc.pre(size <= largest);
@@ -176,7 +176,7 @@ describe("S2-8: a block", () => {
       assert.equal(decode(block.subarray(0, cut), bytes.length), undefined, `cut at ${cut}`);
   });
 
-  it("with damage anywhere is decoded as the reference does or refused as the reference does", () => {
+  it("with damage anywhere is decoded as the reference does or refused as the reference does", async () => {
     const blocks = [
       ["text", 1500],
       ["periods", 1500],
@@ -184,7 +184,7 @@ describe("S2-8: a block", () => {
       ([kind, length]) =>
         encode(sampleBytes({ kind, length, seed: 4 } as Parameters<typeof sampleBytes>[0])) as Uint8Array,
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...blocks),
         fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 6 }),
@@ -198,8 +198,8 @@ describe("S2-8: a block", () => {
     );
   });
 
-  it("of any bytes is decoded as the reference does or refused as the reference does", () => {
-    fc.assert(
+  it("of any bytes is decoded as the reference does or refused as the reference does", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), fc.nat(200), (block, size) => {
         assert.deepEqual(decode(block, size), decodeS2Block(block, size));
       }),
@@ -209,11 +209,11 @@ describe("S2-8: a block", () => {
 });
 
 describe("encoding a block", () => {
-  it("decodes to the same bytes, for random, repetitive and mixed input", () => {
+  it("decodes to the same bytes, for random, repetitive and mixed input", async () => {
     const runs = fc.array(fc.tuple(fc.uint8Array({ minLength: 1, maxLength: 30 }), fc.integer({ min: 1, max: 400 })), {
       maxLength: 30,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(runs, (list) => {
         const bytes = Buffer.concat(list.map(([pattern, count]) => Buffer.alloc(count, pattern)));
         assertRoundTrip(bytes);

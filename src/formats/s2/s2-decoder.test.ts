@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { randomBytes, type SampleReference, sampleBytes } from "../../../test/support/kernel-samples.ts";
 import { isRelightError } from "../../errors.ts";
 import { Kernels } from "../kernels/kernels.ts";
@@ -80,7 +80,7 @@ const small = Buffer.concat([
 const smallBytes = Buffer.concat([sampleBytes({ kind: "text", length: 600, seed: 1 }), randomBytes(20, 2)]);
 const smallEnds = ((): number[] => {
   const ends: number[] = [];
-  for (let at = 0; at < small.length; ) {
+  for (let at = 0; at < small.length;) {
     at += 4 + small.readUIntLE(at + 1, 3);
     ends.push(at);
   }
@@ -136,7 +136,7 @@ describe("S2Decoder", () => {
       const window = new Window(Kernels.create());
       const decoder = new S2Decoder(window);
       assert.throws(() => {
-        for (let rest: Uint8Array = stream; ; ) rest = rest.subarray(decoder.push(rest));
+        for (let rest: Uint8Array = stream; ;) rest = rest.subarray(decoder.push(rest));
       });
       assert.deepEqual(window.slice(0, window.length), good);
     }
@@ -236,7 +236,7 @@ describe("S2Decoder", () => {
     for (const cut of [11, 13, 14, 16]) assertRefused(skipped.subarray(0, cut), /truncated/, 10);
   });
 
-  it("S2-9: gives the same bytes however the input is cut into pieces", () => {
+  it("S2-9: gives the same bytes however the input is cut into pieces", async () => {
     for (let size = 1; size <= small.length; size++) {
       const { bytes, encodedBytes } = decode(small, [size]);
       assert.equal(Buffer.compare(bytes, smallBytes), 0, `pieces of ${size}`);
@@ -245,7 +245,7 @@ describe("S2Decoder", () => {
     for (let cut = 1; cut < small.length; cut++) {
       assert.equal(Buffer.compare(decode(small, [cut, small.length]).bytes, smallBytes), 0, `cut at ${cut}`);
     }
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 3000 }),
         fc.integer({ min: 1, max: 500 }),
@@ -263,7 +263,7 @@ describe("S2Decoder", () => {
     const decoder = new S2Decoder(window);
     assert.equal(decoder.push(new Uint8Array(0)), 0);
     const lengths: number[] = [];
-    for (let rest: Uint8Array = small; rest.length > 0; ) {
+    for (let rest: Uint8Array = small; rest.length > 0;) {
       rest = rest.subarray(decoder.push(rest));
       lengths.push(window.length);
       assert.equal(decoder.encodedBytes, small.length - rest.length);
@@ -292,12 +292,12 @@ describe("S2Decoder", () => {
     assert.ok(outcomes.same <= 8 && outcomes.refused > small.length * 8 - 20, JSON.stringify(outcomes));
   });
 
-  it("refuses or decodes any bytes, and fails in no other way", () => {
+  it("refuses or decodes any bytes, and fails in no other way", async () => {
     const heads = fc
       .tuple(fc.constantFrom(0, 1, 0xff, 0xfe, 2), fc.nat(40), fc.uint8Array({ maxLength: 60 }))
       .map(([type, length, rest]) => Uint8Array.of(type, length, 0, 0, ...rest));
     const window = new Window(Kernels.create(), 1024);
-    fc.assert(
+    await fc.assert(
       fc.property(heads, (bytes) => {
         try {
           decode(Buffer.concat([identifier, bytes]), [7], window);

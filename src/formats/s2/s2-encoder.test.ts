@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { randomBytes, sampleBytes } from "../../../test/support/kernel-samples.ts";
 import { Kernels } from "../kernels/kernels.ts";
 import { Window } from "../window.ts";
@@ -36,7 +36,7 @@ function decode(chunks: readonly Uint8Array[]): Buffer {
 }
 
 describe("S2Encoder", () => {
-  it("S2-20: can be read back for any bytes, block size and pieces, compressed or not", () => {
+  it("S2-20: can be read back for any bytes, block size and pieces, compressed or not", async () => {
     const contents = fc.oneof(
       fc.uint8Array({ maxLength: 4000 }),
       fc
@@ -48,7 +48,7 @@ describe("S2Encoder", () => {
         .map(sampleBytes),
     );
     const pieceSizes = fc.array(fc.integer({ min: 1, max: 6000 }), { minLength: 1, maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         contents,
         fc.integer({ min: 1, max: 9000 }),

@@ -59,7 +59,7 @@ export class S2Encoder {
       this.#storeInPlace(bytes, write);
       return;
     }
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const count = Math.min(this.#blockSize - this.#have, bytes.length - at);
       this.#kernels.bytes.set(bytes.subarray(at, at + count), this.#block + this.#have);
       this.#have += count;

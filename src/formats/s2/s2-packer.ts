@@ -38,7 +38,7 @@ export class S2Packer {
 
   /** Adds bytes of the stream, cut anywhere. They must come from our own encoder, and are not verified. */
   push(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const wanted = this.#have < frameBytes ? frameBytes : frameBytes + this.#length;
       const count = Math.min(wanted - this.#have, bytes.length - at);
       this.#kernels.bytes.set(bytes.subarray(at, at + count), this.#area + before + this.#have);

@@ -47,7 +47,7 @@ export class SalvageInput {
 
   /** Skips `bytes` bytes as they arrive, or the rest. */
   *pass(bytes: number): Parsing {
-    for (let rest = bytes; rest > 0; ) {
+    for (let rest = bytes; rest > 0;) {
       const have = yield* this.upTo(1);
       if (have === 0) return;
       const count = Math.min(rest, this.window.length);

@@ -38,7 +38,7 @@ export function* salvageRecords(
   const { window } = input;
   const { kernels } = window;
   const key = blockKey(place.stream, place.block);
-  for (let rest = place.size; rest > 0; ) {
+  for (let rest = place.size; rest > 0;) {
     const wanted = Math.min(rest, maxHeldBytes);
     const have = yield* input.upTo(wanted);
     if (have === 0) {

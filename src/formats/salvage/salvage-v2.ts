@@ -70,7 +70,7 @@ class V2Salvage {
 
   /** Returns the next entry, whatever its content; undefined if there is no valid one. */
   *#next(at = 0): Parsing<EntrySpan | "end" | "cut" | undefined> {
-    for (let wanted = at + 5; ; ) {
+    for (let wanted = at + 5; ;) {
       const have = yield* this.#input.upTo(wanted);
       const span = spanAt(this.#input.window, at);
       if (span === undefined || span === "end") return span;

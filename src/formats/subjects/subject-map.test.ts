@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SubjectMap, type SubjectRule } from "./subject-map.ts";
 import { SubjectPattern, subjectsOverlap } from "./subject-pattern.ts";
 
@@ -113,8 +113,8 @@ const rule = fc.tuple(pattern, fc.constantFrom("x", "y"), fc.boolean()).map(([fr
 describe("whatever the rules", () => {
   const rules = fc.array(rule, { maxLength: 3 });
 
-  it("a filter that is renamed finds the messages that it found before", () => {
-    fc.assert(
+  it("a filter that is renamed finds the messages that it found before", async () => {
+    await fc.assert(
       fc.property(rules, pattern, subject, (list, filter, name) => {
         const map = new SubjectMap(list);
         const renamed = map.renameFilter(filter);
@@ -125,8 +125,8 @@ describe("whatever the rules", () => {
     );
   });
 
-  it("a stream accepts its renamed messages, and none of its subjects covers another", () => {
-    fc.assert(
+  it("a stream accepts its renamed messages, and none of its subjects covers another", async () => {
+    await fc.assert(
       fc.property(rules, fc.array(pattern, { minLength: 1, maxLength: 3 }), subject, (list, subjects, name) => {
         fc.pre(subjects.every((one, index) => !subjects.slice(index + 1).some((other) => subjectsOverlap(one, other))));
         fc.pre(subjects.some((one) => new SubjectPattern(one).covers(name)));

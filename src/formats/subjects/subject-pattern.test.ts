@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SubjectPattern } from "./subject-pattern.ts";
 
 const token = fc.constantFrom("a", "b", "größe", "$KV", "語");
@@ -57,8 +57,8 @@ describe("a subject pattern", () => {
     assert.ok(!new SubjectPattern("a.*").covers("a.>"));
   });
 
-  it("agrees with a regular expression on any subject", () => {
-    fc.assert(
+  it("agrees with a regular expression on any subject", async () => {
+    await fc.assert(
       fc.property(pattern, subject, (text, name) => {
         assert.equal(new SubjectPattern(text).covers(name), expression(text).test(name));
       }),
@@ -66,8 +66,8 @@ describe("a subject pattern", () => {
     );
   });
 
-  it("covers whatever a pattern that it covers matches", () => {
-    fc.assert(
+  it("covers whatever a pattern that it covers matches", async () => {
+    await fc.assert(
       fc.property(pattern, pattern, subject, (wide, narrow, name) => {
         fc.pre(new SubjectPattern(wide).covers(narrow) && new SubjectPattern(narrow).covers(name));
         assert.ok(new SubjectPattern(wide).covers(name));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SubjectTable } from "./subject-table.ts";
 
 const encoder = new TextEncoder();
@@ -83,12 +83,12 @@ describe("a table of subjects", () => {
     assert.deepEqual([table.text(0), table.text(1)], ["old.7", "new"]);
   });
 
-  it("agrees with a map, whatever comes", () => {
+  it("agrees with a map, whatever comes", async () => {
     const step = fc.oneof(
       { weight: 30, arbitrary: fc.string({ maxLength: 6, unit: fc.constantFrom("a", "b", ".", "ö") }) },
       { weight: 1, arbitrary: fc.constant(undefined) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 600 }), (steps) => {
         const table = new SubjectTable();
         const map = new Map<string, number>();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isText, subjectBytes, subjectText } from "./subject-text.ts";
 
 describe("a subject as text", () => {
@@ -20,10 +20,10 @@ describe("a subject as text", () => {
     assert.ok(isText("\ud83d\udc80"));
   });
 
-  it("becomes the same bytes again, whatever they are, and other bytes another text", () => {
+  it("becomes the same bytes again, whatever they are, and other bytes another text", async () => {
     const part = fc.oneof(fc.uint8Array({ maxLength: 6 }), fc.constant(Buffer.from("ä.語.\u{1f480}")));
     const bytes = fc.array(part, { maxLength: 4 }).map((parts) => new Uint8Array(Buffer.concat(parts)));
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, bytes, (one, other) => {
         const text = subjectText(one);
         assert.deepEqual(Buffer.from(subjectBytes(text)), Buffer.from(one));

@@ -46,7 +46,7 @@ export function isText(subject: string): boolean {
 
 function escaped(bytes: Uint8Array): string {
   let text = "";
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = sequenceLength(bytes[at] as number);
     try {
       text += strict.decode(bytes.subarray(at, at + length));

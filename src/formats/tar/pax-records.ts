@@ -13,7 +13,7 @@ const utf8 = new TextDecoder("utf-8", { fatal: true });
 /** Decodes `<length> <key>=<value>\n` records. Throws MalformedBytes. */
 export function decodePaxRecords(bytes: Uint8Array): PaxRecords {
   const records: { path?: string; size?: number; mtime?: string } = {};
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const space = bytes.indexOf(32, at);
     if (space < 0 || space - at > 8) throw malformed();
     const digits = String.fromCharCode(...bytes.subarray(at, space));

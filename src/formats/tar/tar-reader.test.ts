@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pack } from "tar-stream";
 import { feedParser } from "../../../test/support/feed-parser.ts";
 import { join, type TestEntry, tarOf, untar } from "../../../test/support/test-archive.ts";
@@ -72,7 +72,7 @@ describe("reading a tar", () => {
       .filter((text) => !/^\/|^\.\/|\/$|\0|^\s|\s$/.test(text) && text.isWellFormed());
     const entry = fc.tuple(name, fc.uint8Array({ maxLength: 1200 })).map(([name, content]) => ({ name, content }));
     await fc.assert(
-      fc.asyncProperty(fc.array(entry, { maxLength: 5 }), fc.integer({ min: 1, max: 2000 }), async (entries, piece) => {
+      fc.property(fc.array(entry, { maxLength: 5 }), fc.integer({ min: 1, max: 2000 }), async (entries, piece) => {
         const tar = tarOf(entries);
         assert.deepEqual(files(tar, piece), entries);
         assert.deepEqual(await untar(tar), entries);

@@ -106,7 +106,7 @@ async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Prom
   let backBy: number | undefined;
   let refused = "";
   let denied: RelightError | undefined;
-  for (let method = waiting.shift(); state.messages > 0 && next <= through; ) {
+  for (let method = waiting.shift(); state.messages > 0 && next <= through;) {
     if (signal?.aborted) throw cancelled(name, signal);
     if (method === undefined) {
       if (denied) throw denied;

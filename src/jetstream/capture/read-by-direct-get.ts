@@ -20,8 +20,7 @@ interface Reading {
 
 /** Result of a batch: the number of messages after it and the stream's last sequence, or why it failed. */
 type BatchEnd =
-  | { readonly pending: number; readonly last: number }
-  | { readonly problem: string; readonly denied?: RelightError };
+  { readonly pending: number; readonly last: number } | { readonly problem: string; readonly denied?: RelightError };
 
 /**
  * Reads with batches of direct gets, which have no side effects. Needs nats-server 2.11 and a stream with

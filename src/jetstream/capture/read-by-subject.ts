@@ -55,7 +55,7 @@ export async function* subjectPages(
   api: JetStreamApi,
   stream: string,
 ): AsyncGenerator<Readonly<Record<string, number>>> {
-  for (let offset = 0, total = 1; offset < total; ) {
+  for (let offset = 0, total = 1; offset < total;) {
     const query = { subjects_filter: ">", offset };
     const page = await api.request<StreamInfo & { readonly total?: number }>(`STREAM.INFO.${stream}`, query);
     const subjects = (page.state.subjects ?? {}) as Readonly<Record<string, number>>;

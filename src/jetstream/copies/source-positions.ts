@@ -59,7 +59,7 @@ export async function sourcePositions(
   };
   let later = 0;
   let through = messages > 0 ? last : 0;
-  for (let size = ranges.first; wanted.size > 0 && through >= Math.max(1, first); ) {
+  for (let size = ranges.first; wanted.size > 0 && through >= Math.max(1, first);) {
     const from = Math.max(1, first, through - size + 1);
     const found = new Map<string, { last: SourcePosition["last"]; sequence: number; place: number }>();
     let count = 0;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ProtocolError, ProtocolReader } from "./protocol-reader.ts";
 
 /** What a server says, as the handler is told of it. */
@@ -65,14 +65,14 @@ describe("ProtocolReader", () => {
     ]);
   });
 
-  it("makes the same of bytes that come in pieces of any size, in a buffer of any size", () => {
+  it("makes the same of bytes that come in pieces of any size, in a buffer of any size", async () => {
     const message = fc.record({
       reply: fc.boolean(),
       headers: fc.boolean(),
       data: fc.oneof(fc.uint8Array({ maxLength: 300 }), fc.uint8Array({ minLength: 60_000, maxLength: 150_000 })),
     });
     const said = fc.array(fc.oneof(message, fc.constantFrom("PING\r\n", "PONG\r\n", "+OK\r\n")), { maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(said, fc.array(fc.integer({ min: 1, max: 100_000 }), { minLength: 1 }), (parts, cuts) => {
         const bytes = Buffer.concat(
           parts.map((part) => {
@@ -115,8 +115,8 @@ describe("ProtocolReader", () => {
     }
   });
 
-  it("does not read random bytes as anything but an error", () => {
-    fc.assert(
+  it("does not read random bytes as anything but an error", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 500 }), (bytes) => {
         try {
           eventsOf(Buffer.from(bytes), { maxMessage: 100 });

@@ -76,7 +76,7 @@ export class ProtocolReader {
 
   /** Copies bytes into the buffer and handles them. Throws ProtocolError. */
   push(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const room = this.room();
       const length = Math.min(room.length, bytes.length - at);
       room.set(bytes.subarray(at, at + length));

@@ -34,7 +34,7 @@ export class BuildArea {
   /** Appends entries of the rows `from` to `to`; returns their bytes. */
   build(rows: EntryRows, from: number, to: number): number {
     const before = this.#used;
-    for (let row = from; row < to; ) {
+    for (let row = from; row < to;) {
       this.#reserve(entryRowBytes(rows, row) + headBytes);
       const area = { out: this.#address + this.#used, outEnd: this.#address + this.#capacity };
       const built = this.#kernels.buildEntries(rows, row, to, area);

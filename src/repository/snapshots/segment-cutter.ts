@@ -52,7 +52,7 @@ export class SegmentCutter {
   messages(batch: EntryBatch): void {
     const { rows, count } = batch;
     if (count === 0) return;
-    for (let from = 0; from < count; ) {
+    for (let from = 0; from < count;) {
       // Columns are cached because fetching one is slower than reading a value. Building entries may move them.
       const { sequence, nameLength, headerLength, payloadLength } = rows;
       const columns = { nameLength, headerLength, payloadLength };

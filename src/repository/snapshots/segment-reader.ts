@@ -30,7 +30,7 @@ export class SegmentReader {
     this.kernels.bytes.set(content, this.#at);
     const end = this.#at + content.length;
     let messages = 0;
-    for (let at = this.#at; at < end; ) {
+    for (let at = this.#at; at < end;) {
       const { count, next, stop } = this.kernels.scanEntries(at, end, this.#rows);
       if (stop !== "end" && stop !== "full") return undefined;
       if (count > 0) take({ kernels: this.kernels, rows: this.#rows, count, start: at, offset: at - this.#at });

@@ -18,7 +18,7 @@ export function sequencesInSegment(
   sequences: SequenceRanges,
 ): SequenceRanges {
   const inRange = new SequenceRanges();
-  for (const range = sequences.cursor(first); range.next() && range.first <= last; ) {
+  for (const range = sequences.cursor(first); range.next() && range.first <= last;) {
     if (range.last >= first) inRange.appendRun(Math.max(first, range.first), Math.min(last, range.last));
   }
   return inRange;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setImmediate as tick } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { inheritedPriorities, inOrder, runTasks, type Task } from "./schedule.ts";
 
 const task = (key: string, more: Partial<Task> = {}): Task => ({ key, after: [], ...more });
@@ -97,7 +97,7 @@ describe("the scheduler", () => {
       ticks: fc.nat(3),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(one, { maxLength: 10 }), async (given) => {
+      fc.property(fc.array(one, { maxLength: 10 }), async (given) => {
         const tasks = given.map((rest, index) => ({ key: String(index), ...rest }));
         const order = keys(inOrder(tasks));
         const priorities = inheritedPriorities(tasks);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isLong } from "../../../test/support/tested-versions.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
 import { setAside } from "../../jetstream/set-aside-config.ts";
@@ -232,22 +232,21 @@ const holdsFor = (decide: typeof decideMerge) =>
     assert.equal(decide(situation).work, "none", "a second merge finds nothing to do");
   });
 
-it("a merge that is killed at any step and run again brings each message back once, and opens the stream", () => {
-  fc.assert(holdsFor(decideMerge), { numRuns: isLong ? 200_000 : 3_000 });
+it("a merge that is killed at any step and run again brings each message back once, and opens the stream", async () => {
+  await fc.assert(holdsFor(decideMerge), { numRuns: isLong ? 200_000 : 3_000 });
 });
 
-it("the model finds a plan that overlooks a proof, a deletion's consumer or a worker", () => {
+it("the model finds a plan that overlooks a proof, a deletion's consumer or a worker", async () => {
   const planted: readonly ((situation: MergeSituation) => MergeSituation)[] = [
     (situation) => ({ ...situation, note: situation.note && { ...situation.note, hasProven: false } }),
     (situation) => ({ ...situation, lacking: { ...situation.lacking, consumers: 0 } }),
     (situation) => ({ ...situation, seemsConsumed: false }),
   ];
   for (const blind of planted) {
-    assert.ok(
-      fc.check(
-        holdsFor((situation) => decideMerge(blind(situation))),
-        { numRuns: 20_000, endOnFailure: true },
-      ).failed,
+    const property = holdsFor((situation) => decideMerge(blind(situation)));
+    await assert.rejects(
+      fc.assert(property, { numRuns: 20_000, endOnFailure: true }),
+      /Property failed/,
       String(blind),
     );
   }

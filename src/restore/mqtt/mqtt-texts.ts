@@ -6,8 +6,7 @@ import type { MqttDecision } from "./decide-mqtt.ts";
 
 /** Where the streams are restored from: a snapshot or a time of a repository, or a directory for each. */
 export type MqttBackup =
-  | { readonly moment: string; readonly account: string | undefined }
-  | { readonly directories: readonly string[] };
+  { readonly moment: string; readonly account: string | undefined } | { readonly directories: readonly string[] };
 
 const reasons = {
   merge: "MQTT streams cannot be merged, because devices would not receive their queued messages",

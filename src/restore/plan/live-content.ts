@@ -79,7 +79,7 @@ async function lastConfirmed(
   };
   if (both.count === 0 || (await isSame(both.last))) return both.last;
   let confirmed = 0;
-  for (let low = both.first, high = both.last - 1; low <= high; ) {
+  for (let low = both.first, high = both.last - 1; low <= high;) {
     const middle = Math.floor((low + high) / 2);
     const { first: sequence } = both.above(middle - 1);
     if (sequence <= high && (await isSame(sequence))) [confirmed, low] = [sequence, sequence + 1];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { originNames, restoreOrder } from "./schedule.ts";
 
 const stream = (name: string, sources: readonly string[] = [], mirror?: string) => ({
@@ -21,9 +21,9 @@ describe("the order of a restore", () => {
     assert.deepEqual(originNames(external.config), []);
   });
 
-  it("has every stream exactly once, even with cycles", () => {
+  it("has every stream exactly once, even with cycles", async () => {
     const some = fc.uniqueArray(fc.integer({ min: 0, max: 9 }), { maxLength: 10 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(some, { minLength: 1, maxLength: 10 }), (sources) => {
         const streams = sources.map((from, index) => stream(String(index), from.map(String)));
         const order = names(restoreOrder(streams));

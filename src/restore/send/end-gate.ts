@@ -64,7 +64,7 @@ export class EndGate {
   async *#pass(piece: Uint8Array, free: (at: number) => number): AsyncGenerator<Uint8Array, void, undefined> {
     const clock = clockOf(this.#context);
     let since = clock.monotonic();
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       if (this.#state === "shut") throw new Error("the gate was shut");
       const rest = piece.length - at;
       let bytes = this.isOpen ? rest : Math.min(rest, free(at) - spareBytes);

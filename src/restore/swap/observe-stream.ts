@@ -52,7 +52,7 @@ async function askFresh(
   const hasFailed = allOf(facts, "setback").length > 0 || findPlannedFact(facts).work === "create";
   const mayBeOrphaned = isGone && hasFailed && !isSending && mayBeClustered(api);
   // Every response is late on a slow link, so the limit adapts to the previous round trip.
-  for (let allowedMs = freshMs; ; ) {
+  for (let allowedMs = freshMs; ;) {
     const began = clock.now();
     const info = mayBeOrphaned ? await findOrFree(context, api, name) : await fetchLeaderInfo(session, name, context);
     const tookMs = clock.now() - began;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ModelRunner, type RunnerSetting } from "../../../test/support/swap-model/model-runner.ts";
 import { type ModelAccident, ModelWorld } from "../../../test/support/swap-model/model-world.ts";
 import { isLong, testSeed } from "../../../test/support/tested-versions.ts";
@@ -194,7 +194,7 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
       for (const one of disturbances)
         await playCreation([...new Array<Move>(requests).fill("first"), one, "publisher"], true);
     }
-    const stories = fc.asyncProperty(fc.array(move, { maxLength: 40, size: "max" }), fc.boolean(), playCreation);
+    const stories = fc.property(fc.array(move, { maxLength: 40, size: "max" }), fc.boolean(), playCreation);
     await fc.assert(stories, { seed: testSeed, numRuns: isLong ? 30_000 : 3_000 });
     assert.ok(seen.states.has("transferred"));
   });
@@ -211,7 +211,7 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
       notesBeginning: fc.boolean(),
       moves: fc.array(move, { maxLength: 90, size: "max" }),
     });
-    await fc.assert(fc.asyncProperty(stories, play), { seed: testSeed, numRuns: isLong ? 100_000 : 2_500 });
+    await fc.assert(fc.property(stories, play), { seed: testSeed, numRuns: isLong ? 100_000 : 2_500 });
     assert.deepEqual([...seen.states].sort(), [
       "blocked",
       "half-made",

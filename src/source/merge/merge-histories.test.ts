@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ignoring } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { factsOfSequences } from "../../formats/directory/archive-facts.ts";
@@ -226,7 +226,7 @@ describe("merged histories", () => {
   });
 
   it("MG-03, MG-04: have each message once and in its order, whatever happened between the backups", async () => {
-    const property = fc.asyncProperty(steps, fc.boolean(), async (all, keepOrder) => {
+    const property = fc.property(steps, fc.boolean(), async (all, keepOrder) => {
       let now: Moment = { created: 1, messages: [], last: 0, floor: 0 };
       let id = 0;
       const acknowledged = new Set<number>();
@@ -306,7 +306,7 @@ describe("merged histories", () => {
       ),
     });
     const seen = new Set<string>();
-    const property = fc.asyncProperty(cases, async ({ old, isAnew, newer, keepOrder, config, ...work }) => {
+    const property = fc.property(cases, async ({ old, isAnew, newer, keepOrder, config, ...work }) => {
       const run = (count: number, after: number, id: number): Modelled[] =>
         Array.from({ length: count }, (_, at) => ({ sequence: after + at + 1, id: id + at + 1 }));
       const floor = Math.min(old, work.doneAtBackup);
@@ -355,7 +355,7 @@ describe("merged histories", () => {
       missingFrom: fc.constantFrom("neither", "neither", "backup", "live"),
       keepOrder: fc.boolean(),
     });
-    const property = fc.asyncProperty(cases, async ({ shared, lost, added, missingFrom, keepOrder, ...rest }) => {
+    const property = fc.property(cases, async ({ shared, lost, added, missingFrom, keepOrder, ...rest }) => {
       const historyWith = (side: string, last: number, floor: number, idShift: number): History => {
         const sequences = Array.from({ length: last }, (_, index) => index + 1);
         const messages = sequences.map((sequence) => ({ sequence, id: sequence + (sequence > shared ? idShift : 0) }));
@@ -526,7 +526,7 @@ describe("MG-61: histories that have different messages at a sequence before the
       { minLength: 3, maxLength: 4 },
     );
     const orders = fc.constantFrom("together", "newest-first", "oldest-first");
-    const property = fc.asyncProperty(accidents, orders, async (all, order) => {
+    const property = fc.property(accidents, orders, async (all, order) => {
       let now: Moment = { created: 1, messages: [], last: 0, floor: 0 };
       let everStored: Modelled[] = [];
       let id = 0;
@@ -575,9 +575,9 @@ it("MG-06: a full stream's merge counts the newer messages that older ones displ
 
 it("the comparison of two histories ends also if their times do not ascend", async () => {
   const times = fc.shuffledSubarray([1, 2, 3, 4, 5, 6, 7, 8], { minLength: 3 });
-  const ends = fc.asyncProperty(times, times, async (...both) => {
+  const ends = fc.property(times, times, async (olderIds, newerIds) => {
     let reads = 0;
-    const [older, newer] = both.map((ids): History => {
+    const [older, newer] = [olderIds, newerIds].map((ids): History => {
       const messages = ids.map((id, at) => ({ sequence: at + 1, id }));
       const history = historyOf({ created: 1, messages, last: ids.length, floor: 0 });
       const read: BackupSource["read"] = (take, options) => {

@@ -77,7 +77,7 @@ export async function readsMisplaced({ older, newer, signal }: Pair, places: Pla
 
 function includesSorted(sorted: BigInt64Array, value: bigint): boolean {
   let low = 0;
-  for (let high = sorted.length; low < high; ) {
+  for (let high = sorted.length; low < high;) {
     const middle = (low + high) >>> 1;
     if ((sorted[middle] as bigint) < value) low = middle + 1;
     else high = middle;

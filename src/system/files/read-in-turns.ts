@@ -33,7 +33,7 @@ export async function* readFileAhead(path: string, pieceBytes: number): AsyncGen
   const file = await opened(path);
   let reading = filled(file, path, piece, 0);
   try {
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const bytesRead = await reading;
       if (bytesRead === 0) return;
       position += bytesRead;

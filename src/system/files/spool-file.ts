@@ -65,7 +65,7 @@ export class SpoolFile implements AsyncDisposable {
   async #writeAt(block: Uint8Array, position: number): Promise<void> {
     const bytes = this.cipher?.apply(block, position) ?? block;
     try {
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         at += (await this.#file.write(bytes, at, bytes.length - at, position + at)).bytesWritten;
       }
     } catch (error) {

@@ -44,7 +44,7 @@ describe("a pipe between threads", () => {
     const hash = createHash("sha256");
     let bytes = 0;
     for (const size of [1, 10 * mebibyte, 100, mebibyte, 3 * mebibyte, 0, 7, 999_999]) {
-      for (let rest = size; rest > 0; ) {
+      for (let rest = size; rest > 0;) {
         const piece = random.subarray(0, Math.min(rest, random.length));
         writer.write(piece);
         hash.update(piece);

@@ -86,7 +86,7 @@ export class PipeWriter extends PipeSide {
   /** Throws PipeBroken. */
   write(bytes: Uint8Array): void {
     const whole = new Uint8Array(bytes.buffer);
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (this.#at === 0) this.#waitForSlot();
       const length = Math.min(slotBytes - this.#at, bytes.length - at);
       const to = (this.#filled % this.count) * slotBytes + this.#at;

@@ -67,7 +67,7 @@ export class Publisher {
   /** Waits for so many more acknowledgements. Throws if they do not come. */
   async acknowledged(count: number): Promise<void> {
     const from = this.sent.length;
-    for (const until = Date.now() + 60_000; this.sent.slice(from).filter(({ seq }) => seq > 0).length < count; ) {
+    for (const until = Date.now() + 60_000; this.sent.slice(from).filter(({ seq }) => seq > 0).length < count;) {
       if (Date.now() > until) throw new Error("the stream takes no messages");
       await sleep(10);
     }

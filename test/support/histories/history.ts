@@ -55,11 +55,7 @@ export interface Kill {
 }
 
 export type Step =
-  | Change
-  | Backup
-  | Kill
-  | { readonly do: "save" | "go-back"; readonly by: Route }
-  | { readonly do: "create-again" };
+  Change | Backup | Kill | { readonly do: "save" | "go-back"; readonly by: Route } | { readonly do: "create-again" };
 
 export const nameSetting = ({ version, servers }: Setting): string => `${version} ${servers === 1 ? "single" : "R3"}`;
 

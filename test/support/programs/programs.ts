@@ -68,7 +68,7 @@ const faststream: Program = {
   servers: 3,
   streams: ["jobs"],
   consumer: { madeBy: "worker" },
-  install: () => pythonPackages("faststream==0.7.8", natsPy),
+  install: () => pythonPackages("faststream==0.7.9", natsPy),
   producer: () => python("with_faststream.py", "producer"),
   worker: () => python("with_faststream.py", "worker"),
 };

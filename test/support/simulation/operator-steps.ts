@@ -236,7 +236,7 @@ async function undoWithRaisedLimits(installation: Installation, ran: Ran, manner
 
 /** An undo takes back one loss, and tells the operator to run it again. Each run must leave fewer losses open. */
 async function changeUntilDone(installation: Installation, command: Command, manner: Manner): Promise<Ran> {
-  for (let openBefore = Number.POSITIVE_INFINITY; ; ) {
+  for (let openBefore = Number.POSITIVE_INFINITY; ;) {
     const ran = await change(installation, command, manner);
     const openCount = leftForUndo(ran).filter(({ open, reason }) => open && reason !== "limits").length;
     const isToRepeat = command[0] === "restore" && JSON.stringify(ran.summary).includes("Repeat the merge");

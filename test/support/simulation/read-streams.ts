@@ -75,7 +75,7 @@ const unless =
 async function readMessages(nc: NatsConnection, stream: string, first: number, last: number): Promise<MessageView[]> {
   type Answer = { readonly message: { readonly seq: number; readonly subject: string; readonly data?: string } };
   const messages: MessageView[] = [];
-  for (let seq = Math.max(1, first); seq <= last; ) {
+  for (let seq = Math.max(1, first); seq <= last;) {
     const request = jsRequest<Answer>(nc, `STREAM.MSG.GET.${stream}`, { seq, next_by_subj: ">" }, { timeout: 5_000 });
     const { message } = (await request.catch(unless(noMessage))) ?? {};
     if (!message || message.seq > last) break;

@@ -25,7 +25,7 @@ globalThis.Date = new Proxy(RealDate, {
 const realStat = fs.stat;
 fs.stat = (async (...args: Parameters<typeof realStat>) => {
   const stats = await realStat(...args);
-  if (typeof stats.mtimeMs !== "number") return stats;
+  if (typeof stats?.mtimeMs !== "number") return stats;
   const mtimeMs = shifted(stats.mtimeMs);
   return Object.defineProperties(stats, { mtimeMs: { value: mtimeMs }, mtime: { value: new RealDate(mtimeMs) } });
 }) as typeof realStat;

@@ -124,7 +124,7 @@ async function readStreams({ applications, nc, transcript }: Installation): Prom
 }
 
 async function waitFor(withinMs: number, isDone: () => boolean): Promise<void> {
-  for (const end = Date.now() + withinMs; !isDone() && Date.now() < end; ) await sleep(500);
+  for (const end = Date.now() + withinMs; !isDone() && Date.now() < end;) await sleep(500);
 }
 
 async function appendLogs({ agent, cluster, transcript }: Installation): Promise<void> {

@@ -44,7 +44,7 @@ async function restoreFrom(scene: RecoveryScene, stream: string, sources?: reado
 async function settled(scene: RecoveryScene, stream: string): Promise<StreamFacts> {
   const nc = await scene.connect();
   const read = (): Promise<StreamFacts> => jsRequest<StreamFacts>(nc, `STREAM.INFO.${stream}`);
-  for (let before = await read(); ; ) {
+  for (let before = await read(); ;) {
     await new Promise((resolve) => setTimeout(resolve, 2_000));
     const now = await read();
     if (now.state.last_seq === before.state.last_seq && now.state.messages > 300) return now;

@@ -86,8 +86,7 @@ function intactOrigins(context: StepContext): string[] {
 }
 
 type Stub =
-  | { readonly kind: "answered"; readonly info: StreamInfo }
-  | { readonly kind: "silent"; readonly text: string };
+  { readonly kind: "answered"; readonly info: StreamInfo } | { readonly kind: "silent"; readonly text: string };
 
 /** Throws if a stream with a leader does not answer: it may hold new messages. */
 async function readStub(context: StepContext): Promise<Stub> {

@@ -122,7 +122,7 @@ async function pollUntilResolved(context: StepContext, findProblem: () => Promis
   const clock = clockOf(context);
   let lastProblem = "";
   let lastProgressAt = clock.monotonic();
-  for (let cleanPolls = 0; cleanPolls < 2; ) {
+  for (let cleanPolls = 0; cleanPolls < 2;) {
     await pause(context, pollMs);
     const problem = await findProblem().catch((error: unknown) => {
       // A group does not answer during an election.

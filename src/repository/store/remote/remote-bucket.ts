@@ -103,7 +103,7 @@ export class RemoteBucket {
   /** The first page that has objects after `after`. */
   async page(prefix: string, after = ""): Promise<ListPage> {
     const from = after ? this.#prefix + after : undefined;
-    for (let token: string | undefined; ; ) {
+    for (let token: string | undefined; ;) {
       const query = { prefix: this.#prefix + prefix, from, token, size: this.#pageSize };
       const { objects, next } = await this.connection.run(({ service, signal }) => service.list(query, signal));
       const found = objects
@@ -121,7 +121,7 @@ export class RemoteBucket {
     const { key } = this.at(name);
     const found = await this.connection.run(async ({ service, signal }) => {
       if (service.find) return await service.find(key, signal);
-      for (let token: string | undefined; ; ) {
+      for (let token: string | undefined; ;) {
         const { objects, next } = await service.list({ prefix: key, token, size: this.#pageSize }, signal);
         if (objects.length > 0 || !next) return objects.find((object) => object.key === key && isContent(object));
         token = next;

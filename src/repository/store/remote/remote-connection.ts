@@ -48,7 +48,7 @@ export class RemoteConnection {
   ): Promise<Result> {
     const backoff = new Backoff(this.#clock, Math.min(this.#retryTimeoutMs, maxRetryMs));
     let hasReconnected = false;
-    for (let moves = 0; ; ) {
+    for (let moves = 0; ;) {
       const connecting = this.#connected();
       let service: RemoteService | undefined;
       try {

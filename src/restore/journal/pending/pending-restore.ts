@@ -123,8 +123,7 @@ export function pendingRestoresText(pending: Iterable<PendingRestore>): string {
 
 /** A directory, or a stream in a snapshot of the run's repository. */
 export type RestoredFrom =
-  | string
-  | { readonly snapshot: string; readonly stream: string; readonly account?: string | undefined };
+  string | { readonly snapshot: string; readonly stream: string; readonly account?: string | undefined };
 
 /** Returns the words of the command that restores it. With `withAccount`, they name the account too. Pure. */
 export function restoreWords(from: RestoredFrom, withAccount = false): readonly string[] {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import { decideMove, findDeliveryGaps, lastUndelivered, type MoveDecision, type MoveSituation } from "./decide-move.ts";
 
@@ -103,7 +103,7 @@ describe("where an undo puts a consumer", () => {
     assert.deepEqual(told({ ...queue, cause: "deleted", live: undefined }), { way: "swap", position: 139, unsure: 50 });
   });
 
-  it("CU-03: no message is missed, and none comes again that the plan does not count", () => {
+  it("CU-03: no message is missed, and none comes again that the plan does not count", async () => {
     const sequence = fc.integer({ min: 0, max: 30 });
     const tenure = fc.tuple(sequence, sequence).map(([one, other]) => {
       const after = Math.min(one, other);
@@ -137,6 +137,6 @@ describe("where an undo puts a consumer", () => {
       );
       assert.deepEqual(gets.filter(wasHad), listOf(again), "delivered again");
     });
-    fc.assert(property, { numRuns: 3_000, seed: 81 });
+    await fc.assert(property, { numRuns: 3_000, seed: 81 });
   });
 });

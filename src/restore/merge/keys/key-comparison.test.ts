@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isLong } from "../../../../test/support/tested-versions.ts";
 import type { PassingMessage } from "../../../formats/message-batches.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
@@ -99,7 +99,7 @@ function planOf(given: Scene, isCompared: boolean): { readonly planned: object; 
   return { planned: { plan, warnings, refusals, values }, settled: (settled?.unchanged ?? 0) + (settled?.newer ?? 0) };
 }
 
-it("KY-10: a plan from the keys that differ is the plan from all keys", () => {
+it("KY-10: a plan from the keys that differ is the plan from all keys", async () => {
   let settled = 0;
   const property = fc.property(scene, (given) => {
     const compared = planOf(given, true);
@@ -107,6 +107,6 @@ it("KY-10: a plan from the keys that differ is the plan from all keys", () => {
     settled += compared.settled;
   });
   // This seed has a key with delete markers in both a bucket and its recreation.
-  fc.assert(property, isLong ? { numRuns: 200_000 } : { numRuns: 3_000, seed: -1_036_987_156 });
+  await fc.assert(property, isLong ? { numRuns: 200_000 } : { numRuns: 3_000, seed: -1_036_987_156 });
   assert.ok(settled > 1_000, `only ${settled} keys were left out`);
 });

@@ -50,7 +50,7 @@ export async function copyByMirror(context: Context, session: Session, request: 
     await restoreFileStream(context, session, fileStreamConfig, request);
     await api.createStream(mirrorConfig(config, id, origin));
     let lastCopiedSequence = 0;
-    for (let lastProgressAt = clock.monotonic(); ; ) {
+    for (let lastProgressAt = clock.monotonic(); ;) {
       if (signal?.aborted) {
         throw new RelightError("CANCELLED", `the restore of "${config.name}" was cancelled`, { cause: signal.reason });
       }

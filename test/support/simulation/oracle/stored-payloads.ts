@@ -26,7 +26,7 @@ async function* piecesOf(pack: Buffer, keys: Decrypter): AsyncGenerator<Buffer> 
   const ageFileEnd = 10 + header.readUInt16LE(8);
   const dataKey = await keys.decrypt(header.subarray(10, ageFileEnd));
   for (const { offset, bytes } of ranges)
-    for (let at = offset === 0 ? ageFileEnd + 4 : 0; at < bytes.length; ) {
+    for (let at = offset === 0 ? ageFileEnd + 4 : 0; at < bytes.length;) {
       const counter = Buffer.alloc(16);
       counter.writeBigUInt64BE(BigInt(offset + at), 4);
       counter.writeUInt32BE(2, 12);
