@@ -1,7 +1,7 @@
 // npm runs this as `prepare`. It builds when npm packs a clone, for example to install from a git URL.
 //
-// It is plain JavaScript, so that old Node versions can run it. It ships in the package, because npm also runs it when
-// it installs an unpacked package from a directory.
+// It ships in the package, because npm also runs it when it installs an unpacked package from a directory. It is plain
+// JavaScript, because Node strips no types below node_modules.
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, realpathSync, renameSync, unlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -39,7 +39,7 @@ const ownInstall = !global && ["ci", "install"].includes(npm_command) && npm_con
 
 if (global && process.env._PACOTE_NO_PREPARE_) installInClone();
 else if (has("scripts", "run.mjs") && has("node_modules", "typescript")) {
-  run(process.execPath, ["scripts/run.mjs", ...(ownInstall || built ? [] : ["scripts/package/build.ts"])]);
+  if (!ownInstall && !built) run(process.execPath, ["scripts/run.mjs", "scripts/package/build.ts"]);
 } else if (!ownInstall && !built) {
   process.stderr.write("relight: not built, because the build tools are not installed; run: npm run build\n");
 }

@@ -27,10 +27,10 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
       # The Kubernetes tests install their programs with it.
       - uses: mamba-org/setup-micromamba@v2
@@ -48,7 +48,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - run: npm run mutate -- --part ${{ matrix.part }}/8
 
   simulate:
@@ -58,7 +58,7 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       # Without --seed, each run plays new histories.
       - run: npm run soak -- simulate --count 2000 --minutes 120 --shrink
       - if: failure()

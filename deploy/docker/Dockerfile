@@ -1,6 +1,6 @@
 # The Relight binary, plus every supported nats-server version for drills. Build from the root of the source tree:
 #   docker build -f deploy/docker/Dockerfile -t relight .
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 RUN apt-get update && apt-get install --yes --no-install-recommends libatomic1
 WORKDIR /source
 COPY . .

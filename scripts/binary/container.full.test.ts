@@ -58,7 +58,7 @@ describe("the container image, with a read-only root and without root", { skip: 
       await buildah("add", base, process.env.NODE_EXTRA_CA_CERTS, "/authorities.pem");
       await buildah("config", "--env", "NODE_EXTRA_CA_CERTS=/authorities.pem", base);
     }
-    await buildah("commit", base, "localhost/node:24-bookworm-slim");
+    await buildah("commit", base, "localhost/node:26-bookworm-slim");
   }
 
   before(async () => {

@@ -25,7 +25,7 @@ const bundleStart = (): Promise<unknown> =>
     outfile: join(fresh, "program", "main.js"),
     bundle: true,
     platform: "node",
-    target: "node22.15",
+    target: "node26",
     format: "esm",
     logLevel: "warning",
   });

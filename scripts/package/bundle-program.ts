@@ -30,7 +30,7 @@ const forNode = {
   absWorkingDir: root,
   bundle: true,
   platform: "node",
-  target: "node22.15",
+  target: "node26",
   format: "cjs",
   minifyWhitespace: true,
   lineLimit: 160,

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { globSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { inScratch, runProgram } from "../../src/drill/servers/run-program.ts";
@@ -11,7 +10,7 @@ import { fetchNode, ownTarget } from "../binary/node-programs.ts";
 import { root } from "../project-root.ts";
 import { tryMainJob } from "./main-job.ts";
 
-const oldest = `${JSON.parse(readProjectFile("package.json")).engines.node.replace(">=", "")}.0`;
+const oldest = `${JSON.parse(readProjectFile("package.json")).engines.node.replace(">=", "")}.0.0`;
 
 const usesLibrary = `
 import "relight/formats";
@@ -38,12 +37,4 @@ describe(`Node ${oldest}, the oldest that the package names`, () => {
       assert.equal((await session.api.streamInfo("COPY")).state.messages, 10);
     }),
   );
-
-  it("has all that the sources take from the types for `using`", () => {
-    const sources = globSync("src/**/*.ts", { cwd: root }).filter((file) => !file.endsWith(".test.ts"));
-    assert.deepEqual(
-      sources.filter((file) => /new (Async)?DisposableStack|SuppressedError/.test(readProjectFile(file))),
-      [],
-    );
-  });
 });

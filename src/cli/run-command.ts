@@ -60,12 +60,7 @@ export async function runCommand(
   lastCommand.endsWithReader = settings.endsWithReader ?? false;
   noteWhereabouts(whereaboutsInShell(command));
   const controller = new AbortController();
-  let interruptedAt = Number.NEGATIVE_INFINITY;
   const interrupt = (): void => {
-    const now = systemClock.monotonic();
-    // Under an old Node, Ctrl-C comes twice: from the terminal, and from bin/relight.js, which forwards signals.
-    if (process.env.RELIGHT_LAUNCHER === String(process.ppid) && now - interruptedAt < 500) return;
-    interruptedAt = now;
     releaseText();
     const error = new RelightError("CANCELLED", "cancelled");
     if (controller.signal.aborted) {

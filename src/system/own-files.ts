@@ -1,6 +1,6 @@
 // The files that come with Relight: in the package they are stored on disk, in the one file they are assets under their paths.
 import { readdirSync, readFileSync } from "node:fs";
-import { getAsset, isSea } from "node:sea";
+import { getAsset, getAssetKeys, isSea } from "node:sea";
 import { fileURLToPath } from "node:url";
 
 /** The top of the package is two levels up, from src/system/ and from dist/program/. */
@@ -16,7 +16,6 @@ export const readOwnFile = (path: string): Buffer =>
 /** The names of the files in a directory of the package, sorted. */
 export function listOwnFiles(directory: string): readonly string[] {
   if (!isSea()) return readdirSync(onDisk(directory)).sort();
-  // Node 22.15 has no such export, so it cannot be imported by name.
-  const paths = process.getBuiltinModule("node:sea").getAssetKeys();
+  const paths = getAssetKeys();
   return paths.flatMap((path) => (path.startsWith(`${directory}/`) ? [path.slice(directory.length + 1)] : [])).sort();
 }

@@ -1,4 +1,7 @@
-/** What Relight needs of `AsyncDisposableStack`, which Node 22 lacks. It disposes of the last resource first. */
+/**
+ * Disposes of the last resource first. If several fail, `AsyncDisposableStack` throws a `SuppressedError`, which would
+ * hide the error code that callers branch on.
+ */
 export class ResourceStack implements AsyncDisposable {
   #resources: (AsyncDisposable | Disposable | undefined)[] = [];
 

@@ -69,7 +69,7 @@ async function bundleEntry(): Promise<string> {
     bundle: true,
     packages: "external",
     platform: "node",
-    target: "node22.15",
+    target: "node26",
     format: "esm",
     logLevel: "warning",
     // The package's files and the workers come from the built program.

@@ -125,7 +125,7 @@ export class Bench {
     const js = 'import { createRequire as toRequire } from "node:module"; const require = toRequire(import.meta.url);';
     const entryPoints = [join(import.meta.dirname, "floor.ts")];
     const external = ["@aws-sdk/*", "@azure/*", "@google-cloud/*", "@smithy/*"];
-    const forNode = { bundle: true, minify: true, platform: "node", format: "esm", target: "node22" } as const;
+    const forNode = { bundle: true, minify: true, platform: "node", format: "esm", target: "node26" } as const;
     if (!existsSync(outfile)) await build({ ...forNode, entryPoints, outfile, external, banner: { js } });
     return outfile;
   }

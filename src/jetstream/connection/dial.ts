@@ -97,7 +97,7 @@ function connectionOptions(
   const nodeTls = {
     checkServerIdentity: (_name: string, certificate: Parameters<typeof checkServerIdentity>[1]) =>
       checkServerIdentity(expectedName(), certificate),
-    // Destroys a TLS socket that is still connecting, which Node 22 does not announce. One that wraps a TCP socket
+    // Destroys a TLS socket that is still connecting, which Node may not announce. One that wraps a TCP socket
     // ends with that, and a second error would find no listener.
     ...(tls?.handshakeFirst ? { signal } : {}),
   };
