@@ -4,12 +4,16 @@ import { runModule } from "../../test/support/run-module.ts";
 
 const mebibyte = 1024 * 1024;
 
-/** Objects that survive a minor collection make V8 grow its young space. The pauses let timers run. */
+/**
+ * Objects that survive a minor collection make V8 grow its young space, unless it learns to allocate them in the old
+ * space (pretenuring). The pauses let timers run.
+ */
 const youngSpaceAfterWork = (setup: string): Promise<number> =>
   runModule(`
     import { setTimeout as sleep } from "node:timers/promises";
-    import { getHeapSpaceStatistics } from "node:v8";
+    import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
     import * as heap from ${JSON.stringify(import.meta.resolve("./keep-heap-small.ts"))};
+    setFlagsFromString("--no-allocation-site-pretenuring");
     ${setup}
     const survivors = [];
     for (let round = 0; round < 60; round++) {

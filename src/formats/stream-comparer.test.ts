@@ -67,7 +67,7 @@ describe("StreamComparer", () => {
     await fc.assert(
       fc.property(
         fc.array(replica, { minLength: 1, maxLength: 4 }),
-        fc.iterator(fc.integer({ min: 1, max: 9 })),
+        fc.iterator(fc.integer({ min: 1, max: 9 }), { minLength: Number.POSITIVE_INFINITY }),
         (replicas, steps) => {
           const messages = replicas.map((one) => [...one].sort(([a], [b]) => a - b));
           const expected = new StreamComparer(messages.map((_, index) => `n${index}`));

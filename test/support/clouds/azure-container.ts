@@ -8,6 +8,7 @@ interface BlobVersion {
   readonly modified: Date;
   readonly metadata: Readonly<Record<string, string>>;
   isCurrent: boolean;
+  /** Azure reports the mode in lower case, and its client rejects any other spelling. */
   policy: { readonly until: Date; readonly mode: string } | undefined;
 }
 
@@ -77,14 +78,14 @@ export class AzureContainer implements AsyncDisposable {
     const found = this.versions.get(name)?.find((one) => (id ? one.id === id : one.isCurrent));
     const until = headers["x-ms-immutability-policy-until-date"];
     const policy = until
-      ? { until: new Date(String(until)), mode: `${headers["x-ms-immutability-policy-mode"]}` }
+      ? { until: new Date(String(until)), mode: String(headers["x-ms-immutability-policy-mode"]).toLowerCase() }
       : undefined;
     const isOfPolicy = query.get("comp") === "immutabilityPolicies";
     if ((policy || isOfPolicy) && !this.isOwner) return azureError(403, "AuthorizationPermissionMismatch");
     if (method === "PUT" && !isOfPolicy) return this.#put(name, asked, found, policy);
     if (!found) return azureError(404, "BlobNotFound");
     if (isOfPolicy) {
-      if (found.policy?.mode === "Locked" && !(policy && policy.until >= found.policy.until)) return immutable;
+      if (found.policy?.mode === "locked" && !(policy && policy.until >= found.policy.until)) return immutable;
       found.policy = policy;
       return { status: 200 };
     }
@@ -115,7 +116,7 @@ export class AzureContainer implements AsyncDisposable {
       modified,
       metadata: Object.fromEntries(metadata) as Record<string, string>,
       isCurrent: true,
-      policy: policy ?? { until: new Date(+modified + this.lockedDays * dayMs), mode: "Locked" },
+      policy: policy ?? { until: new Date(+modified + this.lockedDays * dayMs), mode: "locked" },
     };
     this.versions.set(name, [...(this.versions.get(name) ?? []), version]);
     return { status: 201, headers: { "x-ms-version-id": version.id } };

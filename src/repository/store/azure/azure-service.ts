@@ -58,8 +58,10 @@ export class AzureService implements RemoteService {
 
   async #list({ prefix, from, token, size, withVersions }: PageQuery, abortSignal: AbortSignal): Promise<Page> {
     const versions = withVersions && { includeVersions: true, includeImmutabilityPolicy: true };
+    // By default the client asks for Apache Arrow, which no server in the tests can send.
+    const format = { responseFormat: "Xml", includeMetadata: true } as const;
     const pages = this.#container
-      .listBlobsFlat({ prefix, includeMetadata: true, ...versions, ...(from && { startFrom: from }), abortSignal })
+      .listBlobsFlat({ prefix, ...format, ...versions, ...(from && { startFrom: from }), abortSignal })
       .byPage({ ...(token && { continuationToken: token }), ...(size && { maxPageSize: size }) });
     // Only a server that is not Azure answers without a list.
     const first = await pages.next().catch((error: unknown) => {
@@ -142,7 +144,7 @@ export class AzureService implements RemoteService {
       return refusal === "BlobImmutableDueToPolicy" ? fixedLocks : undefined;
     }
     const days = Math.round((immutabilityPolicyExpiresOn.getTime() - lastModified.getTime()) / dayMs);
-    return { ms: days * dayMs, isFinal: isLocked(immutabilityPolicyMode) };
+    return { ms: days * dayMs, isFinal: immutabilityPolicyMode === "Locked" };
   }
 
   async #lock(object: ObjectKey, { until, isFinal }: Lock, abortSignal: AbortSignal): Promise<void> {
@@ -177,9 +179,6 @@ export class AzureService implements RemoteService {
   }
 }
 
-/** Azure writes the mode with and without a capital. */
-const isLocked = (mode: string | undefined): boolean => mode?.toLowerCase() === "locked";
-
 function listed(
   { name, versionId, isCurrentVersion, properties, metadata }: BlobItem,
   withVersions = false,
@@ -194,7 +193,7 @@ function listed(
     created: properties.createdOn,
     tag: contentMD5?.length ? Buffer.from(contentMD5).toString("base64") : undefined,
     archiveTier: accessTier === "Archive" ? { name: accessTier, isCertain: true } : undefined,
-    lock: until && { until, isFinal: isLocked(properties.immutabilityPolicyMode) },
+    lock: until && { until, isFinal: properties.immutabilityPolicyMode === "Locked" },
     ended: withVersions && versionId !== undefined && !isCurrentVersion ? "unknown" : undefined,
   };
 }
