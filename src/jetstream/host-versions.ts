@@ -22,6 +22,12 @@ const anyPatchOf = (minor: number): ServerVersion => ({
   alternatives: [{ major: 2, minor, patch: 0, text: `2.${minor}.0` }],
 });
 
+/** Parses the `text` of a host's version, as a backup records it. "2.10.x" is a server that showed no patch. Pure. */
+export function parseHostVersion(text: string): ServerVersion | undefined {
+  const minor = /^2\.(\d+)\.x$/.exec(text)?.[1];
+  return minor === undefined ? parseServerVersion(text) : anyPatchOf(Number(minor));
+}
+
 /**
  * The version of the server that answered STREAM.INFO. From 2.11 on it is in the metadata, and 2.10 added `ts`. Do not
  * pass an entry of STREAM.LIST, which lacks that metadata on every version. Pure.

@@ -39,6 +39,7 @@ decisionTable("only restarts changed the creation time", (stream: Sketch) => has
   "not without a limit": [{}, false],
   "not without a restart": [{ config: capped, server: { id: "first" } }, false],
   "also if the process is unknown": [{ config: capped, server: {}, backup: { serverId: undefined } }, true],
+  "also if a leaf node showed no patch": [{ config: capped, backup: { serverVersion: "2.10.x" } }, true],
   "not after a backup of 2.14": [{ config: capped, backup: { serverVersion: "2.14.0" } }, false],
   "not in a cluster": [{ config: capped, server: { isClustered: true } }, false],
   "not with replicas": [{ config: { ...capped, num_replicas: 3 } }, false],

@@ -7,7 +7,7 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { filtersOf } from "../../jetstream/consumer-filters.ts";
-import { parseServerVersion } from "../../jetstream/server-version.ts";
+import { parseHostVersion } from "../../jetstream/host-versions.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { lacksMessages, leavesNoTrace } from "./lacks-messages.ts";
@@ -45,7 +45,7 @@ export function hasSameCreation({ created, serverTime, state, cluster }: StreamR
 /** Whether restarts since the backup can have changed the creation time. A recreation is still possible. Pure. */
 export function mayHaveResetCreation(record: StreamRecord, info: StreamInfo, server: CurrentServer = {}): boolean {
   // The version of the backup counts: after an upgrade, the new server reports the time that the old one wrote.
-  const version = parseServerVersion(record.serverVersion);
+  const version = parseHostVersion(record.serverVersion);
   if (version === undefined || !versionRules(version).resetsCreationTime) return false;
   // A cluster takes the time from its meta group, and a memory stream does not survive a restart.
   if (server.isClustered || Number(record.config.num_replicas) > 1 || info.config.storage === "memory") return false;
