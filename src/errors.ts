@@ -458,7 +458,7 @@ const entries = {
   STEP_UNVERIFIED: {
     exit: ExitCode.failed,
     meaning: "The cluster accepted a recovery step, but Relight timed out waiting for it to take effect.",
-    hint: "Check the cluster with relight cluster status. Then rerun relight cluster apply to resume.",
+    hint: "Check the cluster with relight cluster status. Then rerun the command to resume.",
   },
 
   // Local servers (demo, drills, tests)
