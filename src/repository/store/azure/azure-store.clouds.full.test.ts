@@ -174,7 +174,7 @@ describe("a store in Azure Blob Storage", () => {
           headers["x-ms-immutability-policy-until-date"],
           headers["x-ms-immutability-policy-mode"],
         ]),
-      [["needed", new Date(+now + 30 * dayMs).toUTCString(), "Locked"]],
+      [["needed", new Date(+now + 30 * dayMs).toUTCString(), "locked"]],
     );
     await assert.rejects(store.delete("packs/spare"), { code: "DELETION_REFUSED" });
     assert.deepEqual(

@@ -102,7 +102,10 @@ describe("a store in an S3 bucket", () => {
     await story.run(0, "backup");
     const store = s3Store(`s3://${Bucket}/nats`, { endpoint });
     const names = (await store.list("")).map(({ name }) => name);
-    for (const name of names) await client.send(new PutObjectCommand({ Bucket, Key: `nats/${name}`, Body: "pay us" }));
+    for (const name of names)
+      await client.send(
+        new PutObjectCommand({ Bucket, Key: `nats/${name}`, Body: "pay us", ChecksumAlgorithm: "CRC32" }),
+      );
     await story.restores();
     const { stdout } = await story.run(13, "verify --read-data");
     assert.equal(stdout.match(/object was overwritten/g)?.length, names.length);
