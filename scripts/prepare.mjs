@@ -38,8 +38,8 @@ const built = has("dist", "program", "main.js");
 const ownInstall = !global && ["ci", "install"].includes(npm_command) && npm_config_local_prefix === root;
 
 if (global && process.env._PACOTE_NO_PREPARE_) installInClone();
-else if (has("scripts", "run.mjs") && has("node_modules", "typescript")) {
-  if (!ownInstall && !built) run(process.execPath, ["scripts/run.mjs", "scripts/package/build.ts"]);
-} else if (!ownInstall && !built) {
-  process.stderr.write("relight: not built, because the build tools are not installed; run: npm run build\n");
+else if (!ownInstall && !built) {
+  const hasBuildTools = has("scripts", "run.mjs") && has("node_modules", "typescript");
+  if (hasBuildTools) run(process.execPath, ["scripts/run.mjs", "scripts/package/build.ts"]);
+  else process.stderr.write("relight: not built, because the build tools are not installed; run: npm run build\n");
 }

@@ -5,7 +5,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { constants } from "node:os";
-import { delimiter, dirname, join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -51,7 +51,6 @@ if (!existsSync(kernelOutput) || [compiler, ...kernelSources].some((source) => n
 const child = spawn(node, ["--disable-warning=ExperimentalWarning", at(script), ...args], {
   stdio: "inherit",
   cwd: process.env.INIT_CWD || process.cwd(),
-  env: { ...process.env, PATH: `${dirname(node)}${delimiter}${process.env.PATH || ""}` },
 });
 // Wait until the script has cleaned up. It gets Ctrl-C from the terminal. Other signals are forwarded.
 process.on("SIGINT", () => {});
