@@ -47,10 +47,14 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     await bucket.putAll({ ...valuesOf(keys), later: "stays for now" });
     for (const key of keys) await store.put(key, `of ${key}`);
     await stage.expect(0, "backup", "users", "docs");
+    const deletionBegan = performance.now();
     for (const key of keys) await Promise.all([bucket.purge(key), store.delete(key)]);
+    const deletionMs = performance.now() - deletionBegan;
     const said = await stage.expect(16, "backup", "users", "docs");
     assert.match(said, /20 of 21 keys were deleted/);
     assert.match(said, /20 of 20 objects were deleted/);
+    // A deletion that keeps the script's pace belongs to the accident, and a busy machine makes that pace slow.
+    await sleep(deletionMs);
     await bucket.delete("later");
     await stage.expect(0, "restore", "latest", "users", "docs", "--if-exists", "merge", "--yes");
     assert.deepEqual([await bucket.values(), await store.contents()], [valuesOf(keys), valuesOf(keys)]);
