@@ -20,17 +20,25 @@ import {
   forgetWarnings,
   printJson,
   printMessage,
+  releaseText,
   reportError,
   terminalText,
 } from "./output/print-text.ts";
 import { settingsLine } from "./output/settings-line.ts";
 import { showNames } from "./output/shown-names.ts";
+import { watchStdout } from "./output/watch-stdout.ts";
 import { lastCommand } from "./run-command.ts";
 import { Verbosity } from "./verbosity.ts";
 
 /** Runs the command line; returns the exit code. */
 export async function main(args: readonly string[]): Promise<ExitCode> {
-  surviveClosedOutput();
+  lastCommand.endsWithReader = true;
+  const isOutputComplete = watchOutput();
+  const exitCode = await runCommandLine(args);
+  return (await isOutputComplete()) ? exitCode : exitCode || ExitCode.failed;
+}
+
+async function runCommandLine(args: readonly string[]): Promise<ExitCode> {
   identifyAsRelight();
   preferOwnToMissing();
   lastCommand.exitCode = ExitCode.ok;
@@ -77,7 +85,8 @@ export async function main(args: readonly string[]): Promise<ExitCode> {
     if (error.exitCode === 0) return ExitCode.ok;
     // Without its value, a misspelled flag is close enough to a known one for a suggestion.
     const [, flag, value = ""] = /unknown option '(--[^=]+)(=.*)'/s.exec(error.message) ?? [];
-    if (flag && !isMovedFlag(flag)) return main(args.map((word) => (word === `${flag}${value}` ? flag : word)));
+    if (flag && !isMovedFlag(flag))
+      return runCommandLine(args.map((word) => (word === `${flag}${value}` ? flag : word)));
     const corrected = correctCommand(args, error);
     if (corrected) reportError(corrected);
     else process.stderr.write(terminalText(parserMessage));
@@ -110,12 +119,20 @@ async function useConfiguration(command: Command): Promise<void> {
   }
 }
 
-/** A closed pipe (`| head`) or terminal ends a command that only prints. Others finish their work. */
-function surviveClosedOutput(): void {
-  process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-    if (error.code === "EPIPE" && lastCommand.endsWithReader) process.exit(ExitCode.ok);
-  });
+/** A command that only prints ends when its output is closed or fails. Others finish their work, such as a restore. */
+function watchOutput(): () => Promise<boolean> {
   process.stderr.on("error", () => {});
+  return watchStdout({
+    onClosed: () => {
+      if (lastCommand.endsWithReader) process.exit(ExitCode.ok);
+    },
+    onFailure: (error) => {
+      releaseText();
+      reportError(error);
+      if (lastCommand.endsWithReader) process.exit(error.exitCode);
+      printMessage("This error does not stop the command or undo its changes.\n");
+    },
+  });
 }
 
 /** Names the streams that were deleted and are not back yet, however the process ends. */

@@ -152,8 +152,9 @@ export function terminalWidth(stream: Partial<Pick<WriteStream, "isTTY" | "colum
 
 /** Waits for a slow reader of stdout. Bytes are data, and stay as they are. JSON has to come from `visibleJson`. */
 export async function writeStdout(text: string | Uint8Array, width?: number): Promise<void> {
-  if (!process.stdout.write(typeof text === "string" ? shownData(text, width) : text))
-    await once(process.stdout, "drain");
+  if (process.stdout.write(typeof text === "string" ? shownData(text, width) : text)) return;
+  // `watchStdout` reports the error.
+  await once(process.stdout, "drain").catch(() => {});
 }
 
 /** Writes many short texts in fewer pieces. */
