@@ -1,4 +1,4 @@
-import { RelightError } from "../errors.ts";
+import { ignoring, RelightError } from "../errors.ts";
 import { Flag } from "../hints/flag.ts";
 import { hintWith } from "../hints/hint.ts";
 import { type SuggestedCommand, suggested } from "../hints/shell-command.ts";
@@ -22,7 +22,8 @@ import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
 import { RefusedWrites } from "../repository/store/refused-writes.ts";
 import { retentionRulesJson } from "../results/retention-json.ts";
 import { shortNameList } from "../text/text.ts";
-import { formatDuration } from "../time/duration.ts";
+import { formatDuration, parseWrittenDuration } from "../time/duration.ts";
+import { tryParseMoment } from "../time/moment.ts";
 import { checkAmbiguousDurations } from "./ambiguous-durations.ts";
 import { isSiteOfFile } from "./options/file-retention.ts";
 import { openRepositoryFromFlags, openSites } from "./options/open-sites.ts";
@@ -187,15 +188,28 @@ async function planSite(
     );
   }
   if (snapshots.length > 0) {
-    const only = await Array.fromAsync(
-      snapshots,
-      async (name) => (await findSnapshot(site, name, { exactTime: true })).id,
-    );
+    const only = await Array.fromAsync(snapshots, (name) => findIdToForget(site, name));
     const resolved = await readPolicy(site, { only, streams });
     return resolved && { ...resolved, site };
   }
   const resolved = await readPolicy(site, { ...rulesOf(flags), streams }, { file, replacesRecord });
   return resolved && { ...resolved, site, file };
+}
+
+/** Throws USAGE for a time or a duration: it could mean one snapshot, all older ones, or all newer ones. */
+async function findIdToForget(site: OfSite, name: string): Promise<string> {
+  const isDuration = parseWrittenDuration(name) !== undefined;
+  const time = tryParseMoment(name)?.time;
+  if (!isDuration && !time) return (await findSnapshot(site, name)).id;
+  const message = `"${name}" is a ${isDuration ? "duration" : "time"}, not a snapshot ID; nothing was deleted`;
+  const streams = { typed: typedWords((flag) => flag === Flag.stream) };
+  const last = time && (await findSnapshot(site, time.toISOString()).catch(ignoring("SNAPSHOT_NOT_FOUND")));
+  let hint = hintWith`To list the snapshot IDs, run: ${suggested`relight snapshots`}`;
+  if (isDuration && /^[1-9]/.test(name))
+    hint = hintWith`To preview deleting the backups older than ${name}, run: ${suggested`relight forget --keep-within ${name} --dry-run ${streams}`}`;
+  else if (last)
+    hint = hintWith`To preview deleting the last snapshot up to that time, run: ${suggested`relight forget ${last.id} --dry-run ${streams}`}`;
+  throw new RelightError("USAGE", message, { hint });
 }
 
 async function warnOfUnmatchedPatterns({ site, file, sources }: SitePlan): Promise<void> {

@@ -29,7 +29,7 @@ describe("what people type", () => {
       assert.equal(stderr.match(/^"(?:now|2h)" is .* local time, .* UTC/gm)?.length, 1, line);
       for (const one of stdout.trim().split("\n")) JSON.parse(one);
     }
-    assert.match((await relight("show", "99999d")).stderr, /a partial snapshot ID.*\n.*snapshot "99999d" not found/);
+    assert.match((await relight("show", "99999d")).stderr, /"99999d" is .* \(99999 days ago\)/);
     assert.match((await relight("snapshots")).stdout, /Time \(UTC\).*Z-\w+ +\d{4}-\d\d-\d\d [\d:]{8} /s);
   });
 

@@ -158,7 +158,7 @@ export async function selectStreams(
   const { states, expired, names, available } = await matchStreams(repository, selection);
   if (states.length + expired.length === 0) {
     throw new RelightError("NO_STREAMS", "the account had no streams at the specified time", {
-      hint: hintWith`Specify an earlier snapshot or time, or specify the deleted streams by name. List them with: ${suggested`relight show latest`}`,
+      hint: hintWith`Specify another snapshot or time, or specify deleted streams by name. List the snapshots with: ${suggested`relight snapshots`}`,
     });
   }
   // Expired streams take part, or another account's stream of that name would be selected in their place.

@@ -69,9 +69,9 @@ describe("a typed time", () => {
   });
 
   it("is never a part of a snapshot's id, or the name of a stream", () => {
-    for (const text of ["2d", "0", "-1d", "1.5d", "20261218", "TODAY", "5M"])
-      assert.equal(timeIn(text), undefined, text);
-    for (const text of ["2d ago", "2h", "14:02", "14:02Z", "2026-12-18", "now"]) assert.ok(timeIn(text), text);
+    for (const text of ["0", "20261218", "TODAY", "5M"]) assert.equal(timeIn(text), undefined, text);
+    for (const text of ["2d", "-1d", "1.5d", "365d", "2d ago", "2h", "14:02", "14:02Z", "2026-12-18", "now"])
+      assert.ok(timeIn(text), text);
   });
 
   it("is written in local time and in UTC, in forms that can be typed again", () => {

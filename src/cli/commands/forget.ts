@@ -2,12 +2,10 @@ import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { PruneResult } from "../../repository/retention/prune.ts";
-import { timeIn } from "../../repository/snapshots/times.ts";
 import { pruneJson } from "../../results/retention-json.ts";
 import { durationWords } from "../../time/duration.ts";
 import type { ForgetFlags } from "../forget-sites.ts";
 import { addFlags, flagOption } from "../options/flag-option.ts";
-import { snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import type { ForgetReport } from "../output/forget-report.ts";
@@ -39,10 +37,7 @@ export function registerForget(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("forget")
-      .argument("[snapshots...]", "", (name, previous: readonly string[] = []) => [
-        ...previous,
-        timeIn(name) ? snapshotName(name) : name,
-      ])
+      .argument("[snapshots...]")
       .summary("delete snapshots by retention policy or by ID")
       .description(
         "Deletes the specified snapshots, or all backups that match no --keep option. Per-stream retention rules in the\n" +

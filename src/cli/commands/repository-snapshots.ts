@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
+import { isSiteName } from "../../repository/known-site.ts";
 import { unreleasedLosses } from "../../repository/losses/unreleased-losses.ts";
 import type { OfSite } from "../../repository/repository.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
@@ -82,13 +83,16 @@ export function registerShow(parent: Command): void {
   );
   passSiteOptions(command).action((named: string | undefined, given: ShowSiteFlags) => {
     const { site, siteSigns } = given;
-    // In `show --site latest` the word is no name, as before there were sites.
-    const isSwallowed = named === undefined && typeof site === "string" && isSnapshotName(site);
+    // `--site` takes an optional name, and so swallows the snapshot in `show --site latest`. "dc01" stays a site.
+    const isSwallowed = named === undefined && typeof site === "string" && isOnlySnapshot(site);
     const snapshot = isSwallowed ? snapshotName(site) : (named ?? "latest");
     const flags = isSwallowed ? { ...given, site: true, siteSigns: { ...siteSigns, snapshot } } : given;
     return showsSite(flags) ? showSite(command, snapshot, flags) : showStreams(command, snapshot, flags);
   });
 }
+
+const isOnlySnapshot = (word: string): boolean =>
+  word === "latest" || (isSnapshotName(word) && (/^\d{8}T/.test(word) || !isSiteName(word)));
 
 function showStreams(command: Command, snapshot: string, { at, ...flags }: ShowSiteFlags): Promise<void> {
   return performCommand(command, {

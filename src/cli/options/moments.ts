@@ -1,17 +1,14 @@
 import { InvalidArgumentError } from "commander";
-import { isIdPart, timeIn } from "../../repository/snapshots/times.ts";
+import { idPartRule, isIdPart, timeIn } from "../../repository/snapshots/times.ts";
 import { type Moment, momentExamples, momentText, requireMoment, tryParseMoment } from "../../time/moment.ts";
 import { printMessage } from "../output/print-text.ts";
 
 /** The times on the command line, by their text. Each is read once, so the time that is printed is the one that is used. */
 const typedMoments = new Map<string, Moment>();
-/** Parts of snapshot ids that look like a duration: "2d". */
-const lookalikes = new Set<string>();
 
 /** Call it before a command line is parsed. */
 export function forgetMoments(): void {
   typedMoments.clear();
-  lookalikes.clear();
 }
 
 function typedMoment(text: string): Moment {
@@ -30,10 +27,10 @@ export const parseMessageTime = (text: string): bigint => typedMoment(text).nano
 /** Parses "latest", a part of a snapshot's id, or a time. A time is returned in RFC 3339. */
 export function snapshotName(name: string): string {
   if (timeIn(name)) return parseMoment(name).toISOString();
-  if (name.endsWith("d") && tryParseMoment(name)) lookalikes.add(name);
   if (isSnapshotName(name)) return name;
+  const rule = /^[\da-f.TZ-]+$/.test(name) ? ` ${idPartRule}` : "";
   throw new InvalidArgumentError(
-    `"${name}" is not a snapshot. Use "latest", an ID from relight snapshots, or a time such as ${momentExamples}.`,
+    `"${name}" is not a snapshot. Use "latest", an ID from relight snapshots, or a time such as ${momentExamples}.${rule}`,
   );
 }
 
@@ -60,8 +57,5 @@ export function keepMoment(word: string, earlier: string | undefined, by?: "anot
 export function printMoments(): void {
   for (const [text, { time, doubt }] of typedMoments) {
     printMessage(`"${text}" is ${momentText(time)}.${doubt ? ` ${doubt}` : ""}\n`);
-  }
-  for (const text of lookalikes) {
-    printMessage(`"${text}" was interpreted as a partial snapshot ID. For a relative time, use "${text} ago".\n`);
   }
 }

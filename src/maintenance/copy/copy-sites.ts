@@ -7,7 +7,7 @@ import { currentServers, type KnownSite, type Stay, serversOf } from "../../repo
 import type { Repository } from "../../repository/repository.ts";
 import { newSite, noteGuessedSites, readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
 import { lastRuns } from "../../repository/snapshots/latest-entries.ts";
-import { isSnapshotId } from "../../repository/snapshots/times.ts";
+import { isSnapshotId, matchesId } from "../../repository/snapshots/times.ts";
 import { type CopyOptions, type CopyResult, copySnapshots } from "./copy-snapshots.ts";
 import { refuseToHideBackups } from "./missed-backups.ts";
 
@@ -32,7 +32,7 @@ export async function copySite(
     await withSites(whole, (sites) => noteSites({ source, site, originals }, whole, sites, options)),
   );
   const setAside = await setAsideIds(source, options.snapshots);
-  const isWanted = (wanted: string): boolean => !setAside.some((id) => id.includes(wanted));
+  const isWanted = (wanted: string): boolean => !setAside.some((id) => matchesId(id, wanted));
   const current = await copySnapshots(source, target, { ...options, snapshots: options.snapshots?.filter(isWanted) });
   if (setAside.length === 0) return { ...current, target };
   const request = { ...options, snapshots: setAside, policy: undefined, areSetAside: true };
@@ -42,7 +42,7 @@ export async function copySite(
 
 async function setAsideIds(source: Repository, wanted: readonly string[] | undefined): Promise<readonly string[]> {
   const ids = (await source.setAsideSnapshots()).map(({ id }) => id);
-  return ids.filter((id) => wanted?.some((part) => id.includes(part)) ?? true);
+  return ids.filter((id) => wanted?.some((part) => matchesId(id, part)) ?? true);
 }
 
 interface Original {

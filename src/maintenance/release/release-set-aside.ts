@@ -1,6 +1,7 @@
 import type { KnownSite } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
+import { matchesId } from "../../repository/snapshots/times.ts";
 import { isSetAside } from "../../repository/store/set-aside.ts";
 
 /**
@@ -16,7 +17,7 @@ export async function releaseSetAside(
   const findSite = (sites: readonly KnownSite[]) => sites.find(({ number }) => number === repository.site?.number);
   const spans = findSite(await readSites(repository))?.setAside?.filter(({ isReleased }) => !isReleased) ?? [];
   if (spans.length === 0) return undefined;
-  const [snapshot, ...others] = (await repository.withSetAside.snapshots()).filter(({ id }) => id.includes(wanted));
+  const [snapshot, ...others] = (await repository.withSetAside.snapshots()).filter(({ id }) => matchesId(id, wanted));
   if (!snapshot || others.length > 0 || !isSetAside(spans, snapshot.name)) return undefined;
   if (dryRun) return snapshot.id;
   await withSites(repository, async (sites) => {

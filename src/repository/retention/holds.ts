@@ -6,7 +6,7 @@ import { findSnapshot } from "../snapshots/find-snapshot.ts";
 import { findSnapshots } from "../snapshots/find-snapshots.ts";
 import { keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
 import { type StreamEntry, timeOf } from "../snapshots/snapshot.ts";
-import { timeIn } from "../snapshots/times.ts";
+import { matchesId, timeIn } from "../snapshots/times.ts";
 import { deleteSpare } from "../store/deletions.ts";
 import { listOwn } from "../store/object-names.ts";
 import type { StoredObject } from "../store/store.ts";
@@ -138,7 +138,7 @@ export async function releaseSnapshot(
   const listed = await listHolds(catalogue);
   const held = [...listed.keys()];
   const name = wanted === "latest" || timeIn(wanted) ? (await findSnapshot(catalogue, wanted)).id : wanted;
-  const matching = held.filter((id) => id.includes(name));
+  const matching = held.filter((id) => matchesId(id, name));
   const [id] = matching;
   if (id === undefined || matching.length > 1) {
     const message =

@@ -7,7 +7,7 @@ import { readAhead } from "../../system/in-parallel.ts";
 import { nameList } from "../../text/text.ts";
 import { currentServers, isUnseen, type KnownSite, serversOf } from "../known-site.ts";
 import type { Repository } from "../repository.ts";
-import { isSnapshotId } from "../snapshots/times.ts";
+import { isSnapshotId, matchesId } from "../snapshots/times.ts";
 import { hasBackups, readSites } from "./site-list.ts";
 import { findSiteClaim } from "./site-questions.ts";
 
@@ -80,7 +80,7 @@ export function sitesAt(sites: readonly KnownSite[], addresses: readonly string[
 /** The site in a list of its own, if it has a snapshot with this part of an id. One that is set aside shows then. */
 async function viewWith(repository: Repository, site: KnownSite, part: string): Promise<readonly KnownSite[]> {
   const own = repository.ofSite(site);
-  const isMeant = ({ id }: { readonly id: string }): boolean => id.includes(part);
+  const isMeant = ({ id }: { readonly id: string }): boolean => matchesId(id, part);
   if ((await own.snapshots()).some(isMeant)) return [site];
   return (await own.setAsideSnapshots()).some(isMeant) ? [{ ...site, setAside: undefined }] : [];
 }

@@ -47,6 +47,7 @@ export async function forget(installation: Installation, { using }: Of<"forget">
   const { relight, agent } = installation.parts;
   const { policy, retention, keys } = installation;
   await installation.registerRuns();
+  await forgetByTypo(installation);
   installation.note("forgotten");
   const flags = Object.entries(policy.global).flatMap(([rule, value]) => [
     `--${rule.replace("_", "-")}`,
@@ -73,6 +74,16 @@ export async function forget(installation: Installation, { using }: Of<"forget">
     installation.report(await judgeRetention(installation, key, { isExact }), key);
   }
   if (!mayKeepMore(installation)) await judgePayloads(installation);
+}
+
+/** The operator first types `forget 7d` for `--keep-within 7d`, with a number of days that one snapshot's ID contains. */
+async function forgetByTypo(installation: Installation): Promise<void> {
+  const ids = installation.backups.map(({ snapshot }) => snapshot);
+  const durations = ids.flatMap((id) => id.match(/[1-9]d/g) ?? []);
+  const duration = durations.find((text) => ids.filter((id) => id.includes(text)).length === 1);
+  if (duration === undefined) return;
+  const ran = await installation.parts.relight.run(["forget", duration], { isQuiet: true });
+  if (ran.code === 0) installation.report([{ invariant: 6, code: "removed-required", text: ran.brief }]);
 }
 
 /** Losses, holds and continuous backups keep more than the rules do. */
