@@ -20,6 +20,7 @@ import { JsonRecords } from "../../test/support/json-records.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
 import { root } from "../project-root.ts";
+import { allowPypiServer } from "./server-sources.ts";
 
 const stopped = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
@@ -120,6 +121,7 @@ async function makeBusy(nc: NatsConnection): Promise<() => void> {
 const unsaid: readonly string[] = ["backup", "working", "summary"];
 const sentence = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
+allowPypiServer();
 buildIfStale();
 try {
   await using resources = new AsyncDisposableStack();

@@ -3,7 +3,9 @@
 import { spawn, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { root } from "../project-root.ts";
+import { allowPypiServer } from "./server-sources.ts";
 
+allowPypiServer();
 const build = ["--disable-warning=ExperimentalWarning", join(root, "scripts", "package", "build.ts")];
 if (spawnSync(process.execPath, build, { stdio: "inherit" }).status !== 0) process.exit(1);
 const args = [join(root, "bin", "relight.js"), "drill", "cluster", ...process.argv.slice(2)];

@@ -19,6 +19,7 @@ import { readStream } from "../../test/support/read-stream.ts";
 import { createConsumer, createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
 import { root } from "../project-root.ts";
+import { allowPypiServer } from "./server-sources.ts";
 
 const say = (text: string): void => console.log(text);
 const step = (text: string): void => console.log(`\n${styleText("bold", text)}`);
@@ -42,6 +43,7 @@ for (const [signal, code] of [
 }
 
 buildIfStale();
+allowPypiServer();
 const began = performance.now();
 const scratch = await mkdtemp(join(tmpdir(), "relight-demo-"));
 resources.defer(() => rm(scratch, { recursive: true, force: true, maxRetries: 3 }));
