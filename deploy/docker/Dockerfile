@@ -18,7 +18,7 @@ RUN apt-get update \
   && rm -rf /var/lib/apt/lists/* \
   && useradd --uid 1000 --user-group --create-home --home-dir /var/lib/relight relight
 COPY --from=build /image/usr/local /usr/local
-# Contains cluster ledgers, the state of interrupted restores, and downloaded nats-server binaries.
+# Contains cluster ledgers, the state of interrupted restores, the web UI's token, and downloaded nats-server binaries.
 ENV HOME=/var/lib/relight
 # Default configuration file for all commands. If it is missing, the file created by `relight setup` is used.
 ENV RELIGHT_CONFIG=/etc/relight/relight.yaml

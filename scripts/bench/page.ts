@@ -1,5 +1,6 @@
 // npm run bench -- page [--streams 10000]: fills a repository, opens `relight web` in Chromium, and prints the time
 // to the first view, the frames a second while scrolling, and the compressed size of the page.
+
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import type { Readable } from "node:stream";
@@ -11,6 +12,7 @@ import { fillAccount, smallStream } from "../../test/support/fill-account.ts";
 import { openBrowser } from "../../test/support/page/open-browser.ts";
 import { startRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { tokenIn } from "../../test/support/web-token.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
 
 const { values } = parseArgs({ options: { streams: { type: "string", default: "10000" } } });
@@ -74,7 +76,7 @@ try {
   for (const visitor of [1, 2, 3]) {
     await using page = await browser.newPage({ viewport: { width: 1400, height: 900 } });
     await page.addInitScript(firstView);
-    await page.goto(address);
+    await page.goto(`${address}#token=${tokenIn(story.server.directory)}`);
     const ms = (await page.evaluate("window.firstView")) as number;
     print(`visitor ${visitor}: first view, ms`, ms, "at most 1000", ms <= 1_000);
     await page.getByText(new RegExp(`${streams.toLocaleString("en")} streams? (is|are) protected`)).waitFor();

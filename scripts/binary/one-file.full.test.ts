@@ -102,7 +102,10 @@ describe("the one file, with an empty environment", () => {
 
   it("serves the page", async () => {
     await relight("init", "-r", "shown", "--no-encryption");
-    const child = spawn(link, ["web", "-r", "shown", "--listen", "127.0.0.1:0"], { cwd: home, env: {} });
+    const child = spawn(link, ["web", "-r", "shown", "--listen", "127.0.0.1:0"], {
+      cwd: home,
+      env: { XDG_STATE_HOME: home },
+    });
     const ended = once(child, "exit");
     try {
       const [line] = await Promise.race([once(child.stdout, "data"), ended]);

@@ -254,6 +254,7 @@ describe("the Helm chart", { skip }, () => {
       const warnedKeys = (configuration: unknown): readonly string[] => {
         const notes = String(render({ configuration }, copy).find(({ kind }) => kind === "Notes")?.spec);
         assert.doesNotMatch(notes, /hush/);
+        assert.match(notes, /^ {2}kubectl -n \S+ exec \S+-0 -- relight web url\n {2}kubectl .* port-forward /m);
         return /WARNING: .*?\n\n +([^\n]+)/s.exec(notes)?.[1]?.split(", ") ?? [];
       };
       const repository = "s3://bucket/nats";

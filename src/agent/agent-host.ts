@@ -35,6 +35,10 @@ export interface AgentHost {
 export interface PreparedPage {
   /** Where people find it, if the agent listens on this port. */
   readonly address: (port: number) => string;
+  /** Creates the token, unless the page has users. A failure is logged, and locks only the page. */
+  readonly loadToken: (log: PageAgent["log"]) => Promise<void>;
+  /** How to get the token, without the token itself. Undefined if the page has users. */
+  readonly tokenHint: (port: number) => string | undefined;
   /** Undefined: the agent speaks plain HTTP. */
   readonly tls: RenewedCertificate | undefined;
   /** Undefined unless the certificate has expired or expires soon. */

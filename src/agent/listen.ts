@@ -21,6 +21,10 @@ export function parseListenAddress(typed: string): ListenAddress | undefined {
   return port !== "" && Number(port) < 65_536 && isIP(host) > 0 ? { host, port: Number(port) } : undefined;
 }
 
+/** "127.0.0.1:8420", "[::1]:8420" */
+export const listenAddressText = ({ host, port }: ListenAddress): string =>
+  `${host.includes(":") ? `[${host}]` : host}:${port}`;
+
 export interface Listening extends AsyncDisposable {
   readonly port: number;
 }

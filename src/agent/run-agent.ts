@@ -80,8 +80,9 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
   const confirm = async (): Promise<void> => await lease?.confirm();
   let lease: AgentLease | undefined;
   const prepared = await host.preparePage(settings);
+  await prepared.loadToken((text) => report("warning", text));
   const announce = (port: number): StartAlarm => {
-    report("page", `web UI available at ${prepared.address(port)}`);
+    report("page", `web UI available at ${prepared.address(port)}`, prepared.tokenHint(port));
     const origin = alarmOrigin(settings, prepared.address(port));
     const channels = channelsOf(settings.alarms, origin, publishOnce({ signal, clock }, settings), running);
     return new StartAlarm(

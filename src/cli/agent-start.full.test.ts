@@ -6,6 +6,7 @@ import { eventually } from "../../test/support/eventually.ts";
 import { startHooks } from "../../test/support/hook-server.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { fetchWithToken } from "../../test/support/web-token.ts";
 
 it("an agent that starts without its repository serves the page, raises an alarm, and goes on later", async () => {
   await using story = await RepositoryStory.start("2.15", { encrypted: false });
@@ -25,9 +26,12 @@ it("an agent that starts without its repository serves the page, raises an alarm
   await using agent = new AgentProcess(server.directory, file, settings);
   const page = await agent.webUrl();
   const statusOf = async (path: string, method = "GET"): Promise<number> =>
-    (await fetch(page + path, { method, ...(method === "POST" && json) })).status;
+    (await fetchWithToken(server.directory, page + path, { method, ...(method === "POST" && json) })).status;
   assert.deepEqual([await statusOf(""), await statusOf("healthz"), await statusOf("readyz")], [200, 200, 503]);
-  assert.match(await (await fetch(`${page}api/overview`)).text(), /no longer contains a repository/);
+  assert.match(
+    await (await fetchWithToken(server.directory, `${page}api/overview`)).text(),
+    /no longer contains a repository/,
+  );
   await eventually(() => assert.match(hooks.calls[0]?.body ?? "", /"began":\[\{.*no longer contains a repository/));
 
   renameSync(`${store.address}-away`, store.address);

@@ -7,6 +7,7 @@ import { startHooks } from "../../test/support/hook-server.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
+import { fetchWithToken } from "../../test/support/web-token.ts";
 import { freePorts } from "../drill/servers/free-ports.ts";
 import type { OverviewDocument } from "../web/server/api.ts";
 
@@ -53,7 +54,8 @@ describe("relight agent", () => {
     await eventually(() => assert.match(told.join(), /"kind":"history"/));
     assert.equal(toldAt("/slack"), 1);
 
-    const ask = async (path: string): Promise<string> => (await fetch(`http://127.0.0.1:${port}${path}`)).text();
+    const ask = async (path: string): Promise<string> =>
+      (await fetchWithToken(server.directory, `http://127.0.0.1:${port}${path}`)).text();
     await ask("//");
     assert.equal(await ask("/healthz"), "ok\n");
     assert.equal(await ask("/readyz"), "ok\n");

@@ -7,6 +7,7 @@ import { pasteIntoShell, runRelight } from "../../test/support/relight-process.t
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
+import { fetchWithToken } from "../../test/support/web-token.ts";
 import { commandsIn } from "../hints/read-hint.ts";
 import { setAside } from "../jetstream/set-aside-config.ts";
 import { StreamLock } from "../jetstream/stream-lock.ts";
@@ -130,7 +131,7 @@ it("the agent raises its alarm within seconds of the kill, long before its next 
   const { time, hint = "" } = await agent.says("alarm", /ORDERS.*(?:unfinished restore|did not finish)/);
   assert.ok(Date.parse(time) - killedAt < 60_000, "the notice in the repository lasts three minutes");
   await eventually(async () => {
-    const overview = await fetch(new URL("api/overview", page));
+    const overview = await fetchWithToken(directory, new URL("api/overview", page));
     assert.match(await overview.text(), /restore unfinished.*relight undo|relight undo.*restore unfinished/);
   });
   const finished = await pasteIntoShell(directory, `${commandsIn(hint)[0]} --yes`, {});

@@ -9,6 +9,7 @@ import { openTestSession } from "../../test/support/open-test-session.ts";
 import { publishAll } from "../../test/support/publish.ts";
 import { pasteIntoShell, startRelight } from "../../test/support/relight-process.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { fetchWithToken } from "../../test/support/web-token.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
 
@@ -107,10 +108,12 @@ describe("data loss in the second of two accounts", () => {
           ended.then(({ stderr }) => assert.fail(stderr)),
         ]);
         const address = String(output).trim();
-        const overview = await (await fetch(`${address}api/overview`)).text();
+        const overview = await (await fetchWithToken(home, `${address}api/overview`)).text();
         assert.ok(findHint(overview, "undo").includes(placeholder), overview);
         const body = JSON.stringify({ account: "BANK", stream: "ORDERS", at: null, replace: true });
-        const { command } = await (await fetch(`${address}api/restore/plan`, { method: "POST", body })).json();
+        const { command } = await (
+          await fetchWithToken(home, `${address}api/restore/plan`, { method: "POST", body })
+        ).json();
         assert.ok(command.endsWith(expected), command);
         assert.doesNotMatch(overview + command, /--context shop/);
       } finally {

@@ -103,7 +103,8 @@ describe("relight setup", () => {
     const second = ["-s", other.server.url, "-r", story.path("other"), "--agent-config", story.path("second/a.yaml")];
     const { code, stdout } = await runRelight(story.directory, ["setup", "--yes", ...second]);
     assert.equal(code, 0, stdout);
-    assert.match(stdout, /web UI is at http:\/\/127.0.0.1:(?!8420)\d+\/\nIt needs no sign-in/);
+    const [, url] = /web UI is at (http:\/\/127.0.0.1:(?!8420)\d+\/#token=\w+)\n/.exec(stdout) ?? assert.fail(stdout);
+    assert.equal((await runRelight(story.directory, ["web", "url", ...second.slice(-2)])).stdout, `${url}\n`);
     assert.doesNotMatch(stdout, /sample/);
     assert.match(stdout, /sudo cp \S+ \/etc\/systemd\/system\/(relight_\w+.service)\n.*--now \1/);
     assert.match(readFileSync(story.path("second/a.yaml"), "utf8"), /^listen: 127.0.0.1:(?!8420)/m);

@@ -87,8 +87,8 @@ export interface Documents {
   "stream-restore": EventJson<ShownRestoreEvent> | RestoreResultJson | Ended<"stream restore" | "restore">;
   /** Events, the result of the stream, and a summary last. @title relight undo --json */
   undo: EventJson<ShownRestoreEvent> | RestoreResultJson | KeyVersionsJson | Ended<"undo">;
-  /** @title relight web --json, relight web user --json */
-  web: { readonly type: "page"; readonly address: string } | Ended<"web" | "web user">;
+  /** @title relight web --json, relight web url --json, relight web user --json */
+  web: { readonly type: "page"; readonly address: string } | Ended<"web" | "web url" | "web user">;
   /** What people began on the page, and how it ended, oldest first. @title relight web changes --json */
   "web-changes": Ended<"web changes">;
 }

@@ -258,6 +258,8 @@ interface Summaries {
     readonly warnings?: readonly string[];
   };
   web: { readonly address: string };
+  /** `token` is null if the web UI has users. */
+  "web url": { readonly url: string; readonly token: string | null };
   "web user": { readonly user: string; readonly line: string };
   "web changes": { readonly changes: readonly (Change & { readonly time: string })[] };
   "cluster watch": {

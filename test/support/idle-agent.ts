@@ -92,6 +92,8 @@ export class IdleAgent implements AsyncDisposable {
       openRepository: (_settings, wrap) => this.open(wrap?.(store) ?? store),
       preparePage: async () => ({
         address: (port) => `http://127.0.0.1:${port}/`,
+        loadToken: async () => {},
+        tokenHint: () => undefined,
         tls: undefined,
         certificateWarning: () => undefined,
         open: (_repository, view, page) => {

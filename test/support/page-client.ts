@@ -1,9 +1,13 @@
 import assert from "node:assert/strict";
+import { mkdtempDisposable } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { RepositoryView } from "../../src/agent/repository-view.ts";
 import type { ClusterSession } from "../../src/cluster/apply/cluster-session.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import type { Repository } from "../../src/repository/repository.ts";
 import type { AccessSettings } from "../../src/web/server/access/access-settings.ts";
+import { AccessToken } from "../../src/web/server/access/access-token.ts";
 import { readUsers, userLine } from "../../src/web/server/access/passwords.ts";
 import { WatchedFiles } from "../../src/web/server/access/watched-files.ts";
 import type { JobDocument, SessionDocument } from "../../src/web/server/api.ts";
@@ -36,7 +40,7 @@ export async function onlyAlice(): Promise<AccessSettings["users"]> {
 export class PageClient implements AsyncDisposable {
   readonly address: string;
   readonly #resources = new AsyncDisposableStack();
-  #cookie = "";
+  readonly #headers: Record<string, string> = {};
 
   private constructor(address: string) {
     this.address = address;
@@ -59,18 +63,22 @@ export class PageClient implements AsyncDisposable {
     return PageClient.open(repository, { openAccount, openCluster }, allow);
   }
 
-  /** `allow`: alice has signed in, and may do this. */
+  /** `allow`: alice has signed in, and may do this. Without it, the client has the token. */
   static async open(
     repository: Repository,
     servers: Partial<Servers>,
     allow: AccessSettings["allow"] = [],
   ): Promise<PageClient> {
     const users = allow.length > 0 ? await onlyAlice() : undefined;
-    const access = { users, tls: undefined, proxy: undefined, allow };
+    const state = await mkdtempDisposable(join(tmpdir(), "relight-state-"));
+    const token = users ? undefined : new AccessToken({ path: join(state.path, "web-token") });
+    const access = { users, token, tls: undefined, proxy: undefined, allow };
     const own: Servers = { ...noServers, repositoryOptions: ["-r", repository.store.address], ...servers };
     const page = new WebPage({ repository, view: new RepositoryView(repository), access, servers: own });
     const served = await servePage(page, { host: "127.0.0.1", port: 0 }, access);
     const client = new PageClient(served.address);
+    if (token) client.#headers.authorization = `Bearer ${await token.load(assert.fail)}`;
+    client.#resources.use(state);
     client.#resources.use(page);
     client.#resources.use(served);
     if (allow.length > 0) await client.post<SessionDocument>("/api/session", { user: "alice", password });
@@ -85,6 +93,10 @@ export class PageClient implements AsyncDisposable {
     return this.#ask(path, status, { method: "POST", body: JSON.stringify(body) });
   }
 
+  fetch(path: string, options: RequestInit = {}): Promise<Response> {
+    return fetch(new URL(path, this.address), { ...options, headers: this.#headers });
+  }
+
   /** Waits until a job has ended. */
   async ended({ id }: JobDocument): Promise<JobDocument> {
     return await eventually(async () => {
@@ -95,10 +107,11 @@ export class PageClient implements AsyncDisposable {
   }
 
   async #ask<Document>(path: string, status: number, options: RequestInit): Promise<Document> {
-    const response = await fetch(new URL(path, this.address), { ...options, headers: { cookie: this.#cookie } });
+    const response = await this.fetch(path, options);
     const text = await response.text();
     assert.equal(response.status, status, text);
-    this.#cookie = response.headers.get("set-cookie")?.split(";")[0] ?? this.#cookie;
+    const cookie = response.headers.get("set-cookie")?.split(";")[0];
+    if (cookie) this.#headers.cookie = cookie;
     return JSON.parse(text) as Document;
   }
 

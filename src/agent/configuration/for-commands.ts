@@ -18,7 +18,15 @@ import {
 } from "./keys.ts";
 import { type Keys, named, optional, section, type Values } from "./kinds.ts";
 import { parseKeepRules } from "./retention.ts";
-import { checkedWork, copyRepositoryOf, exceptionsOf, type RepositorySettings, repositoryOf } from "./settings.ts";
+import {
+  type AgentSettings,
+  checkedWork,
+  copyRepositoryOf,
+  exceptionsOf,
+  pageSettingsOf,
+  type RepositorySettings,
+  repositoryOf,
+} from "./settings.ts";
 import { type Connections, connectionsOf } from "./site.ts";
 
 /**
@@ -46,6 +54,12 @@ export function readConnections(text: ConfigurationText): Connections {
   const connections = connectionsOf(readPart(text, { ...accountKeys, ...siteKeys }), text);
   text.throwFaults();
   return connections;
+}
+
+/** Where the web UI is, and whether it has users. */
+export function readWebAddress(text: ConfigurationText): Pick<AgentSettings, "listen" | "page"> {
+  const { listen, web } = readPart(text, { listen: keys.listen, web: keys.web });
+  return { listen, page: pageSettingsOf(web) };
 }
 
 /** Which streams are backed up. */

@@ -401,7 +401,7 @@ export const keys = {
     usual(
       section(webKeys, { note: "the web UI is always enabled, at the `listen` address" }),
       "",
-      "Access to the web UI. Default: read-only, from this host only.",
+      "Access to the web UI. Default: read-only, from this host only, with the token from `relight web url`.",
     ),
   ),
 } satisfies Keys;

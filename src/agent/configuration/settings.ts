@@ -262,15 +262,17 @@ function settingsOf(given: Configuration, text: ConfigurationText): WorkSettings
     alarms,
     heartbeat,
     listen,
-    page: {
-      signIn: web.users_file,
-      certificate: web.tls_cert,
-      certificateKey: web.tls_key,
-      behindProxy: web.public_url,
-      allow: web.allow,
-    },
+    page: pageSettingsOf(web),
   };
 }
+
+export const pageSettingsOf = (web: Configuration["web"]): PageSettings => ({
+  signIn: web.users_file,
+  certificate: web.tls_cert,
+  certificateKey: web.tls_key,
+  behindProxy: web.public_url,
+  allow: web.allow,
+});
 
 function replicasOf(given: Configuration["verify_replicas"], text: ConfigurationText): ReplicaSettings | undefined {
   if (given === undefined || given.every === Number.POSITIVE_INFINITY) return undefined;

@@ -20,6 +20,7 @@ import { renderTable } from "../output/table.ts";
 import { performCommand } from "../perform-command.ts";
 import { connectCluster } from "../run-command.ts";
 import { tool } from "../version.ts";
+import type { UrlFlags, WebUrl } from "../web-url.ts";
 
 interface Flags extends RepositoryFlags, AccessFiles {
   readonly listen: string;
@@ -33,7 +34,7 @@ export function registerWeb(parent: Command): void {
       .description(
         "Serves a read-only web UI that shows the potential data loss, the estimated restore time and the last restore test. It does\n" +
           "not modify the repository or the NATS servers, and connects to servers only to plan a restore or recovery. The agent also\n" +
-          "serves the web UI.",
+          "serves the web UI. Without a users file, the web UI requires a token: see `relight web url`.",
       ),
   )
     .addOption(flagOption("listen"))
@@ -49,8 +50,9 @@ export function registerWeb(parent: Command): void {
       renderer: addressRenderer,
       call: async ({ signal, clock, onEvent }) => {
         const { RepositoryView } = await import("../../agent/repository-view.ts");
-        const { WebPage } = await import("../../web/server/web-page.ts");
-        const { listenAddress, servePage } = await import("../../web/server/web-page.ts");
+        const { servePage, WebPage } = await import("../../web/server/web-page.ts");
+        const { listenAddress } = await import("../../web/server/web-address.ts");
+        const { urlWithToken } = await import("../../web/server/access/token-file.ts");
         const { readAccess, requireSecureAccess } = await import("../../web/server/access/access-settings.ts");
         checkSiteFlags(command, { isWhole: true });
         const listen = listenAddress(flags.listen);
@@ -102,12 +104,17 @@ export function registerWeb(parent: Command): void {
           void process.stderr.write(`${new Date(clock.now()).toISOString()} ${text}\n`);
         await using page = new WebPage({ repository, view, access, servers, log });
         await using served = await servePage(page, listen, access);
-        onEvent(served.address);
+        const token = await access.token?.load(log);
+        // Output that does not go to a terminal may be a log.
+        const showsToken = token !== undefined && process.stdout.isTTY && !command.getOptionValue("json");
+        onEvent(showsToken ? urlWithToken(served.address, token) : served.address);
+        if (access.token && token && !showsToken) log(access.token.hint({ ...listen, port: served.port }));
         if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
         return served.address;
       },
     });
   });
+  registerUrl(command);
   registerUser(command);
   registerChanges(command);
 }
@@ -118,6 +125,40 @@ const addressRenderer: Renderer<string, string> = {
   eventJson: (address) => printJson({ type: "page", address }),
   json: (address, exitCode) => printSummary("web", exitCode, { address }),
 };
+
+function registerUrl(parent: Command): void {
+  const command = parent
+    .command("url")
+    .summary("print the web UI's URL with its token")
+    .description(
+      "Prints the URL that opens the agent's web UI. Without a users file, the URL contains a token that gives access to all backed-up\n" +
+        "messages. Run this command as the user that runs the agent. To revoke the token, delete its file.",
+    )
+    .addOption(flagOption("agentConfig"))
+    .addOption(
+      flagOption("listen", "listen address of the web UI (default: the agent's, or else that of relight web)").default(
+        undefined,
+      ),
+    )
+    .addOption(flagOption("tokenFile"))
+    .addOption(jsonOption())
+    .addHelpText("after", examples("web url", "web url --listen 8421"));
+  command.action(async () => {
+    // `relight web` has the same options, and takes them first.
+    const flags = command.optsWithGlobals<UrlFlags & { readonly json?: boolean }>();
+    await performCommand(command, {
+      json: flags.json ?? false,
+      renderer: {
+        text: ({ url }: WebUrl) => process.stdout.write(`${url}\n`),
+        json: (found, exitCode) => printSummary("web url", exitCode, found),
+      },
+      call: async () => {
+        const { findWebUrl } = await import("../web-url.ts");
+        return await findWebUrl(flags, parent.getOptionValueSource("listen") === "cli");
+      },
+    });
+  });
+}
 
 function registerUser(parent: Command): void {
   const command = parent

@@ -82,7 +82,7 @@ export async function runSetup(
     tried,
     files: Object.fromEntries(there),
     isSample,
-    webUi: await findWebUi(settings),
+    webUi: await findWebUi(settings, service),
     environment: names.length > 0 ? { path: environment, names } : undefined,
     serviceName: serviceName(file),
   };

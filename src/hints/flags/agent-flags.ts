@@ -17,6 +17,11 @@ export const agentFlags = {
   webUser: { name: "--web-user", value: "<name>", help: "create a web UI user with permission to undo and restore" },
   testAlarm: { name: "--test-alarm", help: "send the test alarm again" },
   listen: { name: "--listen", value: "<address>", default: "127.0.0.1:8421", help: "listen address of the web UI" },
+  tokenFile: {
+    name: "--token-file",
+    value: "<file>",
+    help: "file with the web UI's token (default: ~/.local/state/relight/web-token)",
+  },
   signIn: {
     name: "--users-file",
     releasedName: "--sign-in",

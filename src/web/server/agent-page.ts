@@ -4,11 +4,12 @@ import { readAccess, requireSecureAccess } from "./access/access-settings.ts";
 import { certificateWarning } from "./access/certificate-expiry.ts";
 import { agentServers } from "./agent-servers.ts";
 import { PageFront } from "./page-front.ts";
-import { WebPage, webUiUrl } from "./web-page.ts";
+import { webUiUrl } from "./web-address.ts";
+import { WebPage } from "./web-page.ts";
 
 /**
- * The page as the agent serves it. Without users it answers only those who come from the agent's own host, wherever the
- * agent listens. Throws USAGE, FILE_SYSTEM and CREDENTIALS_INVALID.
+ * The page as the agent serves it. Without users it requires the token, and answers only the agent's own host, wherever
+ * the agent listens. Throws USAGE, FILE_SYSTEM and CREDENTIALS_INVALID.
  */
 export async function prepareAgentPage(settings: AgentSettings, tool: string): Promise<PreparedPage> {
   const { listen, page } = settings;
@@ -16,6 +17,8 @@ export async function prepareAgentPage(settings: AgentSettings, tool: string): P
   if (access.users || access.proxy) requireSecureAccess(listen.host, access);
   return {
     address: (port) => webUiUrl({ ...listen, port }, access),
+    loadToken: async (log) => void (await access.token?.load(log)),
+    tokenHint: (port) => access.token?.hint({ ...listen, port }),
     tls: access.tls,
     certificateWarning: (nowMs) => certificateWarning(access, nowMs),
     open: (repository, view, agent) => {

@@ -24,8 +24,10 @@
  * GET  /api/events                                   server-sent events: "overview", "job" (JobDocument)
  * GET  /api/session                                  SessionDocument
  * POST /api/session         { user, password }       SessionDocument; DELETE ends it
+ * POST /api/session         { token }                TokenSessionDocument, if there are no users
  *
  * Errors have a status of 400 or more and an ErrorDocument. Status 401, on any of them: somebody has to sign in.
+ * It has the header `WWW-Authenticate: Bearer` if that takes the token.
  */
 
 import type { BackupState } from "../../agent/agent-host.ts";
@@ -36,10 +38,15 @@ import type { DrilledSite } from "../../maintenance/overview/restore-drill-repor
 import type { ReportPart } from "../../restore/losses/loss-report-text.ts";
 
 export interface SessionDocument {
-  /** null: nobody has signed in, and nobody needs to. */
+  /** null: the web UI has no users, and the request has the token. */
   readonly user: string | null;
   /** What this page may do besides reading. */
   readonly allow: readonly ("backup" | "restore" | "recover")[];
+}
+
+export interface TokenSessionDocument extends SessionDocument {
+  /** A browser adds this to the query of each request. The cookie is not accepted without it. */
+  readonly key: string;
 }
 
 export interface OverviewDocument extends SessionDocument {

@@ -10,6 +10,7 @@ import { runRelight } from "../../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { Dice } from "../../../test/support/trials/dice.ts";
+import { fetchWithToken } from "../../../test/support/web-token.ts";
 import { freePorts } from "../../drill/servers/free-ports.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
 import type { OverviewDocument } from "./api.ts";
@@ -56,7 +57,7 @@ describe(`the first sentence of the page (RELIGHT_SEED=${seed})`, () => {
     await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), settings);
     await agent.says("drill", /^drill passed: restored 2 streams/);
     await sleep(dice.between(0, 8_000));
-    const answer = await fetch(`http://127.0.0.1:${port}/api/overview`);
+    const answer = await fetchWithToken(server.directory, `http://127.0.0.1:${port}/api/overview`);
     const { at, headline } = (await answer.json()) as OverviewDocument;
     await lost.kill();
     await session[Symbol.asyncDispose]();

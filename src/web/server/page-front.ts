@@ -43,7 +43,9 @@ export class PageFront implements Disposable {
       const error = asRelightError(thrown);
       if (response.headersSent) return void response.destroy();
       const { code, message, hint } = error;
-      await this.#json(request, response, { code, message, hint } satisfies ErrorDocument, { status: statusOf(error) });
+      const status = statusOf(error);
+      const headers = status === 401 && this.#door.settings.token ? { "www-authenticate": "Bearer" } : {};
+      await this.#json(request, response, { code, message, hint } satisfies ErrorDocument, { status, headers });
     }
   }
 
@@ -60,7 +62,9 @@ export class PageFront implements Disposable {
       return await respond(request, response, pageFile(pathname));
     }
     if (pathname === "/api/session") return await this.#answerSession(request, response);
-    const session = this.#door.sessionOf(this.#door.userOf(request));
+    const session = this.#door.sessionOf(await this.#door.userOf(request));
+    // The client may have left during that check, and then no "close" event follows.
+    if (response.closed) return;
     if (method === "GET" && pathname === "/api/events") {
       return this.events.add(response, () => this.#door.stillAdmits(request));
     }
@@ -76,13 +80,12 @@ export class PageFront implements Disposable {
 
   async #answerSession(request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (request.method === "POST") {
-      const typed = await readJson(request);
-      const headers = { "set-cookie": await this.#door.signIn(request, typed) };
-      return await this.#json(request, response, this.#door.sessionOf(String(typed.user)), { headers });
+      const { cookie, session } = await this.#door.signIn(request, await readJson(request));
+      return await this.#json(request, response, session, { headers: { "set-cookie": cookie } });
     }
     const isEnd = request.method === "DELETE";
     const headers = isEnd ? { "set-cookie": this.#door.signOut(request) } : {};
-    const user = isEnd ? null : this.#door.userOf(request);
+    const user = isEnd ? null : await this.#door.userOf(request);
     await this.#json(request, response, this.#door.sessionOf(user), { headers });
   }
 

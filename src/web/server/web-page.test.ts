@@ -85,7 +85,7 @@ describe("the page's server", () => {
     const missing = await ask<{ code: string }>("/api/streams/%24G/NONE/messages", 404);
     assert.deepEqual([wrong.code, missing.code], ["USAGE", "STREAM_NOT_FOUND"]);
 
-    const { body } = await fetch(new URL("/api/events", page.address));
+    const { body } = await page.fetch("/api/events");
     const reader = (body as ReadableStream<Uint8Array>).getReader();
     await publishAll(nc, orders(151, 1));
     await story.backUp();

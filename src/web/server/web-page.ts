@@ -1,13 +1,13 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import type { PageAgent } from "../../agent/agent-host.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
-import { type ListenAddress, listen, parseListenAddress } from "../../agent/listen.ts";
+import { type ListenAddress, listen } from "../../agent/listen.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Clock } from "../../system/clock.ts";
-import { type AccessSettings, localAccess, requireSecureAccess } from "./access/access-settings.ts";
+import { type AccessSettings, requireSecureAccess } from "./access/access-settings.ts";
 import type { PageLog } from "./access/watched-files.ts";
 import type { JobDocument } from "./api.ts";
 import { changeRoutes } from "./change-routes.ts";
@@ -19,13 +19,13 @@ import { type DocumentRequest, PageFront } from "./page-front.ts";
 import { PageView } from "./page-view.ts";
 import { type Ask, readRoutes } from "./read-routes.ts";
 import { Services } from "./services.ts";
+import { webUiUrl } from "./web-address.ts";
 
 export interface PageOptions {
   readonly repository: Repository;
   /** The agent shares its own. */
   readonly view: RepositoryView;
-  /** Default: only this host, without signing in. */
-  readonly access?: AccessSettings;
+  readonly access: AccessSettings;
   readonly servers: Servers;
   /** Gets each failed sign-in, and each change of the users or the certificate. */
   readonly log?: PageLog;
@@ -46,7 +46,7 @@ export class WebPage implements AsyncDisposable {
   readonly #end = new AbortController();
   readonly #looking: Promise<void>;
 
-  constructor({ repository, view, access = localAccess, servers, log = () => {}, work, settings }: PageOptions) {
+  constructor({ repository, view, access, servers, log = () => {}, work, settings }: PageOptions) {
     this.#host = { work, settings, access };
     this.#front = new PageFront(access, log, (request) => this.#document(request), { clock: view.clock });
     const { signal } = this.#end;
@@ -108,31 +108,21 @@ export class WebPage implements AsyncDisposable {
 export interface ServedPage extends AsyncDisposable {
   /** "http://127.0.0.1:8421/" */
   readonly address: string;
+  readonly port: number;
 }
 
-/** See `parseListenAddress`. Throws USAGE. */
-export function listenAddress(typed: string): ListenAddress {
-  const address = parseListenAddress(typed);
-  if (address) return address;
-  throw new RelightError("USAGE", `invalid listen address "${typed}": expected host:port, for example 127.0.0.1:8421`);
-}
-
-/** Where people find the page. */
-export function webUiUrl({ host, port }: ListenAddress, { tls, proxy }: AccessSettings): string {
-  return proxy?.href ?? `${tls ? "https" : "http"}://${host.includes(":") ? `[${host}]` : host}:${port}/`;
-}
-
-/** Throws USAGE where the port is taken, and where others could come in without signing in. */
+/** Throws USAGE where the port is taken, and where other hosts could reach a web UI without users or TLS. */
 export async function servePage(
   page: WebPage,
   { host, port }: ListenAddress,
-  access: AccessSettings = localAccess,
+  access: AccessSettings,
 ): Promise<ServedPage> {
   requireSecureAccess(host, access);
   const { tls } = access;
   const answer: RequestListener = (request, response) => void page.handle(request, response);
   const server = await listen(answer, { host, port, tls, hint: `Choose another port with ${Flag.listen}.` });
   return {
+    port: server.port,
     address: webUiUrl({ host, port: server.port }, access),
     [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
   };

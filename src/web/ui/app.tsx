@@ -18,6 +18,7 @@ import { place, scrollBack } from "./place.ts";
 import { SettingsPage } from "./settings/settings-page.tsx";
 import { SignIn } from "./sign-in.tsx";
 import { StreamPage } from "./stream/stream-page.tsx";
+import { TokenSignIn } from "./token-sign-in.tsx";
 import { mustSignIn, useDocument } from "./use-document.ts";
 
 export function App() {
@@ -32,6 +33,7 @@ export function App() {
   usePlace(path, overview !== undefined);
   const siteStatus = mustSignIn.value ? undefined : describeStatus(overview, trouble !== undefined);
   useTabTitle(path, overview?.site, siteStatus);
+  if (mustSignIn.value?.needsToken) return <TokenSignIn refusal={mustSignIn.value} />;
   if (mustSignIn.value) return <SignIn />;
   const allow = overview?.allow ?? [];
   return (

@@ -9,6 +9,7 @@ import { openBrowser } from "../../../test/support/page/open-browser.ts";
 import { startRelight } from "../../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
+import { tokenIn } from "../../../test/support/web-token.ts";
 import { freePorts } from "../../drill/servers/free-ports.ts";
 
 describe("the page of followed streams", () => {
@@ -33,7 +34,8 @@ describe("the page of followed streams", () => {
     const page = await browser.newPage();
     page.setDefaultTimeout(waitTimeoutMs);
     const home = `http://127.0.0.1:${port}/`;
-    await eventually(() => page.goto(`${home}#/streams/%24G/KV_B`), 500);
+    await eventually(() => page.goto(`${home}#token=${tokenIn(server.directory)}`), 500);
+    await page.getByRole("link", { name: "KV_B" }).first().click();
     await page.getByText("Continuous backup since").waitFor();
     await page.getByText("newest", { exact: true }).first().waitFor();
     await page.goto(`${home}#/streams/%24G/KV_B?at=${moment}`);

@@ -1,5 +1,6 @@
 import { signal } from "@preact/signals";
 import type { JobDocument } from "../server/api.ts";
+import { apiUrl } from "./server.ts";
 
 /** Grows whenever documents may have changed. */
 export const changes = signal(0);
@@ -23,7 +24,7 @@ function connect(): void {
   events?.close();
   // A browser has few connections to a server, and a hidden page needs none.
   if (document.hidden) return;
-  events = new EventSource("api/events");
+  events = new EventSource(apiUrl("events"));
   events.addEventListener("overview", () => changes.value++);
   events.addEventListener("job", ({ data }) => {
     const job = JSON.parse(data) as JobDocument;

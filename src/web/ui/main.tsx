@@ -1,6 +1,7 @@
 import { type ComponentChildren, options, render } from "preact";
 import { visibleText } from "../../text/visible-text.ts";
 import { App } from "./app.tsx";
+import { takeTokenFromUrl } from "./token.ts";
 
 // A name could turn the direction of the text around it, or look like another name. All text passes here.
 function shown(child: unknown): unknown {
@@ -14,4 +15,4 @@ options.vnode = (node) => {
   next?.(node);
 };
 
-render(<App />, document.body);
+void takeTokenFromUrl().then(() => render(<App />, document.body));

@@ -17,6 +17,7 @@ import { startRelight } from "../../../test/support/relight-process.ts";
 import { openShop, orders, user } from "../../../test/support/shop.ts";
 import { ago, backedUp, now, sketchFacts } from "../../../test/support/sketch-overview.ts";
 import { widens } from "../../../test/support/tested-versions.ts";
+import { tokenIn } from "../../../test/support/web-token.ts";
 import { FactReader } from "../../maintenance/overview/facts.ts";
 import { writeReport } from "../../repository/reports/reports.ts";
 import type { StreamDocument } from "../server/api.ts";
@@ -396,7 +397,15 @@ describe("the page in a browser", () => {
     try {
       home = String((await once(child.stdout as Readable, "data"))[0]).trim();
       await page.goto(home);
+      await page.getByText(/^relight web url --listen|^sudo -u \S+ relight web url/).waitFor();
+      await page.getByLabel("URL or token").fill("outdated");
+      await page.keyboard.press("Enter");
+      await page.getByRole("alert").getByText("Invalid token").waitFor();
+      // In the same tab, this changes only the fragment.
+      await page.goto(`${home}#token=${tokenIn(path("home"))}`);
       await role("heading", /^OK: 3 streams are protected/).waitFor();
+      assert.equal(page.url(), home);
+      await page.reload();
       await role("link", "KV_users").click();
       await page.getByText("alice", { exact: true }).waitFor();
       await role("link", "Overview").click();

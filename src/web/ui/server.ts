@@ -7,13 +7,41 @@ export class Trouble extends Error {
   readonly code: string | undefined;
   /** Of HTTP; 0: there was no answer. */
   readonly status: number;
+  /** The server asks for its token, and not for a password. */
+  readonly needsToken: boolean;
 
-  constructor({ code, message, hint }: Omit<ErrorDocument, "code"> & { readonly code?: string }, status: number) {
+  constructor(
+    { code, message, hint }: Omit<ErrorDocument, "code"> & { readonly code?: string },
+    status: number,
+    needsToken = false,
+  ) {
     super(message);
     this.code = code;
     this.hint = hint;
     this.status = status;
+    this.needsToken = needsToken;
   }
+}
+
+/** Web UIs behind one proxy share an origin. */
+const keyName = (): string => `relight-key:${new URL(".", location.href).pathname}`;
+
+/** Stores the key that goes with the token's cookie. Unlike the cookie, it never reaches other ports of this host. */
+export const keepKey = (key: string): void => localStorage.setItem(keyName(), key);
+
+function storedKey(): string | null {
+  try {
+    return localStorage.getItem(keyName());
+  } catch {
+    // The browser blocks site data.
+    return null;
+  }
+}
+
+/** `path`: below /api/, with or without a query. */
+export function apiUrl(path: string): string {
+  const key = storedKey();
+  return key ? `api/${path}${path.includes("?") ? "&" : "?"}key=${key}` : `api/${path}`;
 }
 
 interface Request {
@@ -29,7 +57,7 @@ export async function callApi<Document>(
 ): Promise<Document> {
   const content =
     body === undefined ? {} : { body: JSON.stringify(body), headers: { "content-type": "application/json" } };
-  const response = await fetch(`api/${path}`, { method, ...content, signal: signal ?? null }).catch(() => {
+  const response = await fetch(apiUrl(path), { method, ...content, signal: signal ?? null }).catch(() => {
     signal?.throwIfAborted();
     throw new Trouble(
       {
@@ -46,5 +74,9 @@ export async function callApi<Document>(
     message: `a proxy returned HTTP status ${response.status}`,
     hint: "Check that Relight is still running.",
   };
-  throw new Trouble((answer as ErrorDocument | undefined) ?? unknown, response.status);
+  throw new Trouble(
+    (answer as ErrorDocument | undefined) ?? unknown,
+    response.status,
+    response.headers.get("www-authenticate") === "Bearer",
+  );
 }

@@ -6,7 +6,8 @@ import { callApi, Trouble } from "./server.ts";
 /** Shorter than the time between two refreshes, which cancel the request. */
 const silenceMs = 45_000;
 
-export const mustSignIn = signal(false);
+/** The answer that asks for a sign-in. */
+export const mustSignIn = signal<Trouble | undefined>(undefined);
 
 export interface Loaded<Document> {
   /** undefined: it is on its way, or there is trouble. After trouble, the last one that came. */
@@ -31,7 +32,7 @@ export function useDocument<Document>(path: string, turn = changes.value): Loade
     }, silenceMs);
     const fail = (trouble: Trouble): void => {
       if (left.signal.aborted) return;
-      if (trouble.status === 401) mustSignIn.value = true;
+      if (trouble.status === 401) mustSignIn.value = trouble;
       setLoaded((last) => ({ path, turn, document: last?.path === path ? last.document : undefined, trouble }));
     };
     callApi<Document>(path, { signal: left.signal })

@@ -95,6 +95,10 @@ spec:
         {{- if and $isConfigured (not (hasKey $environment "RELIGHT_CONFIG")) }}
         - { name: RELIGHT_CONFIG, value: /etc/relight/relight.yaml }
         {{- end }}
+        {{- if $isAgent }}
+        # For the kubectl command that the web UI shows to a visitor without its token.
+        - { name: RELIGHT_POD_NAMESPACE, value: {{ include "relight.namespace" .root | quote }} }
+        {{- end }}
         {{- if not (hasKey $environment "RELIGHT_DRILL_SPACE") }}
         # An emptyDir sizeLimit is not a quota. The pod sees the node's free space, and is evicted if it exceeds the limit.
         - { name: RELIGHT_DRILL_SPACE, value: {{ $values.temporarySpace | toString | quote }} }

@@ -6,6 +6,7 @@ import { RelightError } from "../../../errors.ts";
 import { savedText } from "../../../formats/json/read-edited-json.ts";
 import { type LimitedFile, readLimited } from "../../../system/files/read-limited.ts";
 import { hasUserInfo, redactUrl } from "../../../text/redact-url.ts";
+import { AccessToken } from "./access-token.ts";
 import { readUsers } from "./passwords.ts";
 import { WatchedFiles } from "./watched-files.ts";
 
@@ -28,16 +29,16 @@ interface NamedCertificate extends Certificate {
 }
 
 export interface AccessSettings {
-  /** Hashes of passwords by name. Undefined: nobody has to sign in, and only this host sees the web UI. */
+  /** Hashes of passwords by name. Undefined: `token` is required, and only this host sees the web UI. */
   readonly users: WatchedFiles<ReadonlyMap<string, string>> | undefined;
+  /** Undefined if there are users. */
+  readonly token: AccessToken | undefined;
   readonly tls: WatchedFiles<NamedCertificate> | undefined;
   readonly proxy: URL | undefined;
   readonly allow: readonly Change[];
 }
 
-export const localAccess: AccessSettings = { users: undefined, tls: undefined, proxy: undefined, allow: [] };
-
-/** Throws USAGE, FILE_SYSTEM, CREDENTIALS_INVALID. */
+/** Writes nothing: the token is created when it is first loaded. Throws USAGE, FILE_SYSTEM, CREDENTIALS_INVALID. */
 export async function readAccess({
   signIn,
   certificate,
@@ -55,6 +56,7 @@ export async function readAccess({
   }
   return {
     users: signIn === undefined ? undefined : await watchUsers(signIn),
+    token: signIn === undefined ? new AccessToken({ certificate }) : undefined,
     tls:
       certificate !== undefined && certificateKey !== undefined
         ? await watchTls(certificate, certificateKey)
@@ -67,7 +69,7 @@ export async function readAccess({
 const signInHint =
   "Create a users file with `relight web user <name> >> users`, and configure the web UI to use it. See docs/web.md.";
 
-/** Throws USAGE where others could reach the web UI without signing in, or read what goes to it and back. */
+/** Throws USAGE where others could reach a web UI without users, or read what goes to it and back. */
 export function requireSecureAccess(host: string, { users, tls, proxy }: AccessSettings): void {
   if (isLoopback(host) && !proxy) return;
   if (!users) {
@@ -124,7 +126,8 @@ function valid<Value>(fault: string, parse: () => Value): Value {
   }
 }
 
-function proxyAddress(typed: string): URL {
+/** Throws USAGE. */
+export function proxyAddress(typed: string): URL {
   const url = URL.parse(typed);
   if (url?.protocol === "https:" && !hasUserInfo(typed)) {
     // The UI uses relative URLs, which resolve below the path only if it ends in a slash.

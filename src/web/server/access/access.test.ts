@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { writeFile } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { type IncomingHttpHeaders, request } from "node:http";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -11,7 +11,7 @@ import { Repository } from "../../../repository/repository.ts";
 import { DiskStore } from "../../../repository/store/disk/disk-store.ts";
 import { servePage, WebPage } from "../web-page.ts";
 import { type AccessFiles, readAccess, requireSecureAccess } from "./access-settings.ts";
-import { signOfProxy } from "./forwarded.ts";
+import { AccessToken } from "./access-token.ts";
 import { userLine } from "./passwords.ts";
 
 interface Answer {
@@ -37,18 +37,21 @@ async function withPage(
   files: AccessFiles,
   work: (
     ask: (...of: [method: string, path: string, headers?: Record<string, string>, body?: object]) => Promise<Answer>,
+    tokenFile: string,
   ) => Promise<void>,
 ): Promise<void> {
   await inTemporaryDirectory(async (directory) => {
     const repository = await Repository.init(new DiskStore(join(directory, "repository")), undefined);
     const signIn = join(directory, "users");
     await writeFile(signIn, `# people\n${await userLine("alice", "correct horse")}\n`);
-    const access = await readAccess({ signIn, ...files });
+    const tokenFile = join(directory, "web-token");
+    const configured = await readAccess({ signIn, ...files });
+    const access = { ...configured, token: configured.token && new AccessToken({ path: tokenFile }) };
     await using page = new WebPage({ repository, view: new RepositoryView(repository), access, servers: noServers });
     await using served = await servePage(page, { host: "127.0.0.1", port: 0 }, { ...access, proxy: undefined });
     await work((method, path, headers = {}, body) => {
       return ask(new URL(path, served.address), method, headers, body && JSON.stringify(body));
-    });
+    }, tokenFile);
   });
 }
 
@@ -97,28 +100,35 @@ describe("access to the page", () => {
     });
   });
 
-  it("through a proxy needs users", async () => {
-    const forwarded = [
-      { forwarded: "for=192.0.2.1" },
-      { "x-forwarded-for": "192.0.2.1", host: "relight.example.com" },
-      { "x-forwarded-proto": "https" },
-      { "x-real-ip": "192.0.2.1" },
-      { via: "1.1 proxy" },
-    ] as readonly Record<string, string>[];
-    await withPage({ signIn: undefined }, async (ask) => {
-      assert.equal((await ask("GET", "/api/overview")).status, 200);
-      for (const headers of forwarded) {
-        for (const path of ["/", "/api/overview", "/api/events"]) {
-          const { status, text } = await ask("GET", path, headers);
-          assert.equal(status, 403);
-          assert.match(text, new RegExp(`through a proxy \\(${Object.keys(headers)[0]} header`));
-        }
+  it("without users takes the token, or both the cookie and the key that a browser gets for it", async () => {
+    await withPage({ signIn: undefined }, async (ask, tokenFile) => {
+      const statusOf = async (query: string, headers = {}): Promise<unknown> =>
+        (await ask("GET", `/api/overview${query}`, headers)).status;
+      assert.equal((await ask("GET", "/api/overview")).headers["www-authenticate"], "Bearer");
+      const token = (await readFile(tokenFile, "utf8")).trim();
+      const bearer = { authorization: `Bearer ${token}` };
+      assert.equal(await statusOf("", { ...bearer, "x-forwarded-for": "192.0.2.1" }), 200);
+      assert.equal(await statusOf("", { authorization: `Bearer ${token.slice(0, -1)}` }), 401);
+      for (const wrong of [undefined, "", [token], `${token}0`]) {
+        const { status, text } = await ask("POST", "/api/session", {}, { token: wrong });
+        assert.deepEqual([status, text.includes(token)], [401, false]);
       }
+
+      // A proxy changes the Host header, but not the Origin header.
+      const signedIn = await ask("POST", "/api/session", { origin: "http://localhost:8080" }, { token });
+      assert.ok(!JSON.stringify(signedIn).includes(token));
+      const [cookie = "", ...attributes] = signedIn.headers["set-cookie"]?.[0]?.split("; ") ?? [];
+      assert.deepEqual(attributes.slice(1), ["HttpOnly", "SameSite=Strict"]);
+      const { key, allow } = JSON.parse(signedIn.text);
+      assert.deepEqual(allow, []);
+      assert.equal(await statusOf(`?key=${key}`, { cookie: `other=1; ${cookie}` }), 200);
+      // A listener on another port of this host receives the cookie, and a proxy logs the key.
+      assert.deepEqual([await statusOf("", { cookie }), await statusOf(`?key=${key}`)], [401, 401]);
+
+      await rm(tokenFile);
+      assert.deepEqual([await statusOf("", bearer), await statusOf(`?key=${key}`, { cookie })], [401, 401]);
+      assert.equal(await statusOf("", { authorization: `Bearer ${(await readFile(tokenFile, "utf8")).trim()}` }), 200);
     });
-    await withPage({ behindProxy: "https://relight.example.com" }, async (ask) => {
-      for (const headers of forwarded) assert.equal((await ask("GET", "/api/overview", headers)).status, 401);
-    });
-    assert.match(signOfProxy({ headers: {}, httpVersion: "1.0" }) ?? "", /nginx/);
   });
 
   it("works under the path of its public URL, whether or not the proxy strips that", async () => {

@@ -3,10 +3,9 @@ import { isIP } from "node:net";
 import { RelightError } from "../../../errors.ts";
 import { type Context, clockOf } from "../../../system/context.ts";
 import { dayMs } from "../../../time/duration.ts";
-import type { SessionDocument } from "../api.ts";
+import type { SessionDocument, TokenSessionDocument } from "../api.ts";
 import { type AccessSettings, isLoopback } from "./access-settings.ts";
 import { certificateWarning } from "./certificate-expiry.ts";
-import { signOfProxy } from "./forwarded.ts";
 import { Sessions } from "./sessions.ts";
 import type { PageLog } from "./watched-files.ts";
 
@@ -17,12 +16,14 @@ const checkEveryMs = 1_000;
 export class Authenticator implements Disposable {
   readonly settings: AccessSettings;
   readonly #sessions: Sessions;
+  readonly #log: PageLog;
   readonly #stopChecks: (() => void) | undefined;
   #expiryLoggedAt = Number.NEGATIVE_INFINITY;
 
   /** `log` gets each failed sign-in, and each change of the files. */
   constructor(settings: AccessSettings, log: PageLog, context: Context = {}) {
     this.settings = settings;
+    this.#log = log;
     this.#sessions = new Sessions(settings, log, context);
     const { users, tls } = settings;
     if (!users && !tls) return;
@@ -43,13 +44,18 @@ export class Authenticator implements Disposable {
 
   /** Before anything else. Throws NOT_ALLOWED. */
   check(request: IncomingMessage): void {
-    if (!this.settings.users) refuseOtherHosts(request, this.settings);
+    if (!this.settings.users) refuseOtherHosts(request);
     refuseOtherSites(request, this.settings);
   }
 
-  /** null: nobody has to sign in. Throws NOT_SIGNED_IN. */
-  userOf(request: IncomingMessage): string | null {
-    if (!this.settings.users) return null;
+  /** null: the request has the token. Throws NOT_SIGNED_IN. */
+  async userOf(request: IncomingMessage): Promise<string | null> {
+    const { token } = this.settings;
+    if (token) {
+      await token.load(this.#log);
+      if (token.admits(request)) return null;
+      throw token.refusal(request);
+    }
     const user = this.#sessions.userOf(request);
     if (user !== undefined) return user;
     throw new RelightError("NOT_SIGNED_IN", "not signed in");
@@ -57,12 +63,22 @@ export class Authenticator implements Disposable {
 
   /** Whether a request that was let in earlier, and is still open, would be let in now. */
   stillAdmits(request: IncomingMessage): boolean {
-    return !this.settings.users || this.#sessions.has(request);
+    return this.settings.token?.admits(request) ?? this.#sessions.has(request);
   }
 
-  /** Returns the header that remembers it. Throws NOT_SIGNED_IN, LOCKED. */
-  signIn(request: IncomingMessage, { user, password }: Readonly<Record<string, unknown>>): Promise<string> {
-    return this.#sessions.begin(request, user, password);
+  /** `cookie` is a Set-Cookie header. Throws NOT_SIGNED_IN, LOCKED. */
+  async signIn(
+    request: IncomingMessage,
+    typed: Readonly<Record<string, unknown>>,
+  ): Promise<{ readonly cookie: string; readonly session: SessionDocument | TokenSessionDocument }> {
+    const { token } = this.settings;
+    if (token) {
+      await token.load(this.#log);
+      const { cookie, key } = token.signIn(request, typed.token);
+      return { cookie, session: { ...this.sessionOf(null), key } };
+    }
+    const cookie = await this.#sessions.begin(request, typed.user, typed.password);
+    return { cookie, session: this.sessionOf(String(typed.user)) };
   }
 
   signOut(request: IncomingMessage): string {
@@ -78,18 +94,11 @@ export class Authenticator implements Disposable {
   }
 }
 
-/** Throws NOT_ALLOWED for requests from other hosts. Through a proxy on this host, they come to a loopback address too. */
-function refuseOtherHosts(request: IncomingMessage, { proxy }: AccessSettings): void {
-  const rule = "the web UI accepts only local connections when no users are configured";
-  if (proxy || !isLoopback(request.socket.localAddress)) {
-    throw new RelightError("NOT_ALLOWED", rule, {
-      hint: "Open the web UI on its own host or through a tunnel, or configure a users file. See docs/web.md.",
-    });
-  }
-  const sign = signOfProxy(request);
-  if (sign === undefined) return;
-  throw new RelightError("NOT_ALLOWED", `${rule}, but this request came through a proxy (${sign})`, {
-    hint: "Anyone with access to the proxy could read backed-up messages. Configure a users file and the proxy's public URL. See docs/web.md.",
+/** Throws NOT_ALLOWED for connections from other hosts, which would send the token and messages over the network. */
+function refuseOtherHosts({ socket }: IncomingMessage): void {
+  if (isLoopback(socket.localAddress)) return;
+  throw new RelightError("NOT_ALLOWED", "the web UI accepts only local connections when no users are configured", {
+    hint: "Open the web UI on its own host or through a tunnel, or configure a users file. See docs/web.md.",
   });
 }
 
@@ -97,7 +106,7 @@ function refuseOtherHosts(request: IncomingMessage, { proxy }: AccessSettings): 
  * Throws NOT_ALLOWED for requests that another web site makes in somebody's browser. Such a site may have a name that
  * leads to this host, so only names that are known to be the web UI's count.
  */
-function refuseOtherSites({ headers, method }: IncomingMessage, { tls, proxy }: AccessSettings): void {
+function refuseOtherSites({ headers, method }: IncomingMessage, { tls, proxy, token }: AccessSettings): void {
   const { hostname, host } = URL.parse(`http://${headers.host}`) ?? { hostname: "", host: "" };
   const name = hostname.replace(/^\[|\]$/g, "");
   const isOwn =
@@ -108,6 +117,8 @@ function refuseOtherSites({ headers, method }: IncomingMessage, { tls, proxy }: 
   if (site !== undefined && site !== "same-origin" && site !== "none" && !isPage) {
     throw refusal("cross-site request rejected");
   }
+  // No other site has the key that goes with the token's cookie, so it cannot forge a request.
+  if (token) return;
   const { origin } = headers;
   if (method === "GET" || method === "HEAD" || origin === undefined) return;
   if (origin !== proxy?.origin && URL.parse(origin)?.host !== host)

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import type { IncomingMessage } from "node:http";
 import { it } from "node:test";
 import { onlyAlice } from "../../../../test/support/page-client.ts";
-import { localAccess } from "./access-settings.ts";
 import { FailedSignIns } from "./failed-sign-ins.ts";
 import { Sessions } from "./sessions.ts";
 
@@ -16,7 +15,9 @@ it("makes people wait longer with each wrong password, up to a minute", () => {
 it("logs failed sign-ins without what was typed, and refuses a try that comes too soon", async () => {
   const users = await onlyAlice();
   const log: string[] = [];
-  const sessions = new Sessions({ ...localAccess, users }, (text) => log.push(text));
+  const sessions = new Sessions({ users, token: undefined, tls: undefined, proxy: undefined, allow: [] }, (text) =>
+    log.push(text),
+  );
   const request = { socket: { remoteAddress: "127.0.0.1" }, headers: {} } as IncomingMessage;
   await assert.rejects(sessions.begin(request, "correct horse", ""), { code: "NOT_SIGNED_IN" });
   const tries = await Promise.allSettled([1, 2, 3, 4, 5].map(() => sessions.begin(request, "alice", "typo")));

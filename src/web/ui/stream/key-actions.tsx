@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { formatBytes } from "../../../text/text.ts";
 import type { RestorePlanDocument, StreamRow, UndoRequest, ValuesDocument } from "../../server/api.ts";
 import { Time, TroubleNote } from "../parts/mark.tsx";
-import { callApi } from "../server.ts";
+import { apiUrl, callApi } from "../server.ts";
 import { useAction } from "../use-document.ts";
 import { RestorePlan } from "./restore-plan.tsx";
 
@@ -34,7 +34,7 @@ export function KeyActions({ path, row: { account, stream }, mayRestore, name, a
     });
   const choices = (moment: string | null) => (
     <>
-      <a href={`api/${path}/download?${query(moment)}`} download>
+      <a href={apiUrl(`${path}/download?${query(moment)}`)} download>
         Download
       </a>
       <button type="button" disabled={isRunning} onClick={() => goBack(moment ?? newest)}>
