@@ -5,7 +5,7 @@ import type { ConnectionSettings } from "../jetstream/connection/connection-sett
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
 import { resolveAccountSettings, resolveSystemSettings } from "../jetstream/connection/resolve-system-settings.ts";
 import { isContent } from "../system/files/require-path.ts";
-import { accountFlags, connectionFlags, systemFlags } from "./options/connection-options.ts";
+import { accountFlags, connectionFlags, givenConnectionFlags, systemFlags } from "./options/connection-options.ts";
 import { checkSiteFlags, siteFlags, usesSite } from "./options/site-options.ts";
 import { printMessage } from "./output/print-text.ts";
 import { showNames, shownNames } from "./output/shown-names.ts";
@@ -20,7 +20,8 @@ export function loginsOf(command: Command): Logins {
   const system = resolveSystemSettings(systemFlags(command), ordinary);
   if (!system || !usesSite(command)) return { users: usersOf(command), system };
   // A context that happens to be selected may lead to another site than that of the system account.
-  const isTyped = Boolean(connectionFlags(command).server || connectionFlags(command).context);
+  const { server, context } = givenConnectionFlags(command);
+  const isTyped = Boolean(server || context);
   const base = isTyped
     ? ordinary
     : { ...system, inboxPrefix: ordinary.inboxPrefix ?? system.inboxPrefix, warnings: [] };
@@ -39,21 +40,6 @@ export function loginsOf(command: Command): Logins {
     users: labelled([...own, ...further]),
     site: { base, signingKeys, credentialsCommand, onNames: (names) => showNames(shownNames().with(names)) },
   };
-}
-
-/**
- * {@link loginsOf} for a command that can work with the system account alone. If nothing names a server or a user for
- * the ordinary connection, it goes to the servers of the system context, and not to the default address.
- */
-export function clusterLoginsOf(command: Command): Logins {
-  const ordinary = resolveConnectionSettings(connectionFlags(command));
-  const system = resolveSystemSettings(systemFlags(command), ordinary);
-  const isUnspecified =
-    ordinary.serversOrigin === "default" && ordinary.contextName === undefined && !hasUser(ordinary);
-  if (system?.contextName === undefined || !isUnspecified || usesSite(command)) return loginsOf(command);
-  const servers = system.servers.map(({ userInfo: _, ...server }) => server);
-  const anonymous = { ...ordinary, servers, serversOrigin: system.serversOrigin, tls: system.tls };
-  return { users: usersOf(command, anonymous), system };
 }
 
 const hasUser = ({ credentials, token, servers }: ConnectionSettings): boolean =>

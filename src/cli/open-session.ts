@@ -13,15 +13,7 @@ import {
 } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../jetstream/session.ts";
 import { ResourceStack } from "../system/resource-stack.ts";
-import { commandPath } from "./command-path.ts";
-import {
-  clusterLoginsOf,
-  loginsOf,
-  printConnectionWarnings,
-  systemLoginFromFlags,
-  usersOf,
-  wordsOfFurther,
-} from "./logins-of.ts";
+import { loginsOf, printConnectionWarnings, systemLoginFromFlags, usersOf, wordsOfFurther } from "./logins-of.ts";
 import { checkSiteFlags, usesSite } from "./options/site-options.ts";
 import { printMessage } from "./output/print-text.ts";
 import { suggestConnections } from "./output/suggest.ts";
@@ -112,9 +104,7 @@ export async function openClusterSession(
 ): Promise<ClusterSession> {
   const { openCluster } = await import("../cluster/apply/open-cluster.ts");
   checkSiteFlags(command, { isWhole: true });
-  // A stream's commands need the stream's account, so they choose its servers as `stream restore` does.
-  const needsAccount = commandPath(command).startsWith("stream ");
-  const logins = { ...(needsAccount ? loginsOf(command) : clusterLoginsOf(command)), told };
+  const logins = { ...loginsOf(command), told };
   // Only commands that change the cluster, or read replicas through consumers, get users that may do more than read.
   const { auto, deep, dryRun } = command.opts<{ auto?: boolean; deep?: boolean; dryRun?: boolean }>();
   const publishes = Boolean(auto) || (["apply", "peer-remove"].includes(command.name()) && !dryRun);

@@ -24,6 +24,8 @@ export interface ConnectionRequest {
 export interface ConfiguredConnections extends Connections {
   /** The server URL of each context that could be read. */
   readonly contextUrls: ReadonlyMap<string, string>;
+  /** The URL and TLS settings of the configured system context, which may be all that names the servers. */
+  readonly systemServer?: ConnectionFlags | undefined;
 }
 
 export interface ConnectionChoice {
@@ -146,10 +148,11 @@ function chooseSite(
 function chooseUsers(
   request: ConnectionRequest,
   overrides: Overrides,
-  { accounts, site }: Connections,
+  { accounts, site, systemServer }: ConfiguredConnections,
 ): ConnectionChoice | undefined {
   // A configuration without a user still names the servers.
-  const all = accounts.length === 0 && site?.connection ? [{ label: "server", connection: site.connection }] : accounts;
+  const servers = site?.connection ?? (systemServer && { ...systemServer, context: false as const });
+  const all = accounts.length === 0 && servers ? [{ label: "server", connection: servers }] : accounts;
   const named = overrides.findAccount(all);
   const primary = named ?? all[0];
   if (primary === undefined || overrides.differs("context", primary.connection)) return undefined;

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { connectionWords, optionWords, repositoryWords } from "../../hints/suggested-commands.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { withoutConfigured } from "./configured-options.ts";
-import { connectionFlags } from "./connection-options.ts";
+import { givenConnectionFlags } from "./connection-options.ts";
 
 /** Flags that say how one run shows itself or how far it goes. They are no part of the next command. */
 const ofOneRun = ["json", "progress", "all", "explain", "once", "yes", "dryRun", "deep", "stream", "sample", "rate"];
@@ -56,6 +56,6 @@ export function clusterCommandArgs(command: Command): Readonly<Record<string, re
  * would restrict a recovery to that account.
  */
 function explicitConnection(command: Command): ConnectionFlags {
-  const flags = Object.entries(withoutConfigured(command, connectionFlags(command)));
+  const flags = Object.entries(withoutConfigured(command, givenConnectionFlags(command)));
   return Object.fromEntries(flags.filter(([name]) => command.getOptionValueSource(name) !== "implied"));
 }

@@ -18,6 +18,7 @@ import { hasOption, markConfigured, setConfigured } from "./configured-options.t
 import { accountFlags, connectionFromVariables, systemFlags, typedConnection } from "./connection-options.ts";
 import { accountScope, siteFlags } from "./site-options.ts";
 import { streamsNameAccount } from "./stream-arguments.ts";
+import { serverOfSystemContext } from "./system-context-server.ts";
 
 export interface ConfiguredConnection extends Pick<ConnectionChoice, "isOwnServer" | "usesAllAccounts"> {
   /** What the command takes from the configuration, for the operator. */
@@ -86,7 +87,10 @@ function withContextUrls(connections: Connections, request: ConnectionRequest): 
     const url = context && urlOf({ context });
     if (context && url) contextUrls.set(context, url);
   }
-  return { ...connections, contextUrls };
+  // A user's own context or server needs nothing from the system context.
+  const { server, context = selectedContext(process.env) } = { ...request.variables, ...request.flags };
+  const systemServer = server || context ? undefined : serverOfSystemContext(connections.site?.systemContext);
+  return { ...connections, contextUrls, systemServer };
 }
 
 function applyChoice(

@@ -1,9 +1,11 @@
 import type { Command } from "commander";
 import { type FlagKey, flagDeclarations } from "../../hints/flag.ts";
+import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import type { FurtherAccountFlags, SystemFlags } from "../../jetstream/connection/resolve-system-settings.ts";
 import { hasOption } from "./configured-options.ts";
 import { addFlags, flagOption } from "./flag-option.ts";
+import { serverOfSystemContext } from "./system-context-server.ts";
 
 export const connectionHeading = "Connection:";
 
@@ -60,8 +62,21 @@ export function addConnectionOptions(command: Command, settings: { readonly hide
   return command;
 }
 
-/** The connection flags that were typed after the command or before it. */
+/**
+ * The flags to connect with. If no flag, variable or context names a server, the system context's servers take the place
+ * of the default address.
+ */
 export function connectionFlags(command: Command): ConnectionFlags {
+  const flags = givenConnectionFlags(command);
+  const system = serverOfSystemContext(systemFlags(command).systemContext);
+  if (system === undefined) return flags;
+  const given = { ...connectionFromVariables(), ...withoutEmpty(Object.entries(flags)) };
+  if (given.server || (given.context ?? selectedContext(process.env))) return flags;
+  return { ...flags, ...Object.fromEntries(Object.entries(system).filter(([name]) => !(name in given))) };
+}
+
+/** The connection flags that were typed after the command or before it, or that the configuration has filled in. */
+export function givenConnectionFlags(command: Command): ConnectionFlags {
   const options = command.optsWithGlobals();
   const names = connectionKeys.map((key) => flagOption(key).attributeName());
   return Object.fromEntries(names.map((name) => [name, options[name]]));
@@ -70,7 +85,7 @@ export function connectionFlags(command: Command): ConnectionFlags {
 /** The connection flags on the command line, without those that the configuration has filled in. */
 export function typedConnection(command: Command): ConnectionFlags {
   const isTyped = (name: string): boolean => command.getOptionValueSourceWithGlobals(name) === "cli";
-  return withoutEmpty(Object.entries(connectionFlags(command)).filter(([name]) => isTyped(name)));
+  return withoutEmpty(Object.entries(givenConnectionFlags(command)).filter(([name]) => isTyped(name)));
 }
 
 export const connectionFromVariables = (): ConnectionFlags =>

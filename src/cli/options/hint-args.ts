@@ -3,8 +3,8 @@ import type { RepairFlags } from "../../cluster/verify/repair-steps.ts";
 import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../../hints/suggested-commands.ts";
 import { storeFlagsOf } from "../../repository/store/store-kinds.ts";
 import { clusterCommandArgs } from "./cluster-args.ts";
-import { withoutConfigured } from "./configured-options.ts";
-import { accountFlags, connectionFlags, systemFlags } from "./connection-options.ts";
+import { isConfigured, withoutConfigured } from "./configured-options.ts";
+import { accountFlags, connectionFlags, givenConnectionFlags, systemFlags } from "./connection-options.ts";
 import type { RepositoryFlags } from "./repository-options.ts";
 import { siteFlags, usesSite } from "./site-options.ts";
 
@@ -22,7 +22,10 @@ export function whereaboutsOf(command: Command, supplied: Supplied = {}): Wherea
   const { passwordCommand, identity } = typed;
   const repository = supplied.repository ? undefined : typed.repository;
   const passwordFile = supplied.passwordFile ? undefined : typed.passwordFile;
-  const { user, ...flags } = withoutConfigured(command, connectionFlags(command));
+  // Suggested commands repeat the system context only for a site. Otherwise they need its server.
+  const hasSystemContext = usesSite(command) || isConfigured(command, "systemContext");
+  const connection = hasSystemContext ? givenConnectionFlags(command) : connectionFlags(command);
+  const { user, ...flags } = withoutConfigured(command, connection);
   const hasPassword = Boolean(process.env.NATS_PASSWORD) && flags.password === undefined;
   return {
     repository: [

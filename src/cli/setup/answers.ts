@@ -90,7 +90,7 @@ export function serverKeys(flags: ConnectionFlags, { accountContext = [] }: Wish
     const hint = `Save the option in a nats CLI context, and pass the context with ${Flag.context}.`;
     throw new RelightError("USAGE", `${other} is not supported in the configuration file`, { hint });
   }
-  if (accountContext.length > 0 && !context) {
+  if (accountContext.length > 0 && !context && server) {
     const text = `${Flag.accountContext} cannot be combined with ${Flag.server} or NATS_URL in setup`;
     throw new RelightError("USAGE", text, { hint: `Specify the first account with ${Flag.context}.` });
   }

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import { withoutUsers } from "../../agent/configuration/accounts.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
 import { trySystem } from "../../agent/try-system.ts";
@@ -13,7 +14,9 @@ import { describeRules } from "../../maintenance/retention/describe-rules.ts";
 import type { EventContext } from "../../system/context.ts";
 import { shortNameList } from "../../text/text.ts";
 import { userLine } from "../../web/server/access/passwords.ts";
+import { urlOf } from "../options/configured-connection.ts";
 import { type RepositoryFlags, repositoryAddress } from "../options/repository-options.ts";
+import { serverOfSystemContext } from "../options/system-context-server.ts";
 import {
   type Answers,
   alarmKeys,
@@ -124,15 +127,28 @@ async function validateFlags(request: SetupRequest): Promise<void> {
   if (wishes.webUser !== undefined) await userLine(wishes.webUser, "");
 }
 
-function withDefaultServer(flags: ConnectionFlags): ConnectionFlags {
+/**
+ * The connection if no flag or variable names a server. A system context comes before the default address. With all
+ * accounts it also comes before a selected context on other servers, which may be another site.
+ */
+export function withDefaultServer({
+  connection: flags,
+  wishes,
+}: Pick<SetupRequest, "connection" | "wishes">): ConnectionFlags {
   const context = flags.context === false ? undefined : selectedContext(process.env);
-  return context ? { ...flags, context } : { ...flags, server: usualServer };
+  const system = serverOfSystemContext(wishes.systemContext);
+  const isOtherSite = wishes.allAccounts && system && withoutUsers(urlOf({ context }) ?? "") !== system.server;
+  if (context && !isOtherSite) return { ...flags, context };
+  // With signing keys, the file needs no copy of the context's settings, and follows later changes to them.
+  if (system && wishes.allAccounts && wishes.signingKeys && !hasAny(serverKeys(flags, {}))) return flags;
+  return { ...system, ...flags, server: system?.server ?? usualServer };
 }
 
 function chooseServer(interview: Interview) {
   const { context, request, questions } = interview;
-  const isSpecified = Boolean(request.connection.server || request.connection.context);
-  let connection = isSpecified ? request.connection : withDefaultServer(request.connection);
+  const isNamed = Boolean(request.connection.server || request.connection.context);
+  let connection = isNamed ? request.connection : withDefaultServer(request);
+  const isSpecified = isNamed || Boolean(request.wishes.allAccounts && request.wishes.systemContext);
   return untilValid(interview, "server", async (failure) => {
     if (questions && (failure || !isSpecified)) connection = await questions.server(connection, failure);
     const server = serverKeys(connection, request.wishes);
@@ -146,7 +162,9 @@ function chooseSystemAccount(interview: Interview, server: Keys) {
   const isSpecified = Boolean(systemContext || systemCreds);
   return untilValid(interview, "system account", async (failure) => {
     const shouldAsk = questions && (failure || !isSpecified);
-    const answer = shouldAsk && (await offerSystem(context, connectionSettings(request, server, {}), questions));
+    // The system context may be all that names the servers.
+    const known = hasAny(server) ? {} : request.wishes;
+    const answer = shouldAsk && (await offerSystem(context, connectionSettings(request, server, known), questions));
     const wishes = answer ? { ...otherWishes, ...answer } : request.wishes;
     const { site } = connectionSettings(request, server, wishes);
     return { wishes, text: site ? await trySystem(context, site) : "" };

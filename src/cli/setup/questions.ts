@@ -1,4 +1,5 @@
 import { isCancel, password, select, text } from "@clack/prompts";
+import { withoutUsers } from "../../agent/configuration/accounts.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { contextNames } from "../../jetstream/connection/nats-context.ts";
@@ -28,7 +29,11 @@ export class Questions {
       contexts.length > 0 &&
       (await this.#choose("Select the NATS connection to back up:", choices, last.context || undefined));
     if (context) return { context };
-    return { ...last, context: undefined, server: await this.#type("NATS server URL", usualServer) };
+    return {
+      ...last,
+      context: undefined,
+      server: await this.#type("NATS server URL", withoutUsers(last.server ?? usualServer)),
+    };
   }
 
   place(): Promise<string> {
