@@ -253,7 +253,12 @@ const entries = {
   NOT_ENCRYPTED: {
     exit: ExitCode.wrongKey,
     meaning: "A password or key was specified, but the repository is not encrypted. No data was written.",
-    hint: "Check whether the repository was replaced. To back up without encryption, omit the password or key.",
+    hint: "Check whether the repository was replaced. To back up without encryption, omit the password or key, and unset the RELIGHT_PASSWORD* variables.",
+  },
+  REPOSITORY_CHANGED: {
+    exit: ExitCode.wrongKey,
+    meaning: "The repository at this location is not the one that this host last wrote to. No messages were written.",
+    hint: "Find out who replaced the repository. If the change is intended, run the command that the error shows.",
   },
   REPOSITORY_DAMAGED: {
     exit: ExitCode.damaged,

@@ -7,7 +7,7 @@
 
 import { spawn } from "node:child_process";
 import { once, setMaxListeners } from "node:events";
-import { globSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -57,6 +57,10 @@ if (!isFull) {
   // With huge pages for their buffers, the processes cause a third fewer page faults.
   process.env.GLIBC_TUNABLES ??= "glibc.malloc.hugetlb=1";
 }
+// A host remembers its repositories by location, and test servers get the ports of earlier runs.
+const stateHome = mkdtempSync(join(tmpdir(), "relight-state-"));
+process.env.XDG_STATE_HOME = stateHome;
+process.on("exit", () => rmSync(stateHome, { recursive: true, force: true, maxRetries: 3 }));
 const count = { passed: 0, failed: 0, skipped: 0, flaky: 0 };
 /** Unlike `count`, this ignores the set-up steps. */
 let hasRunTest = false;

@@ -3,7 +3,6 @@ import { type Stall, unexplained } from "../backup/follow/watchdog.ts";
 import { type Whereabouts, withWhereabouts } from "../hints/suggested-commands.ts";
 import { noFacts, type RepositoryFacts } from "../maintenance/overview/facts.ts";
 import { rememberLocation } from "../repository/known-locations.ts";
-import { namesKey } from "../repository/not-encrypted.ts";
 import { strictestLossMs } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { untilMoved } from "../repository/sites/until-moved.ts";
@@ -28,6 +27,7 @@ import type { AgentContext, AgentEvent, JobContext, Report } from "./job-context
 import { channelsOf, publishOnce } from "./notifications/channels.ts";
 import { alarmOrigin } from "./notifications/messages.ts";
 import { StartAlarm } from "./notifications/start-alarm.ts";
+import { openingFaults } from "./open-at-start.ts";
 import type { AgentLease } from "./optional-lease.ts";
 import { RepositoryView } from "./repository-view.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -50,10 +50,28 @@ const namesShown = 100;
 
 /**
  * Does the agent's work until the signal ends it. Of several agents of one shard, one works. It waits for a store
- * that fails. Throws what else opening the repository throws, what `siteAtStart` throws, SITE_CHANGED, and USAGE if the
+ * that fails, and while the repository is a substitute. Throws what else opening the repository throws, what `siteAtStart` throws, SITE_CHANGED, and USAGE if the
  * port is taken. Other errors are events.
  */
 export async function runAgent(context: RunContext, settings: AgentSettings, host: AgentHost): Promise<void> {
+  for (let wasReplaced = false; !context.signal.aborted; wasReplaced = true) {
+    // Nothing that the agent knows applies to another repository, so it starts again, and waits for the confirmation.
+    const replaced = new AbortController();
+    const signal = AbortSignal.any([context.signal, replaced.signal]);
+    const start = { wasReplaced, onReplaced: () => replaced.abort() };
+    await runWithRepository({ ...context, signal }, settings, host, start).catch((error: unknown) => {
+      if (!replaced.signal.aborted) throw error;
+    });
+    if (!replaced.signal.aborted) return;
+  }
+}
+
+async function runWithRepository(
+  context: RunContext,
+  settings: AgentSettings,
+  host: AgentHost,
+  { wasReplaced, onReplaced }: { readonly wasReplaced: boolean; readonly onReplaced: () => void },
+): Promise<void> {
   const changed = new AbortController();
   const running = { ...context, signal: AbortSignal.any([context.signal, changed.signal]) };
   const { signal, clock, onEvent, processMetrics = new ProcessMetrics(host.version) } = running;
@@ -94,11 +112,21 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
     );
   };
   let announced: StartAlarm | undefined;
-  const opened = await host.openStore(settings.repository);
-  const usedPort = await waitAtStart(running, opened, {
+  const open = async (place: RepositorySettings, wrap: (store: Store) => Store): Promise<Repository> => {
+    const opened = await openConfigured(host, place, wrap);
+    await opened.keyRing.admitMessages();
+    return opened;
+  };
+  // Unlike all other writes, those of the lease and the list of sites cannot wait for the lease.
+  const openStore = (): Promise<Store> => host.openStore(settings.repository);
+  let store = await openStore();
+  let whole: Repository | undefined;
+  const openMain = async (): Promise<void> => {
+    whole = await open(settings.repository, (unguarded) => (store = unguarded));
+  };
+  const usedPort = await waitAtStart(openingFaults(running, openStore, openMain, wasReplaced), {
     listen: settings.listen,
     page: prepared,
-    needsKey: namesKey(settings.repository),
     report,
     processMetrics,
     alarmAt: (port) => {
@@ -106,16 +134,8 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
       return announced;
     },
   });
-  if (signal.aborted) return;
-  const unencrypted = new Set<string>();
-  const open = async (place: RepositorySettings, wrap: (store: Store) => Store): Promise<Repository> => {
-    const opened = await openConfigured(host, place, wrap);
-    if (host.hasKeyInEnvironment && opened.config.encryption === "none") unencrypted.add(opened.store.address);
-    return opened;
-  };
-  // Unlike all other writes, those of the lease and the list of sites cannot wait for the lease.
-  let store = opened;
-  const whole = await open(settings.repository, (unguarded) => (store = unguarded));
+  if (signal.aborted || whole === undefined) return;
+  whole.keyRing.replaced.addEventListener("abort", onReplaced);
   await rememberLocation(store);
   const site = await AgentSite.find(running, whole, settings, {
     report,
@@ -222,7 +242,6 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
         tool: host.tool,
         report,
         origin,
-        unencrypted,
         confirm,
         confirmSite: (servers, signal) => site.confirm(servers, { signal }),
         end: running.end,

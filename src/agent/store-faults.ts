@@ -1,6 +1,5 @@
 import { asRelightError, type ErrorCode, RelightError } from "../errors.ts";
 import { isKnownLocation } from "../repository/known-locations.ts";
-import { notEncrypted } from "../repository/not-encrypted.ts";
 import { fateOf, lostRepository, Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
 import { type Context, clockOf } from "../system/context.ts";
@@ -10,20 +9,17 @@ const answerMs = 10_000;
 const againMs = 5_000;
 
 /** Faults of the store, which may end without a change to the configuration. */
-const passing: readonly ErrorCode[] = ["STORE_FAILED", "STORE_DENIED", "FILE_SYSTEM", "TIMEOUT", "NOT_ENCRYPTED"];
+const passing: readonly ErrorCode[] = ["STORE_FAILED", "STORE_DENIED", "FILE_SYSTEM", "TIMEOUT"];
 
 /**
  * Yields the store's fault every few seconds, and ends when the store answers or the signal is aborted. A wrong address
  * counts as an answer: opening the repository then throws the error for it.
  */
-export async function* storeFaults(context: Context, store: Store, needsKey = false): AsyncGenerator<RelightError> {
+export async function* storeFaults(context: Context, store: Store): AsyncGenerator<RelightError> {
   const { signal } = context;
   let fault: RelightError | undefined;
   while (!signal?.aborted) {
-    const reading = Repository.readConfig(store).then(
-      ({ encryption }) => (needsKey && encryption === "none" ? notEncrypted(store) : undefined),
-      asRelightError,
-    );
+    const reading = Repository.readConfig(store).then(() => undefined, asRelightError);
     while (!(await endsWithin(reading, answerMs, context))) {
       if (signal?.aborted) return;
       yield fault ?? silentStore(store);

@@ -1,32 +1,27 @@
 import type { RelightError } from "../errors.ts";
-import type { Store } from "../repository/store/store.ts";
 import type { PreparedPage } from "./agent-host.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { waitingMetrics } from "./http/metrics.ts";
 import type { ProcessMetrics } from "./http/process-metrics.ts";
 import { serveStatus } from "./http/status-server.ts";
-import type { AgentContext, Report } from "./job-context.ts";
+import type { Report } from "./job-context.ts";
 import type { StartAlarm } from "./notifications/start-alarm.ts";
-import { storeFaults } from "./store-faults.ts";
 
 interface Start {
   readonly listen: AgentSettings["listen"];
   readonly page: PreparedPage;
   readonly report: Report;
   readonly processMetrics: ProcessMetrics;
-  /** The file names a key, so the agent also waits while the repository is an unencrypted one. */
-  readonly needsKey: boolean;
   /** Called once the agent listens. */
   readonly alarmAt: (port: number) => StartAlarm;
 }
 
 /**
- * Waits while the store fails. An agent that ended instead would be restarted for ever, without a page or an alarm.
+ * Waits until the faults end. An agent that ended instead would be restarted for ever, without a page or an alarm.
  * Returns the port that it has used meanwhile, or undefined if it did not wait. Throws USAGE if the port is taken.
  */
-export async function waitAtStart(context: AgentContext, store: Store, start: Start): Promise<number | undefined> {
+export async function waitAtStart(faults: AsyncGenerator<RelightError>, start: Start): Promise<number | undefined> {
   const { listen, page, report, alarmAt } = start;
-  const faults = storeFaults(context, store, start.needsKey);
   const first = await faults.next();
   if (first.done) return undefined;
   let fault: RelightError = first.value;

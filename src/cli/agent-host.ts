@@ -1,12 +1,10 @@
 import type { AgentHost } from "../agent/agent-host.ts";
-import { hasPasswordInEnvironment } from "./options/read-password.ts";
 import { openWhole, storeOf } from "./options/repository-options.ts";
 import { builtVersion, tool } from "./version.ts";
 
 export const agentHost: AgentHost = {
   tool,
   version: builtVersion,
-  hasKeyInEnvironment: hasPasswordInEnvironment(),
   openStore: storeOf,
   openRepository: (settings, wrap) => openWhole(settings, { wrap, isForBackups: true }),
   preparePage: async (settings) => {

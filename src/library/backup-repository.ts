@@ -16,7 +16,7 @@ import type { Session } from "../jetstream/session.ts";
 import { readPolicy } from "../maintenance/retention/read-policy.ts";
 import type { RequestedPolicy } from "../maintenance/retention/resolve-policy.ts";
 import { isSiteName } from "../repository/known-site.ts";
-import { notEncrypted } from "../repository/not-encrypted.ts";
+import { LocationTrust } from "../repository/location-trust.ts";
 import type { Unlock } from "../repository/packs/keys.ts";
 import { Repository } from "../repository/repository.ts";
 import { forgetSnapshots } from "../repository/retention/forget.ts";
@@ -121,10 +121,8 @@ export interface DeletionOptions {
 export class BackupRepository {
   readonly #repository: Repository;
   readonly #site: string | undefined;
-  readonly #hasKey: boolean;
 
-  constructor(repository: Repository, site?: string, hasKey = false) {
-    this.#hasKey = hasKey;
+  constructor(repository: Repository, site?: string) {
     this.#repository = repository;
     this.#site = site;
   }
@@ -142,11 +140,12 @@ export class BackupRepository {
    * Backs up streams of an account. A failed stream is listed in `unexpected`, and does not stop the others.
    *
    * Throws CONNECT_FAILED, AUTH_FAILED, NO_STREAMS, SITE_MISMATCH, SITE_CHANGED, CANCELLED and the store's errors. Throws
-   * NOT_ENCRYPTED if the repository was opened with a key that it does not need.
+   * NOT_ENCRYPTED if the repository was opened with a key that it does not need, and REPOSITORY_CHANGED if this host
+   * has written to another repository at that location.
    */
   async backup(server: ConnectionFlags, options: BackupOptions = {}): Promise<BackupRun> {
     checkOptions("backup() options", options, optionsOf.backup);
-    if (this.#hasKey && this.#repository.config.encryption === "none") throw notEncrypted(this.#repository.store);
+    await this.#repository.keyRing.admitMessages();
     await using session = await connectTo(server, options);
     const { site, sites } = await identifySite(options, this.#repository, session, { name: this.#site });
     const own = this.#repository.ofSite(site);
@@ -322,7 +321,10 @@ export async function openRepository(place: string, options: OpenOptions = {}): 
     });
   }
   const repository = await Repository.open(options.asOf ? storeAsOf(store, options.asOf) : store, options);
-  return new BackupRepository(repository, options.site, Boolean(options.password || options.identities?.length));
+  const requiresEncryption = Boolean(options.password || options.identities?.length);
+  const trust = await LocationTrust.at(place, options, { requiresEncryption });
+  repository.keyRing.guardMessages(() => trust.admit(repository));
+  return new BackupRepository(repository, options.site);
 }
 
 /** The tool name that is recorded in snapshots. */

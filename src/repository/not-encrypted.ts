@@ -20,6 +20,6 @@ interface KeySettings {
   readonly identity?: readonly string[] | undefined;
 }
 
-/** Whether flags or the agent's file give a key. A variable may be meant for another repository. Pure. */
+/** Whether flags or the agent's file give a key. Variables do not count. Pure. */
 export const namesKey = ({ passwordFile, passwordCommand, identity }: KeySettings): boolean =>
   Boolean(passwordFile || passwordCommand || identity?.length);

@@ -1,4 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import { hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
@@ -130,7 +131,8 @@ export class Repository implements Catalogue {
         ? lostRepository(this.store, undefined, fateOf(error))
         : error;
     });
-    if (found.id === this.config.id) return void (await this.keyRing.current());
+    if (isDeepStrictEqual(found, this.config)) return void (await this.keyRing.current());
+    this.keyRing.noteReplaced();
     throw lostRepository(this.store, "now contains a different repository", await emptiedHint(this.store, configName));
   }
 
@@ -171,6 +173,20 @@ export class Repository implements Catalogue {
   async setAsideSnapshots(): Promise<readonly SnapshotName[]> {
     const spans = this.site?.setAside;
     return spans ? (await this.withSetAside.snapshots()).filter(({ name }) => isSetAside(spans, name)) : [];
+  }
+
+  /**
+   * Identifies the repository. Unlike the ID, it cannot be copied: it is keyed with the oldest catalogue key, which is
+   * secret, is in every key file, and survives rotations.
+   */
+  get fingerprint(): string {
+    const identity = [
+      "fingerprint",
+      this.config.id,
+      this.config.encryption,
+      this.keyRing.keys.messages.at(-1)?.recipient,
+    ];
+    return this.hash.of(Buffer.from(JSON.stringify(identity))).slice(0, 24);
   }
 
   /** False for a key that can only write and list backups. */
@@ -303,7 +319,8 @@ export class Repository implements Catalogue {
   }
 
   async #keyFor(content: keyof RepositoryKeys): Promise<KeyPair> {
-    return (await this.keyRing.current())[content][0] as KeyPair;
+    const keys = await (content === "messages" ? this.keyRing.forMessages() : this.keyRing.current());
+    return keys[content][0] as KeyPair;
   }
 }
 

@@ -71,7 +71,7 @@ export interface Documents {
     | FollowEventJson
     | Summary<"init" | "backup" | "snapshots" | "show" | "ls" | "verify" | "forget" | "prune" | "export-dir" | "copy">
     | Summary<"key add" | "key remove" | "key list" | "key rotate" | "hold" | "release" | "diff" | "stats" | "import">
-    | Summary<"thaw" | "site ls" | "site keep" | "site move" | "site rename" | "site remove">
+    | Summary<"key trust" | "thaw" | "site ls" | "site keep" | "site move" | "site rename" | "site remove">
     | Ended<"check" | "setup">;
   /** The plan, a result for each stream, and a summary last. @title relight restore --all-accounts --json */
   "site-restore": SitePlanJson | SiteResultJson | Ended<"restore --all-accounts">;

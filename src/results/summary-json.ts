@@ -199,6 +199,7 @@ interface Summaries {
   "key add": DryRun & { readonly id: string | null };
   "key remove": DryRun & OldKeyVersions & { readonly id: string };
   "key rotate": DryRun & OldKeyVersions & { readonly id: string | null; readonly removed: readonly string[] };
+  "key trust": DryRun & { readonly repository: string };
   "key list": {
     readonly keys: readonly {
       readonly id: string;

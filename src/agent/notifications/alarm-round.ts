@@ -150,7 +150,6 @@ export class AlarmRound {
         ...found,
         ...(view.facts.newest.targets ? [] : this.#unusable()),
         ...(ofCluster ?? []).map((alarm) => namedAlarm(alarm, view.facts.site?.names)),
-        ...[...(this.#context.unencrypted ?? [])].map(unencryptedAlarm),
       ],
       // The watch reports an alarm until a probe has shown that its cause is gone.
       isOver: (alarm) => isSeenByAgent(alarm) || isOver(alarm),
@@ -175,13 +174,3 @@ export class AlarmRound {
     return [{ id: "no-backup", kind: "no-backup", account: null, stream: null, until: null, ...words }];
   }
 }
-
-const unencryptedAlarm = (address: string): Alarm => ({
-  id: `unencrypted ${address}`,
-  kind: "unencrypted",
-  account: null,
-  stream: null,
-  until: null,
-  text: `repository ${address} is not encrypted, although RELIGHT_PASSWORD is set. Anyone with access to it can read the messages`,
-  hint: "Check whether the repository was replaced. If it is intentionally unencrypted, restart the agent without RELIGHT_PASSWORD.",
-});

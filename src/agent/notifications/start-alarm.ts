@@ -1,4 +1,4 @@
-import type { RelightError } from "../../errors.ts";
+import { isRelightError, type RelightError } from "../../errors.ts";
 import { type Alarm, causedBy, failureOf, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { nextAlarms } from "../../maintenance/overview/alarm-life.ts";
 import { type Shard, shardText } from "../../repository/snapshots/shard.ts";
@@ -31,7 +31,8 @@ export class StartAlarm {
   see(error: RelightError | undefined): void {
     if (error === undefined) this.#dueAt = Number.POSITIVE_INFINITY;
     // No waiting fixes a repository that somebody has replaced.
-    const isDue = this.#clock.monotonic() >= this.#dueAt || error?.code === "NOT_ENCRYPTED";
+    const isDue =
+      this.#clock.monotonic() >= this.#dueAt || isRelightError(error, "NOT_ENCRYPTED", "REPOSITORY_CHANGED");
     const changes = nextAlarms(this.#lasting, {
       at: new Date(this.#clock.now()).toISOString(),
       found: error && isDue ? [alarmOf(error, this.#shard)] : [],

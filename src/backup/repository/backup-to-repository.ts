@@ -113,6 +113,8 @@ export async function backupToRepository(
   source: AccountSource,
   rawOptions: RepositoryBackupOptions,
 ): Promise<RepositoryBackup> {
+  // Also for a run without new messages: a substituted repository must not pass for a backup.
+  await repository.keyRing.admitMessages();
   const [accounts, options] = await accountsOfRun(repository, source, rawOptions);
   const { connection } = accounts;
   const firstServer = connection?.info?.server_id;

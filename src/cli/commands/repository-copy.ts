@@ -8,7 +8,14 @@ import { countText, formatBytes } from "../../text/text.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { snapshotName } from "../options/moments.ts";
 import { openSites } from "../options/open-sites.ts";
-import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
+import { passwordVariable, targetPasswordVariable } from "../options/read-password.ts";
+import {
+  addRepositoryOptions,
+  examples,
+  hasKey,
+  openWhole,
+  type RepositoryFlags,
+} from "../options/repository-options.ts";
 import { dryRunOption, jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { siteNameOf } from "../options/site-choice.ts";
 import { addTargetStoreOptions, targetStoreSettings } from "../options/store-options.ts";
@@ -52,9 +59,7 @@ export function registerCopy(parent: Command): void {
         const { holdsText, otherSitesText } = await import("../../maintenance/copy/not-copied.ts");
         const { copyRecordedPolicy } = await import("../../maintenance/retention/recorded-policy.ts");
         const { whole, sites } = await openSites(flags);
-        const target = await openTarget(flags);
-        if (target.config.encryption === "none" && sites[0]?.config.encryption !== "none")
-          warnOnce(`${target.store.address} is not encrypted, so the copied snapshots will be stored unencrypted`);
+        const target = await openTarget(flags, whole);
         const progress = showProgress();
         const copies = await Array.fromAsync(sites, (source) =>
           copySite(source, target, {
@@ -123,6 +128,8 @@ interface TargetFlags {
   readonly toPasswordFile?: string;
   readonly toPasswordCommand?: string;
   readonly toIdentity?: readonly string[];
+  /** The destination is configured without a key, so the agent opens it with the RELIGHT_PASSWORD* variables. */
+  readonly toUsesMainPassword?: boolean;
 }
 
 /** Adds the options that name a second repository and open it. */
@@ -134,8 +141,8 @@ function addTargetOptions(command: Command): Command {
     .addOption(flagOption("toIdentity"));
 }
 
-/** Throws what opening it throws: REPOSITORY_NOT_FOUND, WRONG_KEY. */
-function openTarget(flags: TargetFlags & RepositoryFlags): Promise<Repository> {
+/** Throws what opening it throws: REPOSITORY_NOT_FOUND, WRONG_KEY, NOT_ENCRYPTED, REPOSITORY_CHANGED. */
+function openTarget(flags: TargetFlags & RepositoryFlags, source: Repository): Promise<Repository> {
   const { to, toPasswordFile, toPasswordCommand, toIdentity, limitUpload, limitDownload } = flags;
   const own = {
     ...targetStoreSettings(flags),
@@ -144,6 +151,14 @@ function openTarget(flags: TargetFlags & RepositoryFlags): Promise<Repository> {
   };
   return openWhole(
     { repository: to, ...own, identity: toIdentity, limitUpload, limitDownload },
-    { isForBackups: true, source: { variable: "RELIGHT_TO_PASSWORD", question: `Password for ${to}: ` } },
+    {
+      isForBackups: true,
+      // An unencrypted substitute asks for no password, so the source's key must count too.
+      requiresEncryption: source.config.encryption !== "none" || hasKey(flags),
+      source: {
+        variable: flags.toUsesMainPassword ? passwordVariable : targetPasswordVariable,
+        question: `Password for ${to}: `,
+      },
+    },
   );
 }

@@ -16,6 +16,7 @@ import {
   type RepositoryFlags,
   sameHolder,
   storeOf,
+  trustOf,
 } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption } from "../options/shared-options.ts";
 import { oldVersionsJson, warnOfOldVersions } from "../output/old-key-versions.ts";
@@ -25,6 +26,7 @@ import { renderTable } from "../output/table.ts";
 import { performCommand } from "../perform-command.ts";
 import type { DryRunFlags } from "../run-command.ts";
 import { registerKeyRotate } from "./repository-key-rotate.ts";
+import { registerKeyTrust } from "./repository-key-trust.ts";
 
 export function registerInit(parent: Command): void {
   const command = addRepositoryOptions(
@@ -88,6 +90,7 @@ async function init(command: Command, flags: InitFlags, store: Store): Promise<I
   const { Repository } = await import("../../repository/repository.ts");
   const { address } = store;
   const found = flags.ifMissing ? await openWhole(flags).catch(ignoring("REPOSITORY_NOT_FOUND")) : undefined;
+  // Scripts run this before each backup, so it must not confirm a repository that it did not create.
   if (found) return { address, id: found.config.id, wasThere: true };
   await Repository.refuseUsed(store);
   if (flags.dryRun) return { address, id: null, wasThere: false };
@@ -96,13 +99,14 @@ async function init(command: Command, flags: InitFlags, store: Store): Promise<I
     printWarning(`backups cannot be recovered without the ${secret}. Keep a copy in a safe, separate location.\n`);
   }
   const holder = flags.encryption ? await holderOf(command, flags) : undefined;
-  const { config } = await Repository.init(store, holder, () => {
+  const repository = await Repository.init(store, holder, () => {
     printMessage(
       "note: this storage does not support conditional writes. This Relight version does not need them. With earlier\n" +
         "versions, two agents could become active at the same time.\n",
     );
   });
-  return { address, id: config.id, wasThere: false };
+  await (await trustOf(flags)).remember(repository);
+  return { address, id: repository.config.id, wasThere: false };
 }
 
 /** It comes last, because a user who may not read the rules sees them only in the expiry of an object. */
@@ -208,4 +212,5 @@ export function registerKey(parent: Command): void {
   );
 
   registerKeyRotate(key);
+  registerKeyTrust(key);
 }

@@ -4,7 +4,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { openStore } from "../../repository/store/store-kinds.ts";
 import { printWarning } from "../output/print-text.ts";
-import { givenUnlock, type RepositoryFlags } from "./repository-options.ts";
+import { givenUnlock, guardWrites, type RepositoryFlags } from "./repository-options.ts";
 import { siteNameOf } from "./site-choice.ts";
 import { storeSettingsIn } from "./store-options.ts";
 
@@ -26,6 +26,7 @@ export async function configuredRepository(command: Command, session: Session): 
     if (unlock === undefined) return undefined;
     const { identifySite } = await import("../../backup/site/identify-site.ts");
     const whole = await Repository.open(store, unlock);
+    await guardWrites(whole, flags);
     return whole.ofSite((await identifySite({}, whole, session, { name: siteNameOf(flags), purpose: "restore" })).site);
   } catch (error) {
     printWarning(`cannot record the restore in ${address}: ${asRelightError(error).message}\n`);

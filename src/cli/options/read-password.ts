@@ -10,6 +10,8 @@ import { isNotFound, startShell } from "../../system/start-shell.ts";
 import { warnOnce } from "../output/print-text.ts";
 
 export const passwordVariable = "RELIGHT_PASSWORD";
+/** For the destination of `copy`. */
+export const targetPasswordVariable = "RELIGHT_TO_PASSWORD";
 
 export interface PasswordFlags {
   readonly passwordFile?: string | undefined;

@@ -69,7 +69,7 @@ export async function openRecoverySources(
 }
 
 /** An account may have streams with the names "config" and "keys". Their backups are directories with a backup.json. */
-function isRepository(path: string): boolean {
+export function isRepository(path: string): boolean {
   const has = (name: string): boolean => existsSync(join(path, name));
   return isStoreUrl(path) || (has("config") && has("keys") && !has("config/backup.json"));
 }

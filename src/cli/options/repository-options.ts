@@ -1,12 +1,13 @@
 import type { Command } from "commander";
-import { isRelightError, RelightError } from "../../errors.ts";
+import { hintOf, isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { writingCommands } from "../../hints/suggested-commands.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { isKnownLocation } from "../../repository/known-locations.ts";
-import { namesKey, notEncrypted } from "../../repository/not-encrypted.ts";
+import type { LocationTrust } from "../../repository/location-trust.ts";
+import { namesKey } from "../../repository/not-encrypted.ts";
 import type { KeyHolder, Unlock } from "../../repository/packs/keys.ts";
 import type { FileTargets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -103,21 +104,66 @@ const ownPassword: PasswordSource = { variable: passwordVariable, question: "Ent
 
 export interface Opening extends Pick<Unlock, "meanwhile"> {
   readonly source?: PasswordSource;
-  /** Messages will be stored, so a key that a flag or the agent's file gives demands encryption. */
+  /** Messages will be stored, so a substituted repository is refused at once, and not only at the first write. */
   readonly isForBackups?: boolean | undefined;
+  /** Refuses an unencrypted repository even if no key is given for it. */
+  readonly requiresEncryption?: boolean | undefined;
   /** The command can do without the repository, so it asks for no password. */
   readonly isOptional?: boolean | undefined;
   /** Intercepts all requests to the store. */
   readonly wrap?: ((store: Store) => Store) | undefined;
 }
 
-/** Opens the repository with all its sites. Throws REPOSITORY_NOT_FOUND, WRONG_KEY, NOT_ENCRYPTED. */
+/** Opens the repository with all its sites. Throws REPOSITORY_NOT_FOUND, WRONG_KEY, NOT_ENCRYPTED, REPOSITORY_CHANGED. */
 export async function openWhole(
   flags: RepositoryFlags & { readonly dryRun?: boolean | undefined },
   opening: Opening = {},
 ): Promise<Repository> {
   const repository = await unlockWhole(flags, opening);
+  await guardWrites(repository, flags, opening);
   return flags.dryRun ? repository.withoutDamageLog() : repository;
+}
+
+/** Whether a flag, the configuration file or a variable gives a key. */
+export const hasKey = (flags: RepositoryFlags, variable?: string): boolean =>
+  namesKey(flags) || Boolean(flags.hasConfiguredKey) || hasPasswordInEnvironment(variable);
+
+/** This host's record of the location that the flags name. */
+export async function trustOf(
+  flags: RepositoryFlags,
+  { source, requiresEncryption }: Opening = {},
+): Promise<LocationTrust> {
+  const { LocationTrust } = await import("../../repository/location-trust.ts");
+  return await LocationTrust.at(expandHome(repositoryAddress(flags)), storeSettingsIn(flags), {
+    requiresEncryption: requiresEncryption || hasKey(flags, source?.variable),
+  });
+}
+
+/**
+ * Keeps messages out of a substituted repository. A command that stores backups fails here. For all others it is
+ * read-only as far as messages go, so a restore works, and asks for a directory if it needs a safety backup.
+ */
+export async function guardWrites(
+  repository: Repository,
+  flags: RepositoryFlags,
+  opening: Opening = {},
+): Promise<void> {
+  const trust = await trustOf(flags, opening);
+  const refusal = await trust.findRefusal(repository);
+  if (refusal && opening.isForBackups) throw refusal;
+  if (refusal?.code === "REPOSITORY_CHANGED") warnOnce(refusal.message);
+  else if (refusal) {
+    warnOnce(
+      `a password or key was specified, but ${repository.store.address} is not encrypted; anyone with access to it can read the messages`,
+    );
+  }
+  repository.keyRing.guardMessages(() =>
+    trust.admit(repository).catch((error: unknown) => {
+      if (opening.isForBackups || !isRelightError(error)) throw error;
+      const hint = hintWith`To keep a restore's safety backup out of the repository, pass ${Flag.safetyDir} <dir>. ${hintOf(error)}`;
+      throw new RelightError("STORE_DENIED", error.message, { cause: error, hint });
+    }),
+  );
 }
 
 async function unlockWhole(
@@ -141,14 +187,7 @@ async function unlockWhole(
       ...(hadRepository && { context: { hadRepository } }),
     });
   });
-  if (encryption === "none") {
-    if (isForBackups && (namesKey(flags) || flags.hasConfiguredKey)) throw notEncrypted(store);
-    if (namesKey(flags) || hasPasswordInEnvironment(source.variable))
-      warnOnce(
-        `a password or key was specified, but ${store.address} is not encrypted; anyone with access to it can read the messages`,
-      );
-    return await Repository.open(store, {});
-  }
+  if (encryption === "none") return await Repository.open(store, {});
   if (isOptional) return await Repository.open(store, (await givenUnlock(flags, source.variable)) ?? {});
   for (let attempt = 1; ; attempt++) {
     const { isTyped, ...unlock } = await unlockOf(store, flags, source, attempt);

@@ -17,9 +17,12 @@ export function addTargetStoreOptions(command: Command): Command {
   return command;
 }
 
+/** The name of a setting for the second repository: `toS3Endpoint`. */
+export const targetOptionName = (name: string): string => `to${name.charAt(0).toUpperCase()}${name.slice(1)}`;
+
 /** The settings that the flags of `addTargetStoreOptions` give. */
 export const targetStoreSettings = (flags: object): StoreSettings =>
-  storeSettingsOf(({ name }) => Reflect.get(flags, `to${name.charAt(0).toUpperCase()}${name.slice(1)}`));
+  storeSettingsOf(({ name }) => Reflect.get(flags, targetOptionName(name)));
 
 /** The settings among the flags. A file's name may begin with "~". */
 export const storeSettingsIn = (flags: StoreSettings): StoreSettings =>

@@ -1,5 +1,6 @@
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import type { Command } from "commander";
 import { soleConnectionWords } from "../../agent/agent-hint-args.ts";
 import { withoutUsers } from "../../agent/configuration/accounts.ts";
@@ -18,18 +19,22 @@ import type { RepositorySettings } from "../../agent/configuration/settings.ts";
 import { ignoring, isRelightError } from "../../errors.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
-import { isStoreUrl, storeSettingsOf } from "../../repository/store/store-kinds.ts";
+import { namesKey } from "../../repository/not-encrypted.ts";
+import { respelled } from "../../repository/store/other-spellings.ts";
+import { type StoreSettings, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { commandPath } from "../command-path.ts";
 import { warnOnce } from "../output/print-text.ts";
 import type { UsedSettings } from "../output/settings-line.ts";
 import { meansServersOf, namesServer, takeConnection, takeDrillKeys } from "./configured-connection.ts";
+import { findConfigured, type NamedLocation, normalizeLocation } from "./configured-locations.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
 import { connectionFromVariables, systemFlags, typedConnection } from "./connection-options.ts";
 import type { Supplied } from "./hint-args.ts";
 import { systemConfiguration } from "./own-configuration.ts";
-import { hasPasswordInEnvironment } from "./read-password.ts";
-import type { BackupSourceFlags } from "./recovery-options.ts";
+import { hasPasswordInEnvironment, targetPasswordVariable } from "./read-password.ts";
+import { type BackupSourceFlags, isRepository } from "./recovery-options.ts";
 import { addSiteSigns } from "./site-choice.ts";
+import { storeSettingsIn, targetOptionName, targetStoreSettings } from "./store-options.ts";
 
 /**
  * Gives a command the repository, the key and the connection of the agent's file, as far as flags and variables leave
@@ -53,11 +58,14 @@ export async function takeFromConfiguration(
 
   const isForCluster = isClusterCommand(command);
   const opens = hasOption(command, "repository");
-  const named = flags.repository || (isForCluster ? undefined : process.env.RELIGHT_REPOSITORY) || undefined;
-  const isOwnRepository =
-    opens && (named !== undefined || !isForCluster) && (await takeRepository(command, file, named));
+  const named = namedLocation(command);
+  const takesRepository = named !== undefined || (opens && !isForCluster);
+  const source = takesRepository ? await takeRepository(command, file, named) : undefined;
+  const isOwnRepository = opens && source?.isOwn === true;
+  if (name === "copy") await takeDestination(command, file, source?.settings);
   const connects = hasOption(command, "server") && (name !== "verify" || flags.againstLive === true);
-  const connection = connects ? await takeConnection(command, file) : undefined;
+  const usesServers = connects && (isNamed || (await meansFileServers(command, path, isOwnRepository)));
+  const connection = usesServers ? await takeConnection(command, file) : undefined;
   if (name === "drill restore" && isOwnRepository && command.getOptionValue("allAccounts")) {
     takeDrillKeys(command, await file());
   }
@@ -81,7 +89,7 @@ export async function takeFromConfiguration(
     if (name === "backup" && command.getOptionValue("parallel") === undefined) {
       setConfigured(command, { parallel: readBackupParallel(await file()) });
     }
-    if (/^(?:stream|account) restore$/.test(name) && !process.env.RELIGHT_REPOSITORY) {
+    if (restoresDirectory(command) && !named) {
       // A restore from a directory only records itself there, and must not fail for that.
       await takeRepository(command, file, undefined).catch(() => {});
     }
@@ -115,16 +123,60 @@ async function findSupplied(command: Command, file: () => Promise<ConfigurationT
 }
 
 /**
- * Whether a command means the file of `relight setup`, which nobody has named: it needs a repository, and is given no
- * other. A command for clusters stays with the context that a person has selected, unless the file has the same one.
+ * Whether a command means the file of `relight setup`, which nobody has named: it needs a repository and is given no
+ * other, or it is given a location that the file describes. A command for clusters also means a file for its servers.
  */
 export async function meansOwnFile(command: Command, path: string): Promise<boolean> {
-  const applies = isClusterCommand(command) ? await isFileOfServers(command, path) : hasOption(command, "repository");
-  if (!applies) return false;
-  const named = command.getOptionValue("repository") || process.env.RELIGHT_REPOSITORY;
-  if (!named) return true;
-  const own = await ConfigurationText.load(path).then(readRepository).catch(ignoring());
-  return own !== undefined && normalizeLocation(own.repository) === normalizeLocation(named);
+  const named = namedLocation(command);
+  const destination = namedDestination(command);
+  if (named || destination) {
+    const configured = await readLocations(() => ConfigurationText.load(path));
+    if ([named, destination].some((location) => location && findConfigured(configured, location))) return true;
+  }
+  if (named) return false;
+  if (!isClusterCommand(command)) return hasOption(command, "repository");
+  const { RELIGHT_REPOSITORY: repository } = process.env;
+  if (!(await isFileOfServers(command, path))) return false;
+  return (
+    !repository || Boolean(findConfigured(await readLocations(() => ConfigurationText.load(path)), { repository }))
+  );
+}
+
+/**
+ * Whether a file that nobody has named also supplies the connection. A command for clusters, or for a copy, stays with
+ * the servers that the operator has named or selected: a restore from the copy often goes to other servers.
+ */
+async function meansFileServers(command: Command, path: string, isOwnRepository: boolean): Promise<boolean> {
+  if (isClusterCommand(command)) return await isFileOfServers(command, path);
+  if (isOwnRepository) return true;
+  const hasOwnServers = namesServer(command) || systemFlags(command).systemContext || selectedContext(process.env);
+  return hasOption(command, "repository") && !hasOwnServers;
+}
+
+/** Such a command has no `-r`, but records the restore in RELIGHT_REPOSITORY. */
+const restoresDirectory = (command: Command): boolean => /^(?:stream|account) restore$/.test(commandPath(command));
+
+/** The repository that a flag or a variable gives to the command. Commands for clusters ignore the variable. */
+function namedLocation(command: Command): NamedLocation | undefined {
+  if (!hasOption(command, "repository") && !restoresDirectory(command)) return undefined;
+  const flags = command.optsWithGlobals<BackupSourceFlags>();
+  const fallback = isClusterCommand(command) ? flags.backups?.find(isRepository) : process.env.RELIGHT_REPOSITORY;
+  const repository = flags.repository || fallback;
+  return repository ? { ...storeSettingsIn(flags), repository } : undefined;
+}
+
+const namedDestination = (command: Command): NamedLocation | undefined =>
+  commandPath(command) === "copy"
+    ? { ...targetStoreSettings(command.opts()), repository: command.getOptionValue("to") }
+    : undefined;
+
+/**
+ * The main repository, and then the copies. A file that is lost or broken must not keep anybody from a repository that
+ * they name, so this leaves out what it cannot read.
+ */
+async function readLocations(file: () => Promise<ConfigurationText>): Promise<readonly RepositorySettings[]> {
+  const own = await file().then(readRepository).catch(ignoring());
+  return own ? [own, ...((await file().then(readCopies).catch(ignoring())) ?? [])] : [];
 }
 
 const isClusterCommand = (command: Command): boolean => ["cluster", "server"].includes(command.parent?.name() ?? "");
@@ -157,9 +209,7 @@ async function takeSiteSigns(
   if (!isOwnServer && !/^(?:restore|undo|web)$/.test(commandPath(command))) return;
   const address = command.getOptionValue("repository") ?? process.env.RELIGHT_REPOSITORY;
   try {
-    const isThere = ({ repository }: RepositorySettings): boolean =>
-      normalizeLocation(repository) === normalizeLocation(address ?? "");
-    if (!isThere(readRepository(await file())) && !readCopies(await file()).some(isThere)) return;
+    if (!findConfigured(await readLocations(file), namedLocation(command) ?? { repository: address ?? "" })) return;
     addSiteSigns(command, { name: readSiteName(await file()) });
     addSiteSigns(command, { connections: readConnections(await file()) });
   } catch (error) {
@@ -198,45 +248,58 @@ function isMissing(path: string): boolean {
   }
 }
 
-/**
- * A key goes only to the repository that the file names it for: the agent's own, or a copy. Returns whether it is the
- * agent's own.
- */
+/** A key goes only to the repository that the file names it for: the agent's own, or a copy. */
 async function takeRepository(
   command: Command,
   file: () => Promise<ConfigurationText>,
-  named: string | undefined,
-): Promise<boolean> {
-  const isNamed = ({ repository }: RepositorySettings): boolean =>
-    named === undefined || normalizeLocation(repository) === normalizeLocation(named);
-  let found: RepositorySettings | undefined;
-  let isOwn = false;
-  try {
-    const own = readRepository(await file());
-    isOwn = isNamed(own);
-    found = isOwn ? own : readCopies(await file()).find(isNamed);
-  } catch (error) {
-    // A file that is lost or broken must not keep anybody from a repository that they name.
-    if (named === undefined) throw error;
-  }
-  if (found === undefined) return false;
-  const settings = found;
-  const key = { passwordFile: found.passwordFile, passwordCommand: found.passwordCommand, identity: found.identity };
-  const { passwordFile, passwordCommand, identity } = command.optsWithGlobals<BackupSourceFlags>();
-  // The variables are meant for the agent's own repository, and would open no copy that has its own key and server.
-  const isSet = (variable: string): boolean => isOwn && Boolean(process.env[variable]);
+  named: NamedLocation | undefined,
+): Promise<{ readonly settings: RepositorySettings; readonly isOwn: boolean } | undefined> {
+  const configured = named ? await readLocations(file) : [readRepository(await file())];
+  const settings = named ? findConfigured(configured, named) : configured[0];
+  if (settings === undefined) return undefined;
+  const isOwn = settings === configured[0];
+  const key = keyOf(settings);
+  // RELIGHT_PASSWORD is meant for the agent's own repository, and would not open a copy that has its own key.
+  const hasOtherKey = namesKey(command.optsWithGlobals()) || (isOwn && Boolean(process.env.RELIGHT_PASSWORD));
+  // As for the agent, variables such as AWS_ENDPOINT_URL apply only to the settings that the file lacks.
   setConfigured(command, {
-    repository: named ?? found.repository,
-    ...storeSettingsOf(({ name, variables }) => !variables?.some(isSet) && settings[name]),
-    ...(passwordFile || passwordCommand || identity || isSet("RELIGHT_PASSWORD") ? {} : key),
-    hasConfiguredKey: Object.values(key).some((one) => one?.length) || undefined,
+    repository: named?.repository ?? settings.repository,
+    ...storeSettingsWithServer(settings),
+    ...(!hasOtherKey && key),
+    hasConfiguredKey: namesKey(key) || undefined,
   });
-  return isOwn;
+  return { settings, isOwn };
 }
 
-/** An address in a form that can be compared. */
-export const normalizeLocation = (address: string): string =>
-  isStoreUrl(address) ? address.replace(/\/+$/, "") : resolve(expandHome(address));
+/** Gives the destination of `copy` its configured settings. `source` is excluded: a bucket elsewhere may have its name. */
+async function takeDestination(
+  command: Command,
+  file: () => Promise<ConfigurationText>,
+  source: RepositorySettings | undefined,
+): Promise<void> {
+  const named = namedDestination(command);
+  const others = (await readLocations(file)).filter((settings) => !isDeepStrictEqual(settings, source));
+  const settings = named && findConfigured(others, named);
+  if (!settings) return;
+  const { toPasswordFile, toPasswordCommand, toIdentity } = command.opts();
+  const hasOtherKey =
+    toPasswordFile || toPasswordCommand || toIdentity || hasPasswordInEnvironment(targetPasswordVariable);
+  const key = { ...keyOf(settings), usesMainPassword: !namesKey(settings) };
+  const values = Object.entries({ ...storeSettingsWithServer(settings), ...(!hasOtherKey && key) });
+  setConfigured(command, Object.fromEntries(values.map(([name, value]) => [targetOptionName(name), value])));
+}
+
+const keyOf = ({ passwordFile, passwordCommand, identity }: RepositorySettings) => ({
+  passwordFile,
+  passwordCommand,
+  identity,
+});
+
+/** The configured address may include the server, and the typed one may lack it. */
+const storeSettingsWithServer = (settings: RepositorySettings): StoreSettings =>
+  storeSettingsOf(
+    ({ name }) => (name === "s3Endpoint" && respelled(settings.repository)?.s3Endpoint) || settings[name],
+  );
 
 /** A backup by hand must not store what the agent leaves out, nor report the purges and deletions that it expects. */
 function takeChoice(command: Command, file: ConfigurationText, hasAllAccounts: boolean): void {

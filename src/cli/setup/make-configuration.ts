@@ -13,7 +13,7 @@ import { storeWords } from "../../repository/store/store-kinds.ts";
 import type { EventContext } from "../../system/context.ts";
 import { writePrivate } from "../../system/files/write-private.ts";
 import { agentHost } from "../agent-host.ts";
-import { type RepositoryFlags, sameHolder, storeOf } from "../options/repository-options.ts";
+import { givenUnlock, type RepositoryFlags, sameHolder, storeOf, trustOf } from "../options/repository-options.ts";
 import { fileText, settingsFromAnswers } from "./answers.ts";
 import { gatherAnswers, type SetupRequest } from "./gather-answers.ts";
 import type { Questions } from "./questions.ts";
@@ -65,8 +65,18 @@ export async function makeConfiguration(
   if (password !== undefined) await writePrivate(passwordFile, `${password}\n`);
   const answers = { ...gathered, place: password === undefined ? place : { ...place, password_file: passwordFile } };
   const { repository, copies } = settingsFromAnswers(answers, file);
-  for (const empty of [...(isEmpty ? [{ repository }] : []), ...(isCopyEmpty ? copies : [])])
-    await Repository.init(await storeOf(empty.repository), await sameHolder(repository));
+  const locations = [
+    { settings: repository, isEmpty },
+    ...copies.map((one) => ({ settings: one.repository, isEmpty: isCopyEmpty })),
+  ];
+  for (const location of locations) {
+    const store = await storeOf(location.settings);
+    const opened = location.isEmpty
+      ? await Repository.init(store, await sameHolder(repository))
+      : await Repository.open(store, (await givenUnlock(location.settings)) ?? {});
+    // Naming a repository in a new setup confirms it.
+    await (await trustOf(location.settings)).remember(opened);
+  }
   if (webUser) context.onEvent?.({ what: "web UI", text: await addWebUser(dirname(file), webUser), error: undefined });
   const site = place.site ?? (await siteNameFor(context, settingsFromAnswers(answers, file)));
   await writePrivate(serviceFiles(file).unfinished, "Setup did not finish. To resume, run: relight setup\n");

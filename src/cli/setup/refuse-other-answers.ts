@@ -2,13 +2,13 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { withoutUsers } from "../../agent/configuration/accounts.ts";
-import type { AgentSettings } from "../../agent/configuration/settings.ts";
+import type { AgentSettings, RepositorySettings } from "../../agent/configuration/settings.ts";
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { storeOptions } from "../../repository/store/store-kinds.ts";
 import { urlOf } from "../options/configured-connection.ts";
-import { normalizeLocation } from "../options/take-from-configuration.ts";
+import { findConfigured } from "../options/configured-locations.ts";
 import { absolute, alarmKeys, contextKey, moreKeys, placeKeys, serverKeys, settingsFromAnswers } from "./answers.ts";
 import type { SetupRequest } from "./make-configuration.ts";
 import { usualServer } from "./questions.ts";
@@ -78,8 +78,8 @@ function ofOthers({ file, repository, alarms, wishes }: SetupRequest, settings: 
   );
   const isAmong = (some: unknown, all: unknown): boolean =>
     [some ?? []].flat().every((one) => [all].flat().some((other) => isDeepStrictEqual(one, other)));
-  const isPlace = (given: string | undefined, { repository: known }: { readonly repository: string }): boolean =>
-    !given || normalizeLocation(given) === normalizeLocation(known);
+  const isPlace = (given: string | undefined, known: RepositorySettings): boolean =>
+    !given || findConfigured([known], { repository: given }) !== undefined;
   const { system_context: context, system_creds: creds, signing_keys: keys } = moreKeys(wishes);
   const { site, copies } = settings;
   const users = join(dirname(file), "users");

@@ -18,8 +18,8 @@ import { Repository } from "../../repository/repository.ts";
 import { probeStore } from "../../repository/store/probe-store.ts";
 import type { Store } from "../../repository/store/store.ts";
 import type { Context } from "../../system/context.ts";
-import { givenUnlock, storeOf } from "../options/repository-options.ts";
-import { normalizeLocation } from "../options/take-from-configuration.ts";
+import { normalizeLocation, serverOf } from "../options/configured-locations.ts";
+import { givenUnlock, hasKey, storeOf } from "../options/repository-options.ts";
 
 interface TriedServer {
   readonly text: string;
@@ -109,7 +109,7 @@ export async function tryPlace(
 ): Promise<TriedPlace> {
   const store = await storeOf(repository);
   const config = await Repository.readConfig(store).catch(ignoring("REPOSITORY_NOT_FOUND"));
-  if (namesKey(repository) && config?.encryption === "none") throw notEncrypted(store);
+  if (hasKey(repository) && config?.encryption === "none") throw notEncrypted(store);
   const needsFile = !namesKey(repository) && config?.encryption !== "none";
   const password = needsFile ? await choosePassword(sources, config && store.address) : undefined;
   const unlock = password === undefined ? await givenUnlock(repository) : { password };
@@ -127,13 +127,14 @@ export async function tryCopy(
     string,
     string,
   ];
-  if (own.startsWith(other) || other.startsWith(own))
+  const isSameServer = serverOf(repository) === serverOf(copy.repository);
+  if (isSameServer && (own.startsWith(other) || other.startsWith(own)))
     throw new RelightError("USAGE", "the off-site copy and the repository must not overlap", {
       hint: "Specify a different location for the copy.",
     });
   const store = await storeOf(copy.repository);
   const config = await Repository.readConfig(store).catch(ignoring("REPOSITORY_NOT_FOUND"));
-  if (config?.encryption === "none" && (password !== undefined || namesKey(repository))) throw notEncrypted(store);
+  if (config?.encryption === "none" && (password !== undefined || hasKey(repository))) throw notEncrypted(store);
   const unlock = password === undefined ? await givenUnlock(repository) : { password };
   return await tryStore(store, Boolean(config), unlock, dryRun);
 }

@@ -104,6 +104,8 @@ export class SharedRecovery {
 
   async #write(ledger: Ledger, hasEnded: boolean): Promise<void> {
     const { repository } = this.#options;
+    // Fail at the first report. A refused attachment would stop the recovery, because it leaves stale work behind.
+    await repository.keyRing.admitMessages();
     const olderReports = await this.#reports.list();
     const newest = olderReports.at(-1)?.ledger.shared;
     const isFenced = newest && newest.id !== this.#lastReport?.ledger.shared.id && !this.#sentIds.has(newest.id);

@@ -60,7 +60,8 @@ export async function* checkRepository(
       ? "valid"
       : "valid, write-only (can write and list backups, but cannot read messages)";
   });
-  const isThere = opened.error === undefined || ["WRONG_KEY", "NOT_ENCRYPTED"].includes(opened.error.code);
+  const isThere =
+    opened.error === undefined || ["WRONG_KEY", "NOT_ENCRYPTED", "REPOSITORY_CHANGED"].includes(opened.error.code);
   if (isThere) yield { name: "repository", text: address };
   yield { name: isThere ? "key" : "repository", ...opened };
   if (!repository) return;

@@ -17,7 +17,7 @@ export type AlarmKind =
   | "not-covered"
   /** A person has to say which site some servers are. */
   | "site"
-  /** The agent's environment gives a key, and a repository is not encrypted. */
+  /** Stored by releases before 2.0.0, which wrote to an unencrypted repository despite RELIGHT_PASSWORD. */
   | "unencrypted"
   /** Snapshots that `site move` has set aside may have messages that the site lacks. */
   | "set-aside"

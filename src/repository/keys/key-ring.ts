@@ -33,6 +33,9 @@ export class KeyRing {
   #look: { readonly at: number; readonly done: Promise<void> } | undefined;
   /** The files that were tried in vain. To try a password takes long. */
   #tried = "";
+  /** Cleared once it has passed: the ring only ever takes over keys of the same repository. */
+  #guard: (() => Promise<void>) | undefined;
+  readonly #replaced = new AbortController();
 
   private constructor(store: Store, open: OpenKey, reopen?: (files: readonly StoredObject[]) => Promise<OpenKey>) {
     this.#store = store;
@@ -88,6 +91,32 @@ export class KeyRing {
     return this.keys;
   }
 
+  /** Makes {@link forMessages} wait for `guard`, until that has passed once. */
+  guardMessages(guard: () => Promise<void>): void {
+    this.#guard = guard;
+  }
+
+  /** Throws what the guard throws if this host must not write messages to the repository. */
+  async admitMessages(): Promise<void> {
+    await this.#guard?.();
+    this.#guard = undefined;
+  }
+
+  /** {@link current} for an object with messages. Every writer of messages gets its key here, so none skips the guard. */
+  async forMessages(): Promise<RepositoryKeys> {
+    await this.admitMessages();
+    return await this.current();
+  }
+
+  /** Aborted when the location is found to hold another repository. All views of a repository share its ring. */
+  get replaced(): AbortSignal {
+    return this.#replaced.signal;
+  }
+
+  noteReplaced(): void {
+    this.#replaced.abort();
+  }
+
   async #follow(): Promise<void> {
     const { inUse, withdrawn } = await listKeyFiles(this.#store);
     // A repository without any key is lost, not rotated. `checkPlace` says that.
@@ -99,6 +128,7 @@ export class KeyRing {
       this.#open = open;
       return;
     }
+    if (open) this.noteReplaced();
     this.#tried = files;
     throw new RelightError("WRONG_KEY", `key ${this.id} was removed, or the keys were rotated`, {
       hint: hintWith`Use the new password or age key. To list the keys, run: ${suggested`relight key list`}`,

@@ -43,12 +43,12 @@ const fromText = (text: unknown): SequenceRanges => SequenceRanges.fromBytes(Buf
 
 /** Returns the bytes of a log object. Throws WRONG_KEY if the key was removed, and the store's errors. */
 export async function sealLog(
-  keyRing: Pick<KeyRing, "current">,
+  keyRing: Pick<KeyRing, "forMessages">,
   name: string,
   changes: readonly Change<LogSegment>[],
   expired: readonly ExpiredChanges[] = [],
 ): Promise<Buffer> {
-  const keys = await keyRing.current();
+  const keys = await keyRing.forMessages();
   const messages = await ObjectWriter.begin(name, keys.messages[0] as KeyPair);
   const stored: object[] = [];
   for (const { segments, came, seen, ...change } of changes) {

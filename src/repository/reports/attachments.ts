@@ -30,7 +30,7 @@ export async function writeAttachment({ store, keyRing }: KeyedStore, directory:
     const objects: string[] = [];
     for await (const part of createReadStream(join(directory, file), { highWaterMark: partBytes })) {
       const name = `attachments/${randomBytes(16).toString("hex")}`;
-      const object = await ObjectWriter.begin(name, (await keyRing.current()).messages[0] as KeyPair);
+      const object = await ObjectWriter.begin(name, (await keyRing.forMessages()).messages[0] as KeyPair);
       object.add(await compress(part as Buffer));
       await store.put(name, object.finish());
       objects.push(name);

@@ -65,8 +65,15 @@ type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote">;
 
 const kind = "merge";
 
-/** Throws the store's errors. */
-export async function writeMergeNotes(repository: Reports, merges: readonly MergeNote[]): Promise<MergeReport> {
+/**
+ * With no merges, this is a restore's test of whether the repository takes a safety backup. That test must also fail
+ * for a substituted repository, which accepts notes but no messages. Throws the store's errors.
+ */
+export async function writeMergeNotes(
+  repository: Reports & Pick<Repository, "keyRing">,
+  merges: readonly MergeNote[],
+): Promise<MergeReport> {
+  if (merges.length === 0) await repository.keyRing.admitMessages();
   return { name: (await writeReport(repository, kind, { merges })).name, merges };
 }
 

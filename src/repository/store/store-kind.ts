@@ -12,7 +12,7 @@ export interface StoreOption {
   readonly targetHelp?: string;
   /** The key in the agent's file. Without it, there is no key. */
   readonly key?: { readonly example: string; readonly about: string; readonly onlyForCopies?: true };
-  /** For the agent's own repository, commands prefer these environment variables to the agent's file. */
+  /** The environment variables that apply if neither a flag nor the agent's file has the setting. */
   readonly variables?: readonly string[];
 }
 
