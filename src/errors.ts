@@ -394,7 +394,7 @@ const entries = {
   NOT_SIGNED_IN: {
     exit: ExitCode.failed,
     meaning: "The web UI requires you to sign in.",
-    hint: "Sign in with a username and password. To create a user, run `relight web user`.",
+    hint: "Open the URL that `relight web url` prints. If the web UI has users, sign in with a username and password.",
   },
   NOT_ALLOWED: {
     exit: ExitCode.failed,

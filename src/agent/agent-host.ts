@@ -23,8 +23,6 @@ export interface AgentHost {
    * throws.
    */
   readonly preparePage: (settings: AgentSettings) => Promise<PreparedPage>;
-  /** Whether a variable gives a key. It may be meant for another repository, so it does not demand encryption. */
-  readonly hasKeyInEnvironment?: boolean;
   /** Relight's name and version, for manifests and reports. */
   readonly tool: string;
   /** The version and commit, for the metrics: "1.2.0+5be10154". */

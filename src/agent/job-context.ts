@@ -88,8 +88,6 @@ export interface JobContext extends AgentContext {
   readonly end?: AgentEnd | undefined;
   readonly report: Report;
   readonly origin: AlarmOrigin;
-  /** The addresses of its repositories that are not encrypted, although the environment gives a key. */
-  readonly unencrypted?: ReadonlySet<string> | undefined;
   /** Resolves only if this process still has the lease. Throws LEASE_LOST. */
   readonly confirm: () => Promise<void>;
   /** Resolves only if these servers are the repository's site. Throws what `stayWithSite` throws. */

@@ -121,8 +121,10 @@ export interface DeletionOptions {
 export class BackupRepository {
   readonly #repository: Repository;
   readonly #site: string | undefined;
+  readonly #trust: LocationTrust;
 
-  constructor(repository: Repository, site?: string) {
+  constructor(repository: Repository, trust: LocationTrust, site?: string) {
+    this.#trust = trust;
     this.#repository = repository;
     this.#site = site;
   }
@@ -145,7 +147,7 @@ export class BackupRepository {
    */
   async backup(server: ConnectionFlags, options: BackupOptions = {}): Promise<BackupRun> {
     checkOptions("backup() options", options, optionsOf.backup);
-    await this.#repository.keyRing.admitMessages();
+    await this.#trust.admit(this.#repository);
     await using session = await connectTo(server, options);
     const { site, sites } = await identifySite(options, this.#repository, session, { name: this.#site });
     const own = this.#repository.ofSite(site);
@@ -323,8 +325,9 @@ export async function openRepository(place: string, options: OpenOptions = {}): 
   const repository = await Repository.open(options.asOf ? storeAsOf(store, options.asOf) : store, options);
   const requiresEncryption = Boolean(options.password || options.identities?.length);
   const trust = await LocationTrust.at(place, options, { requiresEncryption });
-  repository.keyRing.guardMessages(() => trust.admit(repository));
-  return new BackupRepository(repository, options.site);
+  const hasAgeKey = Boolean(options.identities?.length);
+  repository.keyRing.guardMessages(() => trust.admitForRestore(repository, { hasAgeKey }));
+  return new BackupRepository(repository, trust, options.site);
 }
 
 /** The tool name that is recorded in snapshots. */

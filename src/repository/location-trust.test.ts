@@ -41,6 +41,21 @@ describe("RP-104: the repository that a host trusts at a location", () => {
     await assert.rejects(admit(await open("other")), { ...changed, message: /same ID but different encryption keys/ });
   });
 
+  it("gives way to a restore's safety backup only where an outsider cannot read that", async () => {
+    const trust = await LocationTrust.at(path("main"), {});
+    const createPlain = (name: string): Promise<Repository> => Repository.init(new DiskStore(path(name)), undefined);
+    await trust.admit(await createPlain("main"));
+    const [plain, encrypted, other] = [await createPlain("plain"), await create("encrypted"), await create("other")];
+    await trust.admitForRestore(plain, { hasAgeKey: false });
+    await assert.rejects(trust.admit(plain), changed);
+
+    await trust.remember(encrypted);
+    await assert.rejects(trust.admitForRestore(plain, { hasAgeKey: false }), changed);
+    await assert.rejects(trust.admitForRestore(other, { hasAgeKey: true }), changed);
+    await trust.admitForRestore(other, { hasAgeKey: false });
+    await assert.rejects(trust.admit(other), changed);
+  });
+
   it("survives a rotation, also for a write-only key", async () => {
     const repository = await create("main");
     await admit(repository);

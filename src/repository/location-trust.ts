@@ -54,11 +54,26 @@ export class LocationTrust {
     await this.remember(repository);
   }
 
+  /**
+   * The same for a restore's safety backup. A restore must not wait for a confirmation, for example after the off-site
+   * copy has been put in place. So it may write to another repository, without trusting it for backups, if that exposes
+   * nothing: no outsider can create a repository that our password opens, and an unencrypted one had no secrets.
+   */
+  async admitForRestore(repository: Identified, { hasAgeKey }: { readonly hasAgeKey: boolean }): Promise<void> {
+    const refusal = await this.findRefusal(repository);
+    if (!refusal) return await this.remember(repository);
+    if (refusal.code !== "REPOSITORY_CHANGED") throw refusal;
+    const isOpenedByPassword = repository.config.encryption !== "none" && !hasAgeKey;
+    const records = await Promise.all(this.#locations.map(findRecord));
+    const wasUnencrypted = records.every((record) => record === undefined || record.encryption === "none");
+    if (!isOpenedByPassword && !wasUnencrypted) throw refusal;
+  }
+
   /** Trusts this repository instead of any earlier one. Never throws: a read-only home must not stop backups. */
-  async remember({ config: { id }, fingerprint }: Identified): Promise<void> {
+  async remember({ config: { id, encryption }, fingerprint }: Identified): Promise<void> {
     for (const location of this.#locations) {
       const saved = await readTrustRecord(location);
-      const record = { location, id, fingerprint };
+      const record = { location, id, encryption, fingerprint };
       unsaved.delete(location);
       if (saved?.fingerprint !== fingerprint) await writeTrustRecord(record).catch(() => unsaved.set(location, record));
     }

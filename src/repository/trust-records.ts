@@ -8,6 +8,7 @@ import { stateDirectory } from "../system/state-directory.ts";
 export interface TrustRecord {
   readonly location: string;
   readonly id: string;
+  readonly encryption: string;
   readonly fingerprint: string;
   /** The fingerprint of a replacement that the operator has confirmed. The next write makes it the trusted one. */
   readonly confirmed?: string | undefined;

@@ -140,8 +140,8 @@ export async function trustOf(
 }
 
 /**
- * Keeps messages out of a substituted repository. A command that stores backups fails here. For all others it is
- * read-only as far as messages go, so a restore works, and asks for a directory if it needs a safety backup.
+ * Keeps messages out of a substituted repository. A command that stores backups fails here. A restore works, and
+ * asks for a directory if the repository could expose its safety backup.
  */
 export async function guardWrites(
   repository: Repository,
@@ -157,9 +157,10 @@ export async function guardWrites(
       `a password or key was specified, but ${repository.store.address} is not encrypted; anyone with access to it can read the messages`,
     );
   }
+  if (opening.isForBackups) return repository.keyRing.guardMessages(() => trust.admit(repository));
   repository.keyRing.guardMessages(() =>
-    trust.admit(repository).catch((error: unknown) => {
-      if (opening.isForBackups || !isRelightError(error)) throw error;
+    trust.admitForRestore(repository, { hasAgeKey: Boolean(flags.identity?.length) }).catch((error: unknown) => {
+      if (!isRelightError(error)) throw error;
       const hint = hintWith`To keep a restore's safety backup out of the repository, pass ${Flag.safetyDir} <dir>. ${hintOf(error)}`;
       throw new RelightError("STORE_DENIED", error.message, { cause: error, hint });
     }),

@@ -42,7 +42,7 @@ export const setupRenderer = (usualFile: string, dryRun: boolean): Renderer<Fini
       return printText(`${setup.isNew ? `Would create ${file}` : `${file} already exists`}. No changes were made.\n`);
     const isFound = file === usualFile;
     const paragraphs = [toKeep(setup), ofVariables(setup), toRun(setup), outcome(setup, isFound)];
-    if (!setup.tried.some(({ error }) => error)) paragraphs.push(toDrill(setup, isFound), toBrowse(setup));
+    if (!setup.tried.some(({ error }) => error)) paragraphs.push(toDrill(setup, isFound), toBrowse(setup, isFound));
     for (const lines of paragraphs) if (lines.length > 0) printText(`\n${lines.join("\n")}\n`);
   },
   json: ({ isNew, settings: { file, repository }, tried, files: { unit, values } }, exitCode) =>
@@ -136,17 +136,15 @@ function toDrill(setup: FinishedSetup, isFound: boolean): readonly string[] {
   ];
 }
 
-function toBrowse({ webUi }: FinishedSetup): readonly string[] {
-  if (!webUi) return [];
-  const { address, usersFile, newUser } = webUi;
+function toBrowse(setup: FinishedSetup, isFound: boolean): readonly string[] {
+  if (!setup.webUi) return [];
+  const { address, usersFile, newUser } = setup.webUi;
   const start = `While the agent runs, the web UI is at ${address}`;
   if (newUser) return [start, `Sign in as ${newUser.name} with the password in ${newUser.passwordFile}`];
-  return [
-    start,
-    usersFile
-      ? `Sign in as a user listed in ${usersFile}`
-      : "It needs no sign-in, and accepts only connections from this host.",
-  ];
+  if (usersFile) return [start, `Sign in as a user listed in ${usersFile}`];
+  const typed = optionWords({ agentConfig: isFound ? undefined : setup.settings.file });
+  const command = shellCommand`relight web url ${{ typed }}`;
+  return [start, `Keep this URL secret. To print it again, run: ${asServiceUser(setup)}${command}`];
 }
 
 /** The command that names the file for later commands. */
