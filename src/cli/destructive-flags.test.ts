@@ -216,12 +216,11 @@ describe("restore commands", () => {
   itPasses(
     "restore latest APP/A -r repo --if-exists replace",
     "restoreAccount",
-    { "options.choices.safetyDirectory": "." },
+    { "options.choices.safetyDirectory": undefined },
     nestIn("options.choices", {
       "--safety-dir safe": { safetyDirectory: "safe" },
-      "--safety-snapshot": { safetySnapshot: true },
-      [`--all-accounts ${system}`]: { safetySnapshot: true },
-      "--if-exists merge": { safetyDirectory: undefined },
+      "--safety-snapshot": {},
+      [`--all-accounts ${system}`]: {},
     }),
   );
   itPasses("stream restore dump/A --safety-dir safe", "restoreDirectories", { "choices.safetyDirectory": "safe" });

@@ -213,7 +213,7 @@ describe("a damaged backup", { concurrency: 2 }, () => {
       await site.losePack(entryOf(await site.backUp("A"), "A").record.pack);
       await nc.request("$JS.API.STREAM.PURGE.A");
       await site.story.publish("A", 3);
-      const flags = ["--if-exists", mode, "--safety-dir", site.story.server.directory, ...site.locations];
+      const flags = ["--if-exists", mode, ...site.locations];
       await site.paste((await site.run("restore", "latest", "A", ...flags)).output);
       assert.equal(await site.count("A"), mode === "merge" ? 67 : 64);
     });

@@ -59,11 +59,10 @@ describe("the recipe for a fail-back", () => {
       for (const [at, line] of recipe.trim().split("\n").entries()) {
         const words = line.replace("nats://east:4222", east.url).replace("nats://west:4222", west.url);
         const yes = words.startsWith("relight backup") ? "" : " --yes";
-        const safety = words.startsWith("relight restore") ? ` --safety-dir ${shared.directory}` : "";
         const code = at === 0 && before === "a claim" ? 16 : 0;
-        const said = await shared.ends(code, undefined, words.replace("relight ", "") + yes + safety);
+        const said = await shared.ends(code, undefined, words.replace("relight ", "") + yes);
         // West has given the sequence of east's last message to another one.
-        if (safety) assert.match(said, /ORDERS: 1 message from the replaced stream/);
+        if (words.startsWith("relight restore")) assert.match(said, /ORDERS: 1 message from the replaced stream/);
       }
 
       assert.deepEqual(await read(east.url), [...real, ...later]);

@@ -24,11 +24,10 @@ import {
 } from "../options/restore-args.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, choicesOf, type RestoreFlags } from "../options/restore-options.ts";
-import { chooseSafetyLocation, defaultSafetyDirectory } from "../options/safety-location.ts";
+import { legacyNotesDirectory, withSafetyDirCommand } from "../options/safety-location.ts";
 import { addRestoreShardOptions, type RestoreShardFlags } from "../options/shard-option.ts";
 import { dryRunOption } from "../options/shared-options.ts";
 import { toSiteOption } from "../options/site-choice.ts";
-import { usesSite } from "../options/site-options.ts";
 import {
   addSiteRestoreOptions,
   checkSiteRestoreFlags,
@@ -52,7 +51,6 @@ interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags, RestoreSh
   readonly at?: Date;
   readonly lost?: string | true;
   readonly salvage?: boolean;
-  readonly safetySnapshot?: boolean;
 }
 
 /** The positional arguments of `relight restore`. */
@@ -93,7 +91,7 @@ export function registerRepositoryRestore(parent: Command): void {
     .addOption(flagOption("at", "restore to this point in time, e.g. '10m ago' or 14:02"));
   addOneStreamOptions(command);
   addRestoreOptions(command, {
-    safety: "the current directory",
+    safety: "a snapshot in the repository",
     yes: `skip the confirmation prompt of ${Flag.ifExists} merge and ${Flag.allAccounts}`,
   });
   addRepositoryOptions(command);
@@ -135,7 +133,8 @@ function runRestore(command: Command, args: RestoreArguments, flags: Flags): Pro
   }
   return performCommand(command, {
     ...settings,
-    call: (context) => restoreIntoAccount(context, args, flags),
+    call: (context) =>
+      restoreIntoAccount(context, args, flags).catch((error) => Promise.reject(withSafetyDirCommand(error, command))),
     exitCode: (restored) => exitCodeOfEnd(restored, exitCodeOfRestore(restored.results)),
     renderer: accountRenderer(timesPrinter(args.typedSnapshot), dryRun, isMerge),
   });
@@ -174,7 +173,7 @@ async function restoreIntoAccount(
   const { snapshot, typedSnapshot, streams } = args;
   const { at, salvage } = flags;
   const openRepository = await restoreSites(context, flags);
-  const safetyDirectory = flags.safetyDir ?? defaultSafetyDirectory(flags);
+  const safetyDirectory = flags.safetyDir ?? legacyNotesDirectory(flags);
   const sessionSettings = {
     // How to find and finish a restore that was killed after it deleted a stream.
     pending: { safetyDirectory, command: resumeCommand(command, args, flags) },
@@ -219,7 +218,6 @@ async function restoreIntoAccount(
         options: engineOptions(sessionContext, flags, {
           ...(await oneStreamOptions(flags)),
           isOfMany: streams.length !== 1,
-          ...chooseSafetyLocation(flags, { usesSystemAccount: usesSite(command), safetyDirectory }),
         }),
       });
     const damagedIn = ({ results }: RestoredAccount) => damagedStreams(results);

@@ -18,6 +18,7 @@ import { flagOption } from "../options/flag-option.ts";
 import { whereaboutsOf } from "../options/hint-args.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
+import { withSafetyDirCommand } from "../options/safety-location.ts";
 import { dryRunOption, jsonLinesOption, progressOption, yesOption } from "../options/shared-options.ts";
 import { toSiteOption } from "../options/site-choice.ts";
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
@@ -52,8 +53,6 @@ export function registerUndo(parent: Command): void {
     addChoiceOptions(parent.command("undo"), flagsOfRestores, {
       liftMaxAge: "remove the stream's max_age, so that expired messages can be restored",
       liftInactiveThreshold: "remove the inactive_threshold from durable consumers when the stream is rebuilt",
-      safetyDir:
-        "directory for the safety backup if the repository is not writable (default with --as-of: the current directory)",
     })
       .argument("[stream]", "", (name) => streamInRepository(name, [])[0])
       .summary("restore a stream's lost messages and keep newer messages")
@@ -167,9 +166,9 @@ async function undo(
     const { repository, route } = await open(site);
     return { ...(await listAccidents(context, site, repository)), route };
   }
-  // A repository that is opened as it was cannot take the safety backup.
-  const safetyDir = flags.safetyDir ?? (flags.asOf ? process.cwd() : undefined);
-  const pending = stream && safetyDir ? pendingIn(safetyDir, command, stream) : undefined;
+  // With --as-of the journal is on this host. Releases before 2.0.0 also left notes in the current directory.
+  const notesDir = flags.safetyDir ?? (flags.asOf ? process.cwd() : undefined);
+  const pending = stream && notesDir ? pendingIn(notesDir, command, stream) : undefined;
   const restores = async (): Promise<StreamsToRestore> => {
     return { repository: (await open()).repository, snapshot: "latest", at: flags.at, streams: [stream ?? ""] };
   };
@@ -177,10 +176,9 @@ async function undo(
     const { repository, route } = await open(connected.session);
     if (stream === undefined) return { ...(await listAccidents(context, connected.session, repository)), route };
     if (flags.cancel) return { ...(await cancelStream(connected, repository, stream, flags)), route };
-    const own = safetyDir ? { ...flags, safetyDir } : flags;
     const undone = await withFallback(await undoAttempt(connected, repository, stream, flags), () =>
-      undoStream({ ...connected, onEvent }, repository, stream, own),
-    );
+      undoStream({ ...connected, onEvent }, repository, stream, flags),
+    ).catch((error) => Promise.reject(withSafetyDirCommand(error, command)));
     if (!flags.key || flags.at) return { ...undone, route };
     const { withKeyVersions } = await import("../undo-key-versions.ts");
     return { ...(await withKeyVersions(connected, repository, undone, flags.key, stream)), route };

@@ -40,7 +40,7 @@ export function addRestoreOptions(
     append: inMerge("append"),
     noAppend: inMerge("noAppend"),
     keepOrder: inMerge("keepOrder"),
-    safetyDir: `directory for safety backups of replaced streams (default: ${safety})`,
+    safetyDir: `directory for unencrypted safety backups of replaced streams (default: ${safety})`,
   });
   return addFlags(command.addOption(yesOption(yes)), ["parallel", "first", "noProgress"]).addOption(jsonLinesOption());
 }

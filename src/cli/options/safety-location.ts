@@ -1,33 +1,31 @@
 import { dirname, join, resolve } from "node:path";
-import type { Choices } from "../../restore/plan/choices.ts";
+import type { Command } from "commander";
+import { isRelightError, RelightError } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { fixedTime } from "./moments.ts";
 import type { RepositoryFlags } from "./repository-options.ts";
-import type { RestoreFlags } from "./restore-options.ts";
+import { typedWords } from "./restore-command.ts";
 
-interface SafetyFlags extends Pick<RestoreFlags, "ifExists" | "safetyDir">, Pick<RepositoryFlags, "asOf"> {
-  readonly safetySnapshot?: boolean;
-}
-
-/** Decides where `relight restore` saves a live stream before deleting it: in the repository or a directory. Pure. */
-export function chooseSafetyLocation(
-  flags: SafetyFlags,
-  { usesSystemAccount, safetyDirectory }: { readonly usesSystemAccount: boolean; readonly safetyDirectory: string },
-): Pick<Choices, "safetyDirectory" | "safetySnapshot"> {
-  const isRepositoryWritable = !flags.asOf;
-  // During a merge, the safety backup is the only copy of new messages. It goes to a directory only on request.
-  const needsExplicitDirectory = flags.ifExists === "merge" && isRepositoryWritable;
-  // A directory cannot be restored through the system account, so it would be useless for a rollback.
-  const defaultsToSnapshot = usesSystemAccount && !flags.safetyDir && isRepositoryWritable;
-  return {
-    safetyDirectory: needsExplicitDirectory ? flags.safetyDir : safetyDirectory,
-    safetySnapshot: flags.safetySnapshot ?? defaultsToSnapshot,
-  };
-}
-
-/** The current directory, unless that is inside the repository: a safety backup is not encrypted. */
-export function defaultSafetyDirectory({ repository = process.env.RELIGHT_REPOSITORY }: RepositoryFlags): string {
+/**
+ * Where releases before 2.0.0 left the notes of a killed restore by default: the current directory, unless that is
+ * inside the repository.
+ */
+export function legacyNotesDirectory({ repository = process.env.RELIGHT_REPOSITORY }: RepositoryFlags): string {
   const currentDirectory = process.cwd();
   if (!repository) return currentDirectory;
   const repositoryPath = resolve(repository);
   const isInsideRepository = join(currentDirectory, "/").startsWith(join(repositoryPath, "/"));
   return isInsideRepository ? dirname(repositoryPath) : currentDirectory;
+}
+
+/** If the repository cannot take the safety backup, the hint becomes the typed command with a safety directory. */
+export function withSafetyDirCommand(error: unknown, command: Command): unknown {
+  if (!isRelightError(error)) return error;
+  const { code, message, context } = error;
+  if (typeof context.suggestedSafetyDir !== "string") return error;
+  const args = command.name() === "restore" ? command.args.map(fixedTime) : command.args;
+  const typed = typedWords(["safetySnapshot", "safetyDir"]);
+  const rerun = shellCommand`relight ${command.name()} ${args} --safety-dir ${context.suggestedSafetyDir} ${{ typed }}`;
+  const hint = `Allow writes to the repository, or save the safety backup unencrypted on this host: ${rerun}`;
+  return new RelightError(code, message, { cause: error, context, hint });
 }

@@ -4,6 +4,7 @@ import { sequenceRangeText } from "../../formats/sequence-text.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { safetyHoldEnd } from "../../repository/retention/holds.ts";
+import { placeFields, placeText } from "../../restore/journal/safety/saved-stream.ts";
 import { keysPlanText, keysResultText } from "../../restore/merge/report/keys-report.ts";
 import { mergePlanText, mergeResultText } from "../../restore/merge/report/merge-report.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
@@ -39,7 +40,7 @@ export function printRestoreResult(result: StreamRestoreResult): void {
   }
   switch (result.status) {
     case "restored": {
-      const { done, plan } = result;
+      const { done, plan, original } = result;
       printText(`${restoredHeadline(result.stream, done)}\n`);
       for (const line of tailLines(plan.tail, true)) printText(`  ${line}\n`);
       printList("Differences from the backup:", plan.changes);
@@ -55,7 +56,10 @@ export function printRestoreResult(result: StreamRestoreResult): void {
       }
       if (done.safety) printText(`Saved the previous state in ${done.safety}\n`);
       if (done.safetySnapshot) printText(`Saved the previous state as snapshot ${done.safetySnapshot}\n`);
-      printRelease(done.safetySnapshot);
+      if (original) printText(`The interrupted restore saved the original stream in ${placeText(original)}\n`);
+      const previous = original ? placeFields(original) : done;
+      printWayBack(result.stream, previous);
+      printRelease(previous.safetySnapshot);
       return;
     }
     case "skipped":
@@ -80,7 +84,10 @@ export function printRestoreResult(result: StreamRestoreResult): void {
   }
 }
 
-function printWayBack(stream: string, { safety, safetySnapshot }: ExecutedRestore): void {
+function printWayBack(
+  stream: string,
+  { safety, safetySnapshot }: Pick<ExecutedRestore, "safety" | "safetySnapshot">,
+): void {
   const command = safetySnapshot
     ? suggested`relight restore ${safetySnapshot} ${stream} --if-exists replace`
     : safety && suggested`relight stream restore ${safety} --if-exists replace`;

@@ -25,7 +25,7 @@ import type { StepContext } from "./steps/step-context.ts";
 
 /** The resources of the run. Those with a `StepContext` type are passed on to the step unchanged. */
 export interface StepExecution {
-  readonly request: Pick<RecoveryRequest, "system" | "account" | "ledger" | "tool" | "choices">;
+  readonly request: Pick<RecoveryRequest, "system" | "account" | "ledger" | "tool" | "choices" | "repository">;
   readonly options: RecoveryOptions;
   readonly backupsAt?: StepContext["backupsAt"];
   readonly restoreLog?: StepContext["restoreLog"];

@@ -28,6 +28,7 @@ import { recoveryLossReport } from "./recovery-losses.ts";
 import { buildRecoveryOutcome, manualChecks } from "./recovery-outcome.ts";
 import type { LeftOver, RecoveryOptions, RecoveryOutcome, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { RestoreResources } from "./restore-resources.ts";
+import { SafetyVeto } from "./safety-veto.ts";
 import { SettleTimer, settleTimeoutMs } from "./settle-timer.ts";
 import { endSharedRecovery } from "./share-recovery.ts";
 import { leftClusterUnchanged, streamOfStep, Tally } from "./tally.ts";
@@ -70,6 +71,7 @@ export class Recovery {
   readonly #steps: StepRecord[] = [];
   readonly #tally = new Tally();
   readonly #settleTimer = new SettleTimer();
+  readonly #safetyVeto: SafetyVeto;
   readonly #consent: Consent;
   /** Intact backups that this cluster cannot restore. They are reported only if a stream is not recovered. */
   readonly #refusedBackups: LeftOver[] = [];
@@ -99,6 +101,7 @@ export class Recovery {
     this.#backups = backups;
     this.#shared = shared;
     this.#restores = new RestoreResources(request.repository, options);
+    this.#safetyVeto = new SafetyVeto(request);
     this.#consent = new Consent(request.confirm);
     this.#observer = new ClusterObserver(request, options);
   }
@@ -150,7 +153,7 @@ export class Recovery {
   async #runIfAllowed(step: PlanStep, { together, left }: NextStep, planning: Planning): Promise<LoopExit | null> {
     const { plan, planInput } = planning;
     this.#reportedWait = "";
-    const veto = await this.#request.forbid?.(plan, planInput);
+    const veto = (await this.#request.forbid?.(plan, planInput)) ?? (await this.#safetyVeto.check(plan));
     if (veto) return { status: "left", left: [...left, veto] };
     const needsNewPlan = await this.#verifyBackups(step, planning);
     if (needsNewPlan) return null;

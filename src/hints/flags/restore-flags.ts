@@ -58,7 +58,7 @@ export const restoreFlags = {
   safetyDir: {
     name: "--safety-dir",
     value: "<dir>",
-    help: "directory for safety backups of replaced streams (default: next to the backup)",
+    help: "directory for unencrypted safety backups if the repository is not writable",
   },
   liftMaxAge: {
     name: "--lift-max-age",
@@ -80,7 +80,7 @@ export const restoreFlags = {
   },
   safetySnapshot: {
     name: "--safety-snapshot",
-    help: "save the safety backup as a deletion-protected snapshot instead of a directory",
+    help: "save the safety backup as a deletion-protected snapshot (the default)",
   },
   lost: {
     name: "--lost",

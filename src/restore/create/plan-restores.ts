@@ -8,9 +8,6 @@ import { type StreamRestoreResult, toRestoreError } from "../job/restore-result.
 import { restoredStream } from "../job/restored-stream.ts";
 import { inOrder, streamTask } from "../job/schedule.ts";
 import { HostJournal } from "../journal/host-journal.ts";
-import { inDirectories } from "../journal/safety/in-directories.ts";
-import { inRepository } from "../journal/safety/in-repository.ts";
-import { SafetyBackups } from "../journal/safety/safety-backups.ts";
 import { type PreparedRestore, refusal, withContent } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
@@ -23,11 +20,12 @@ import { PlanChanged, verifiesWhileSending } from "../send/send-backup.ts";
 import { leftPlaceholders, temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
 import { createStream } from "./creation.ts";
 import { isNameTaken, planJob } from "./plan-job.ts";
+import { interruptedOriginal, replaceSafety, requireReplaceSafety } from "./replace-safety.ts";
 import { type ReplaceJob, Replacement } from "./replacement.ts";
 import { restoreWeight, totalRestoreWeight } from "./restore-weight.ts";
 import { conflictWithMerges, readUnfinishedMerges } from "./unfinished-merges.ts";
 
-/** Plans the streams of a job that creates, skips or replaces them. Throws CANCELLED. */
+/** Plans the streams of a job that creates, skips or replaces them. Throws CANCELLED and the store's errors. */
 export async function planRestores(job: RestoreJob, input: PlanInput): Promise<Work> {
   const { session, choices, context, journal } = job;
   const { sources, pending, elsewhere } = input;
@@ -55,6 +53,7 @@ export async function planRestores(job: RestoreJob, input: PlanInput): Promise<W
     if (conflict) job.fail(prepared.plan.stream, conflict);
     else allowed.push(prepared);
   }
+  if (allowed.some(({ plan }) => plan.action === "replace")) await requireReplaceSafety(job);
   return new Restores(job, { ...input, target }, allowed, temporaries);
 }
 
@@ -273,6 +272,7 @@ class Restores implements Work {
     const { plan, source } = prepared;
     // Verification can change the last sequence from which copies resume, so it is updated before and after.
     origins.willRestore({ plan });
+    const original = interruptedOriginal(this.#input.pending.found, prepared);
     await journal?.starts(prepared);
     try {
       const done = plan.action === "replace" ? await this.#replace(prepared) : await this.#create(prepared);
@@ -280,7 +280,7 @@ class Restores implements Work {
       await journal?.finishes(prepared, done.info);
       const restored = restoredStream(prepared, done);
       await this.#job.conclude({ plan: done.plan, sources: [source], returned: restored.returned, done }, restored);
-      return { stream: plan.stream, status: "restored", plan: done.plan, done };
+      return { stream: plan.stream, status: "restored", plan: done.plan, done, original };
     } catch (error) {
       const replanned = planRetry(prepared, error);
       if (!replanned) throw error;
@@ -311,13 +311,4 @@ function planRetry(prepared: PreparedRestore, error: unknown): PreparedRestore |
   const withSmallerReservation = asTight(target, plan.config);
   const cannotShrink = withSmallerReservation === target || target.tight?.has(plan.stream);
   return cannotShrink ? undefined : withContent({ ...prepared, target: withSmallerReservation }, content);
-}
-
-/** Safety backups go to a directory, unless the user asked for a snapshot or no directory is writable. */
-function replaceSafety({ session, place, context, options, choices }: RestoreJob): SafetyBackups {
-  const { repository, tool } = options;
-  const { onEvent } = context;
-  const directories = repository && choices.safetySnapshot ? [] : [inDirectories(session, { tool, place, onEvent })];
-  const snapshots = repository ? [inRepository(session, { repository, tool, onEvent, beforeReplacing: true })] : [];
-  return new SafetyBackups([...directories, ...snapshots], { passesOver: ({ code }) => code === "FILE_SYSTEM" });
 }

@@ -106,7 +106,8 @@ export class RestoreJob implements AsyncDisposable {
     this.connections = this.lock && this.#opened.use(new Connections(this.lock));
     this.log = shared.log ?? this.#opened.use(new RestoreLog(session, options));
     this.sharesLog = shared.log !== undefined;
-    this.place = shared.place ?? new SafetyPlace({ ...choices, from, clock });
+    this.place =
+      shared.place ?? new SafetyPlace({ ...choices, from, clock, isFromRepository: options.repository !== undefined });
     this.restored = shared.restored ?? new Map();
     this.journal = shared.journal;
     this.mergeSafety = shared.mergeSafety;

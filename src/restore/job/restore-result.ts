@@ -1,4 +1,5 @@
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import type { SavedPlace } from "../journal/safety/saved-stream.ts";
 import { failedReport, joinReports, type LossReport } from "../plan/loss-report.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
@@ -12,7 +13,14 @@ export type StreamRestoreResult = StreamOutcome & {
 };
 
 type StreamOutcome =
-  | { readonly stream: string; readonly status: "restored"; readonly plan: RestorePlan; readonly done: ExecutedRestore }
+  | {
+      readonly stream: string;
+      readonly status: "restored";
+      readonly plan: RestorePlan;
+      readonly done: ExecutedRestore;
+      /** Where an interrupted replacement saved the stream. `done` names only what that run left behind. */
+      readonly original?: SavedPlace | undefined;
+    }
   /** `isEarlier`: the run that this one continues has restored it. */
   | { readonly stream: string; readonly status: "skipped"; readonly plan: RestorePlan; readonly isEarlier?: boolean }
   /** `isVerified`: all messages were read. */

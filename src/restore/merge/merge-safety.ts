@@ -1,19 +1,20 @@
-import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
-import { Flag } from "../../hints/flag.ts";
 import { ifWritable, listReports } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { readMergeReports, unfinishedMerges, writeMergeNotes } from "../../repository/restores/merge-notes.ts";
+import { readMergeReports, unfinishedMerges } from "../../repository/restores/merge-notes.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
 import type { PlanInput, RestoreJob } from "../job/restore-job.ts";
 import { HostJournal } from "../journal/host-journal.ts";
 import { inDirectories } from "../journal/safety/in-directories.ts";
+import { requireWritable, tryWriting } from "../journal/safety/require-writable.ts";
 import { SafetyBackups } from "../journal/safety/safety-backups.ts";
+import type { RestorePlan } from "../plan/restore-plan.ts";
 import { type SwapSafety, safetyInRepository } from "../swap/swap-safety.ts";
 
 /**
  * The repository for the safety backups and the journal of a job's merges. Undefined means that they go into
  * directories instead, in these cases:
- * - The job has no repository, or only a read-only view of it at an earlier time (`asOf`).
+ * - The job has no repository, or only a read-only view of it at an earlier time (`asOf`). The operator must name a
+ *   directory for the latter.
  * - The repository rejects writes, the operator has named a directory, and no interrupted merge depends on it.
  *
  * Throws the repository's read errors.
@@ -41,19 +42,22 @@ async function hasInterruptedMerge(repository: Repository, sources: PlanInput["s
   return [...notes.values()].some(({ stream }) => sources.some((source) => source.stream === stream));
 }
 
-/** A dry run must not pass where the first write of the real run would fail. Throws STORE_DENIED, FILE_SYSTEM. */
-export async function requireSafetyInDryRun({ choices, results }: RestoreJob, repository: Repository): Promise<void> {
-  const needsSafety = results.some(({ status, plan }) => status === "planned" && plan.merge?.way !== "append");
-  if (!needsSafety || choices.isReadOnly || choices.safetyDirectory !== undefined) return;
-  await tryWriting(repository).catch((error: unknown) => {
-    throw withReadOnlyHint(asRelightError(error));
-  });
-}
-
-/** Stores do not report their permissions, so this writes an empty journal entry and deletes it. */
-async function tryWriting(repository: Repository): Promise<void> {
-  const { name } = await writeMergeNotes(repository, []);
-  await repository.store.delete(name).catch(() => {});
+/**
+ * Refuses the plans if they need a safety backup that has nowhere to go. `asked`: the plans of a real run. Throws
+ * STORE_DENIED, FILE_SYSTEM.
+ */
+export async function requireSafetyLocation(job: RestoreJob, asked: readonly RestorePlan[]): Promise<void> {
+  const { choices, results, options } = job;
+  const { repository } = options;
+  if (!repository || job.mergeSafety || choices.safetyDirectory !== undefined) return;
+  const planned = results.flatMap((result) => (result.status === "planned" ? result.plan : []));
+  const swaps = [...asked, ...planned].filter(({ merge }) => merge?.way !== "append");
+  // A real run starts with a write to the journal, so only a dry run needs the test. A view of an earlier time has
+  // its journal on this host, and can still restore a missing stream.
+  const needsTest = repository.store.asOf
+    ? swaps.some(({ merge }) => merge?.found !== "missing")
+    : swaps.length > 0 && choices.dryRun && !choices.isReadOnly;
+  if (needsTest) await requireWritable(repository);
 }
 
 /**
@@ -71,18 +75,4 @@ export async function mergeSafety(
   if (repository) return await safetyInRepository(session, repository, tool);
   const safety = new SafetyBackups([inDirectories(session, { tool, place })]);
   return { journal: new HostJournal(input.pending), safety };
-}
-
-/**
- * Suggests a safety directory after a denied write. It says that nothing was changed, so use it only before a swap.
- * Pure.
- */
-export function withReadOnlyHint(error: RelightError): RelightError {
-  if (!isRelightError(error, "STORE_DENIED", "FILE_SYSTEM")) return error;
-  const hint = `If the repository is read-only, pass ${Flag.safetyDir} with a directory for the safety backup.`;
-  return new RelightError(error.code, `${error.message}; nothing was changed`, {
-    cause: error,
-    context: error.context,
-    hint,
-  });
 }

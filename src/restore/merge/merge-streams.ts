@@ -7,6 +7,7 @@ import { clockOf, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
 import { type StreamRestoreResult, toRestoreError } from "../job/restore-result.ts";
+import { withReadOnlyHint } from "../journal/safety/require-writable.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
 import { receivingStreams } from "../plan/receiving-streams.ts";
 import { roomForSwap, smallRoomBytes } from "../plan/required-space.ts";
@@ -23,7 +24,6 @@ import { keptReceiptsNote, readReceipts, removeReceipts } from "./append/receipt
 import { appendToStream } from "./append-to-stream.ts";
 import { withAppendOffer } from "./choose-merge-method.ts";
 import { resetConsumer, withSwapOffer } from "./consumers/reset-consumer.ts";
-import { withReadOnlyHint } from "./merge-safety.ts";
 import { mergeStream } from "./merge-stream.ts";
 import { endsLoss, lacksOnlyExpired, type MergeEnd, mergedStream } from "./merged-stream.ts";
 import { mergeTask, needsOnlyRelease, type PlannedMerges } from "./plan-stream-merges.ts";

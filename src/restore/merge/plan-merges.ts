@@ -11,7 +11,7 @@ import { fetchLeaderInfo } from "../swap/leader-info.ts";
 import type { SwapSafety } from "../swap/swap-safety.ts";
 import { executeKeys, impossibleKeys, keysRefusal, keysShortfall } from "./keys/execute-keys.ts";
 import { subjectsOfKeys } from "./keys/prepare-keys.ts";
-import { mergeSafety, requireSafetyInDryRun, safetyRepository } from "./merge-safety.ts";
+import { mergeSafety, requireSafetyLocation, safetyRepository } from "./merge-safety.ts";
 import { StreamMerges } from "./merge-streams.ts";
 import { endsLoss } from "./merged-stream.ts";
 import { type LiveBucket, type PlannedBucket, planBucket } from "./plan-bucket.ts";
@@ -43,7 +43,10 @@ export async function planMerges(job: RestoreJob, input: PlanInput): Promise<Wor
     const openSafety = (): Promise<SwapSafety> => mergeSafety(job, input, repository);
     works.push(new StreamMerges(job, await planStreamMerges(job, { ...input, sources }, { cut, openSafety })));
   }
-  if (job.choices.dryRun && repository) await requireSafetyInDryRun(job, repository);
+  await requireSafetyLocation(
+    job,
+    works.flatMap(({ asked }) => asked),
+  );
   return works;
 }
 

@@ -10,6 +10,7 @@ import type { LoggedStream } from "../job/restore-log.ts";
 import { type StreamRestoreResult, toRestoreError } from "../job/restore-result.ts";
 import { sourceText } from "../job/restored-stream.ts";
 import { inDirectories } from "../journal/safety/in-directories.ts";
+import { withReadOnlyHint } from "../journal/safety/require-writable.ts";
 import { backUpRestored, takeSafetySnapshot } from "../journal/safety/safety-snapshot.ts";
 import { placeFields, type SavedPlace } from "../journal/safety/saved-stream.ts";
 import { type Choices, raisedLimits } from "../plan/choices.ts";
@@ -17,7 +18,6 @@ import type { KeysOutcome } from "../plan/keys-plan.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
 import { executeKeys, keysShortfall } from "./keys/execute-keys.ts";
-import { withReadOnlyHint } from "./merge-safety.ts";
 import type { PlannedBucket } from "./plan-bucket.ts";
 
 /** The writes of a job into live buckets. */

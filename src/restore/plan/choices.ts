@@ -39,9 +39,12 @@ export interface Choices {
   readonly parallel?: number | undefined;
   /** Patterns of the streams that come back before the others, the most important first. */
   readonly first?: readonly string[] | undefined;
-  /** Put all safety backups into this directory. */
+  /**
+   * The directory that the operator has named for safety backups, which are not encrypted there. A merge uses it only
+   * if the repository cannot be written. Default: the repository, or next to a backup directory.
+   */
   readonly safetyDirectory?: string | undefined;
-  /** A replacement takes its safety backup as a held snapshot. Default: only if it can write no directory. */
+  /** A replacement from a repository ignores `safetyDirectory`. */
   readonly safetySnapshot?: boolean | undefined;
   /**
    * A merge publishes the lost messages at the end of a live stream, and does not swap it. Default: only where a swap
@@ -98,6 +101,7 @@ export const flagsOfRecoveries: ChoiceFlags = {
   liftMaxAge: ["liftMaxAge"],
   liftInactiveThreshold: ["liftInactiveThreshold"],
   keepOrder: ["keepOrder"],
+  safetyDirectory: ["safetyDir"],
 };
 
 /** The other commands also take those whose choices the plan of a recovery makes itself. */
@@ -109,7 +113,6 @@ export const flagsOfRestores: ChoiceFlags = {
   cluster: ["cluster"],
   tags: ["tag"],
   dropPlacement: ["dropPlacement"],
-  safetyDirectory: ["safetyDir"],
 };
 
 /** Whether the stream is to get other settings than it has. Pure. */

@@ -255,7 +255,7 @@ export type StreamRestoreEvent =
   | CheckingEvent
   | { readonly kind: "planned"; readonly plan: RestorePlan }
   | { readonly kind: "safety-backup"; readonly stream: string; readonly directory: string }
-  /** `because`: why no directory could be written, unless the snapshot was asked for. */
+  /** `because`: why the directory that the operator has named could not be written. */
   | { readonly kind: "safety-snapshot"; readonly stream: string; readonly because?: string | undefined }
   | { readonly kind: "sending"; readonly stream: string; readonly bytes: number; readonly totalBytes: number }
   /** All bytes were sent; the server creates the stream. */

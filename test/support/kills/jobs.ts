@@ -91,7 +91,8 @@ export const jobs = {
       const old = await orders.fill();
       await backUp(host, source);
       await orders.publish("new", 3);
-      const command = `${restoreFrom[source]} --if-exists replace --safety-dir {stage}/safety`;
+      const safety = source === "directory" ? " --safety-dir {stage}/safety" : "";
+      const command = `${restoreFrom[source]} --if-exists replace${safety}`;
       return { command, streams: [old], replaced: { ORDERS: 9 } };
     },
   },

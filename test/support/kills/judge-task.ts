@@ -2,6 +2,10 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
+import { Repository } from "../../../src/repository/repository.ts";
+import { heldSnapshots } from "../../../src/repository/retention/holds.ts";
+import { pickSite } from "../../../src/repository/sites/pick-sites.ts";
+import { DiskStore } from "../../../src/repository/store/disk/disk-store.ts";
 import { askLeader } from "../ask-leader.ts";
 import { isBystander } from "../bystanders/bystanders.ts";
 import { jsRequest } from "../js-request.ts";
@@ -66,11 +70,23 @@ export async function judgeTask(stage: Stage, task: Task, latecomers: readonly L
     );
   }
   for (const [name, last] of Object.entries(task.replaced ?? {})) {
-    const saved = globSync(stage.path("safety", "**", "backup.json"))
-      .map((path) => JSON.parse(readFileSync(path, "utf8")))
-      .some(({ config, state }) => config.name === name && state.last_seq === last);
-    assert.ok(saved, `no safety backup has the replaced ${name}`);
+    const saved = task.command.includes("--safety-dir") ? savedInDirectories(stage, name) : await heldIn(stage, name);
+    assert.ok(saved.includes(last), `no safety backup has the replaced ${name}`);
   }
+}
+
+/** The last sequence in each safety directory of a stream. */
+const savedInDirectories = (stage: Stage, name: string): readonly number[] =>
+  globSync(stage.path("safety", "**", "backup.json"))
+    .map((path) => JSON.parse(readFileSync(path, "utf8")))
+    .flatMap(({ config, state }) => (config.name === name ? state.last_seq : []));
+
+/** The same for the held snapshots of the stage's repository. */
+async function heldIn(stage: Stage, name: string): Promise<readonly number[]> {
+  const repository = await Repository.open(new DiskStore(stage.path("repository")), {});
+  const site = repository.ofSite(await pickSite(repository, {}));
+  const snapshots = await Array.fromAsync((await heldSnapshots(site)).keys(), (id) => site.readSnapshot(id));
+  return snapshots.flatMap(({ streams }) => streams.flatMap((entry) => (entry.stream === name ? entry.lastSequence : [])));
 }
 
 const origins = (streams: readonly ExpectedStream[]): readonly ExpectedStream[] =>

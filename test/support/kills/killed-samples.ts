@@ -74,6 +74,7 @@ export const killedSamples: Readonly<Record<string, KilledSample>> = {
     source: "repository",
     kill: ["after", deletes],
     notes: [...bringBack, underWay],
+    adapt: (command) => `${command} --safety-dir {stage}/safety`,
     sameHost: true,
   },
   "restore-with-journal": {

@@ -122,6 +122,11 @@ for (const version of testedVersions(["2.15"], "2.10")) {
         const store = watchedStore(new DiskStore(on.at("repository")), ({ kind }, work) =>
           kind === "put" || kind === "delete" ? Promise.reject(new RelightError("FILE_SYSTEM", "read-only")) : work(),
         );
+        const repository = await Repository.open(store, {});
+        const restore = scenes.map(({ name }) => `APP/${name}`);
+        const refused = await on.recover({ restore }, { repository });
+        assert.deepEqual([refused.status, refused.steps], ["left", []], told(refused));
+        assert.match(refused.left.at(-1)?.hint ?? "", /--safety-dir/);
         const controlled = new Set([stub, used]);
         const stops = new Map<UndoScene, ReturnType<UndoScene["keepPublishing"]>>();
         let isOver = false;
@@ -138,8 +143,8 @@ for (const version of testedVersions(["2.15"], "2.10")) {
         })();
         const outcome = await on
           .recover(
-            { restore: scenes.map(({ name }) => `APP/${name}`) },
-            { repository: await Repository.open(store, {}) },
+            { restore },
+            { repository, choices: { safetyDirectory: on.at("safety") } },
             {
               onEvent: (event) =>
                 void (event.kind === "step-begun" && event.step.id === "restore:APP/GONE" && controlled.add(gone)),
@@ -153,7 +158,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
         assert.equal(outcome.status, "recovered", told(outcome));
         assert.ok((texts.get(stub)?.length ?? 0) > 100, "the controller's stream took messages");
         await assertAll();
-        assert.ok(madeBackups(on).some((name) => name.startsWith("USED.meanwhile-")));
+        assert.ok(readdirSync(on.at("safety")).some((name) => name.startsWith("USED.meanwhile-")));
       },
     );
 

@@ -55,7 +55,7 @@ export class ConsumerBackups {
     const { results } = await restoreFromRepository(events, accountOf(context), this.#repository, {
       backups: { purpose: "undo", snapshot: "latest", streams: [streamOf(context)], consumer: undo.name },
       options: {
-        choices: { consumer: undo, ifExists: "merge" },
+        choices: { consumer: undo, ifExists: "merge", safetyDirectory: context.choices?.safetyDirectory },
         shared: { log: context.restoreLog },
         tool: context.tool,
         agree: async (plans) => {

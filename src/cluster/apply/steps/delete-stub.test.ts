@@ -73,11 +73,17 @@ describe("the deletion of a stub", () => {
     assert.deepEqual(saved(), [1]);
   });
 
-  it("CA-20: saves to a directory if the repository is read-only", async () => {
+  it("CA-20: saves to a directory only if the repository is read-only and the operator has named one", async () => {
     const { context, saved } = await stub("READ_ONLY");
     const repository = (await WrittenRepository.init()).open({ put: failWith("STORE_FAILED") });
     const journal = await RepositoryJournal.open(repository, server.session);
-    await deleteStub({ ...context, snapshots: async () => ({ repository, journal }) });
+    const snapshots = async () => ({ repository, journal });
+    // Without `snapshots`, the repository is a view of an earlier time.
+    for (const readOnly of [{ repository, snapshots }, { repository }]) {
+      await assert.rejects(deleteStub({ ...context, ...readOnly }), { hint: /--safety-dir \S+$/ });
+      assert.deepEqual([saved(), (await api.streamInfo("READ_ONLY")).state.messages], [undefined, 1]);
+    }
+    await deleteStub({ ...context, repository, snapshots, choices: { safetyDirectory: context.newBackups } });
     assert.deepEqual([saved(), await api.findStream("READ_ONLY")], [[1], undefined]);
   });
 

@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { readBackup } from "../../../archive/read-backup.ts";
 import { asRelightError, RelightError } from "../../../errors.ts";
 import type { ArchiveFacts } from "../../../formats/directory/archive-facts.ts";
@@ -7,6 +8,7 @@ import type { Repository } from "../../../repository/repository.ts";
 import type { RestoredState } from "../../../repository/restores/restore-records.ts";
 import { inDirectories } from "../../../restore/journal/safety/in-directories.ts";
 import { inRepository } from "../../../restore/journal/safety/in-repository.ts";
+import { withDirectoryHint } from "../../../restore/journal/safety/require-writable.ts";
 import { SafetyBackups, type SafetyStore } from "../../../restore/journal/safety/safety-backups.ts";
 import { placeText, type SavedStream } from "../../../restore/journal/safety/saved-stream.ts";
 import type { BegunSwap, SwapJournal, UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
@@ -26,7 +28,8 @@ const saveAheadBytes = 8 * 1024 * 1024;
  * The safety backups and the swap journal of one recovery step.
  *
  * Before a swap deletes a stream, it saves the stream and records that in a journal. This class saves to a held
- * snapshot in the repository, and falls back to a local directory: a failing repository must not keep a stream down.
+ * snapshot in the repository. A local directory is not encrypted, so it is used only if the recovery has no repository,
+ * or if the repository fails and the operator has named one.
  * Journal calls are forwarded to the repository's journal, if there is one. Each backup is also recorded with the
  * stream's pending restore in the ledger, because the cluster planner reads only the ledger. There,
  * `snapshot` names the held snapshot, and `meanwhile` lists the directories.
@@ -47,7 +50,7 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
   private constructor(context: StepContext, repository: Repository | undefined, journal: SwapJournal | undefined) {
     const session = accountOf(context);
     const { tool } = context;
-    const place = { take: async () => stepBackupPath(context, "meanwhile"), release: async () => {} };
+    const place = { take: async () => this.#takeDirectory(), release: async () => {} };
     const directories = inDirectories(session, { tool, place, unlistedConsumers: true });
     const snapshots = repository ? [this.#skipAfterFailure(inRepository(session, { repository, tool }))] : [];
     this.#context = context;
@@ -157,6 +160,15 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
 
   async close(): Promise<void> {
     await this.#repositoryJournal?.close();
+  }
+
+  #takeDirectory(): string {
+    const context = this.#context;
+    const named = context.choices?.safetyDirectory;
+    if (named !== undefined) return stepBackupPath({ ...context, newBackups: resolve(named) }, "meanwhile");
+    if (this.#repositoryError) throw withDirectoryHint(this.#repositoryError);
+    if (context.repository) throw withDirectoryHint(new RelightError("STORE_DENIED", "it is read-only"));
+    return stepBackupPath(context, "meanwhile");
   }
 
   #skipAfterFailure(store: SafetyStore): SafetyStore {

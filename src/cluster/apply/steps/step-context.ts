@@ -42,6 +42,8 @@ export interface StepContext extends Context {
   readonly newBackups: string;
   /** Opens the backup at `path`. */
   readonly backupsAt?: ((path: string, stream: string) => Promise<StepBackups>) | undefined;
+  /** The recovery's repository, even if it is read-only. */
+  readonly repository?: Repository | undefined;
   /** The repository for safety snapshots, with its journal of the account. Undefined: there is none. */
   readonly snapshots?: (() => Promise<{ readonly repository: Repository; readonly journal: SwapJournal }>) | undefined;
   readonly tool: string;

@@ -11,12 +11,15 @@ import { fileSystemError } from "../../../system/files/file-system-error.ts";
 import { isDirectory, makeDirectory } from "../../../system/files/make-directory.ts";
 import { acceptedName } from "../../../system/files/names-on-volume.ts";
 import { syncDirectory } from "../../../system/files/staged-directory.ts";
+import { withDirectoryHint } from "./require-writable.ts";
 
 export interface SafetyPlaceOptions extends Pick<Context, "clock"> {
   /** The path that the user passed. Default: the path of each backup. */
   readonly from?: string | undefined;
   /** Put all safety backups into this directory. */
   readonly safetyDirectory?: string | undefined;
+  /** The backups are in a repository. Directories are not encrypted, so only `safetyDirectory` may be used then. */
+  readonly isFromRepository?: boolean | undefined;
 }
 
 /**
@@ -34,10 +37,11 @@ export class SafetyPlace {
     this.#time = currentDate(options);
   }
 
-  /** Creates an empty directory for one stream, so that no other run can use it. Throws FILE_SYSTEM. */
+  /** Creates an empty directory for one stream, so that no other run can use it. Throws FILE_SYSTEM, STORE_DENIED. */
   async take(stream: string, stored: Pick<StoredStream, "path">): Promise<string> {
     const { safetyDirectory } = this.#options;
     if (safetyDirectory !== undefined) return this.#make(resolve(safetyDirectory), safetyName(stream, this.#time));
+    if (this.#options.isFromRepository) throw withDirectoryHint(new RelightError("STORE_DENIED", "it is read-only"));
     const path = await realpath(stored.path).catch(() => resolve(stored.path));
     const account = await this.#accountOf(path, stream);
     if (account === undefined) {

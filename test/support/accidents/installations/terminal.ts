@@ -22,7 +22,6 @@ export class Terminal {
   /** Throws unless the command exits with one of `codes`. */
   async run(args: readonly string[], codes: readonly number[] = [0]): Promise<RelightRun> {
     const began = Date.now();
-    // A replacement writes its safety backup into the working directory.
     const run = await runRelight(this.#home, args, this.#home);
     const seconds = ((Date.now() - began) / 1_000).toFixed(1);
     this.transcript.push(`relight ${args.join(" ")}: exit code ${run.code} after ${seconds} s`);
