@@ -158,7 +158,7 @@ describe("a restore with a start", () => {
     assert.deepEqual([await stage.texts("SINCE"), (await stage.info("NONE")).state.last_seq], [texts.slice(20), 60]);
     await stage.expect(2, "restore", "latest", "S", "--first-seq", "9", "--last-seq", "8");
     assert.deepEqual(await losses(stage), []);
-    const replace = ["--if-exists", "replace", "--safety-dir", stage.path("safety")];
+    const replace = ["--if-exists", "replace"];
     const said = await stage.expect(0, "restore", "latest", "S", "--first-seq", "56", ...replace);
     assert.match(said, /consumer "worker" will skip any unprocessed messages before the requested start/);
     assert.deepEqual([await work(stage.nc, "S", 5), await losses(stage)], [texts.slice(55), ["tail S"]]);

@@ -8,6 +8,7 @@ import { type StreamRestoreResult, toRestoreError } from "../job/restore-result.
 import { restoredStream } from "../job/restored-stream.ts";
 import { inOrder, streamTask } from "../job/schedule.ts";
 import { HostJournal } from "../journal/host-journal.ts";
+import { placeFields } from "../journal/safety/saved-stream.ts";
 import { type PreparedRestore, refusal, withContent } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
@@ -278,8 +279,17 @@ class Restores implements Work {
       const done = plan.action === "replace" ? await this.#replace(prepared) : await this.#create(prepared);
       origins.willRestore(done);
       await journal?.finishes(prepared, done.info);
-      const restored = restoredStream(prepared, done);
-      await this.#job.conclude({ plan: done.plan, sources: [source], returned: restored.returned, done }, restored);
+      const resumesReplacement = original !== undefined && this.#job.choices.ifExists === "replace";
+      const saved = resumesReplacement && plan.action === "create" ? { ...done, ...placeFields(original) } : done;
+      const restored = restoredStream(prepared, saved);
+      const ended = {
+        plan: done.plan,
+        sources: [source],
+        returned: restored.returned,
+        done: saved,
+        resumesReplacement,
+      };
+      await this.#job.conclude(ended, restored);
       return { stream: plan.stream, status: "restored", plan: done.plan, done, original };
     } catch (error) {
       const replanned = planRetry(prepared, error);

@@ -15,6 +15,8 @@ export interface EndedStream {
   readonly hasFailures?: boolean | undefined;
   /** Of a creation or a replacement, also of one that the killed run before this one has finished. */
   readonly done?: Pick<ExecutedRestore, "safety" | "safetySnapshot"> | undefined;
+  /** This run finishes an interrupted replacement, which has already saved the stream and may have deleted it. */
+  readonly resumesReplacement?: boolean | undefined;
 }
 
 export interface ReviewedStream {

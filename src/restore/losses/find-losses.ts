@@ -97,11 +97,13 @@ export interface LossSearch {
   readonly isRebuilt: boolean;
   /** A merge has found other messages under the sequences of its backup. The counters may not show that. */
   readonly hasDiverged?: boolean | undefined;
+  /** The job finishes an interrupted replacement. */
+  readonly resumesReplacement?: boolean | undefined;
 }
 
 /** The losses that a stream had when a job began, newest first, also one that no backup has seen. Throws the store's errors. */
 export async function findLosses(backups: KnownBackups, search: LossSearch): Promise<readonly Loss[]> {
-  const { stream, localBackup, before, isRebuilt, hasDiverged } = search;
+  const { stream, localBackup, before, isRebuilt, hasDiverged, resumesReplacement } = search;
   const read = backups.kind === "read" ? backups : undefined;
   const repository = read?.repository ?? localBackup?.repository;
   const last = read ? read.entries.get(keyOf({ account: read.account, stream })) : localBackup?.state.entry;
@@ -127,8 +129,8 @@ export async function findLosses(backups: KnownBackups, search: LossSearch): Pro
       earlierTail: isLostAgain ? undefined : earlierTail,
     };
   });
-  // A merge keeps all that a killed one has saved.
-  if (losses[0]?.backup === last.takenAt || (last.isSafety && !isRebuilt)) return losses;
+  // A merge keeps all that a killed one has saved, and a replacement has deleted it on request.
+  if (losses[0]?.backup === last.takenAt || (last.isSafety && (!isRebuilt || resumesReplacement))) return losses;
   const isExplained = read?.accidents.wasRestoredAfter(last);
   const divergesFromLast = hasDiverged && losses.length === 0 && localBackup?.state.entry.takenAt === last.takenAt;
   const isLost =

@@ -1,6 +1,8 @@
 import { ignoring } from "../../errors.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 import type { ComparedBackup, TailOfBackup } from "../../repository/restores/restore-records.ts";
+import { findSnapshot } from "../../repository/snapshots/find-snapshot.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { clockOf } from "../../system/context.ts";
@@ -59,9 +61,15 @@ export async function lossOfHistory(
   { log }: RestoreJob,
   source: RepositorySource,
   { tail, missing }: LeftHistory,
+  safetySnapshot: string | undefined,
 ): Promise<ComparedBackup | undefined> {
   if (!missing || missing.count === 0 || source.state.entry.account !== (await log.account())) return undefined;
   const { takenAt, record } = await source.newestEntry();
-  const backups = [record.followed?.since ?? [], takenAt].flat();
+  // A loss is open only if it names the stream's last entry, and a replacement has just added one.
+  const { repository } = source;
+  const safety = safetySnapshot === undefined ? undefined : await findSnapshot(repository, safetySnapshot);
+  const saved = safety ? (await repository.readSnapshot(safety)).streams : [];
+  const savedAt = saved.filter((entry) => keyOf(entry) === keyOf(source.state.entry)).map((entry) => entry.takenAt);
+  const backups = [record.followed?.since ?? [], takenAt, savedAt].flat();
   return { backups, missing: missing.count, isPart: true, part: { firstSequence: tail.firstSequence }, tail };
 }

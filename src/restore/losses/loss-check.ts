@@ -80,10 +80,10 @@ export class LossCheck implements LossReview {
   async #reviewTarget(ended: EndedStream, reviewed: ReviewedStream): Promise<ReviewedStream> {
     const backups = this.#backups;
     if (backups.kind === "sources") return reviewed;
-    const { plan, sources, done, returned } = ended;
+    const { plan, sources, done, returned, resumesReplacement } = ended;
     const { stream } = plan;
     const before = this.#streamBeforeRestore(ended);
-    const search = { stream, before, isRebuilt: done !== undefined };
+    const search = { stream, before, isRebuilt: done !== undefined, resumesReplacement };
     const found = backups.kind === "read" ? await findTargetLosses(backups, search).catch(ignoring()) : undefined;
     const isReportedUnchecked = backups.kind === "unreadable" && reviewed.report !== undefined;
     if (found?.length === 0 || isReportedUnchecked) return reviewed;
@@ -128,7 +128,7 @@ export class LossCheck implements LossReview {
     const records = priorLosses.flatMap((loss) => comparer.toRecord(loss) ?? []);
 
     const omitted = await comparer.countOmitted(priorLosses);
-    const historyRecord = await this.#buildHistoryRecord(origin, history, omitted);
+    const historyRecord = await this.#buildHistoryRecord(ended, origin, history, omitted);
     if (historyRecord) records.push(historyRecord);
     return {
       streamBeforeRestore,
@@ -190,23 +190,32 @@ export class LossCheck implements LossReview {
 
   /** Undefined if the repository cannot be read. */
   async #findPriorLosses(
-    { plan, done }: EndedStream,
+    { plan, done, resumesReplacement }: EndedStream,
     { repositoryBackup: localBackup, isLocal }: RestoreOrigin,
     before: StreamInfo | undefined,
   ): Promise<readonly Loss[] | undefined> {
     if (localBackup && !isLocal) return [];
     const hasDiverged = plan.merge?.found === "went-back";
-    const search = { stream: plan.stream, localBackup, before, isRebuilt: done !== undefined, hasDiverged };
+    const search = {
+      stream: plan.stream,
+      localBackup,
+      before,
+      isRebuilt: done !== undefined,
+      hasDiverged,
+      resumesReplacement,
+    };
     return await findLosses(this.#backups, search).catch(ignoring());
   }
 
   async #buildHistoryRecord(
-    { repositoryBackup }: RestoreOrigin,
+    { done }: EndedStream,
+    { repositoryBackup, isLocal }: RestoreOrigin,
     history: LeftHistory | undefined,
     missing: Missing | undefined,
   ): Promise<ComparedBackup | undefined> {
     if (!history || !repositoryBackup) return undefined;
-    return await lossOfHistory(this.#job, repositoryBackup, { ...history, missing }).catch(ignoring());
+    const safetySnapshot = isLocal ? done?.safetySnapshot : undefined;
+    return await lossOfHistory(this.#job, repositoryBackup, { ...history, missing }, safetySnapshot).catch(ignoring());
   }
 
   /** After a partial restore the stream no longer shows when the loss happened, so the record has to. */
