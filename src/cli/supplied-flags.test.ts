@@ -105,7 +105,8 @@ describe("flags that the configuration file supplies", () => {
 
   it("are named with the file in a command that would use the selected context instead", async () => {
     await publishAll(sessions.shop.api.connection, [{ subject: "B", payload: "newer" }]);
-    const restore = findHint(await paste("relight restore latest B --if-exists replace --yes"), "stream restore");
+    const replaced = await paste("relight restore latest B --if-exists replace --yes --safety-dir safety");
+    const restore = findHint(replaced.slice(replaced.indexOf("Not restored")), "stream restore");
     const output = await paste(restore);
     const added = await Array.fromAsync(
       [sessions.shop, sessions.bank],

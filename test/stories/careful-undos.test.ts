@@ -44,7 +44,7 @@ describe("what an undo says, and what it leaves alone", () => {
     const said = await stage.expect(0, "undo", "A", "--yes");
     assert.match(said, /deleted and rebuilt.*consumers will wait.*without waiting for an ack.*max_msgs.*--append/s);
     assert.doesNotMatch(said, /Consumer "tail"/);
-    await stage.expect(0, ...commandAfter("\\(deletes newer messages\\):", said), "--safety-dir", stage.path("safety"));
+    await stage.expect(0, ...commandAfter("\\(deletes newer messages\\):", said));
     assert.deepEqual(await stage.texts("A"), fresh);
   });
 
@@ -134,7 +134,7 @@ describe("what an undo says, and what it leaves alone", () => {
     assert.match((await stage.run("status")).said, /relight undo \S*F/);
     const said = await stage.expect(0, "undo", "F", "--yes");
     assert.deepEqual(await settings(), ["mine", 60e9]);
-    await stage.expect(0, ...commandAfter("\\(deletes newer messages\\):", said), "--safety-dir", stage.path("safety"));
+    await stage.expect(0, ...commandAfter("\\(deletes newer messages\\):", said));
     assert.deepEqual(await settings(), ["mine", 60e9]);
   });
 

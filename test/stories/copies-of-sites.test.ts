@@ -77,7 +77,7 @@ describe("a copy of a site", () => {
     await write(prod.url, real);
     await local.backUp(prod, named);
     await write(prod.url, later);
-    await local.ends(0, prod, `restore latest --if-exists replace --yes --safety-dir ${local.directory}`);
+    await local.ends(0, prod, "restore latest --if-exists replace --yes");
     await local.ends(0, undefined, `copy --to ${offsite.address}`);
     await write(prod.url, ["next"]);
     await local.ends(0, prod, `backup ${named}`);

@@ -127,7 +127,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
     it("is not given up by the replacement of the empty stream that an application has created", widens, async () => {
       await lose("S");
       await stage.create("S");
-      const words = ["--subject", "S.urgent", "--if-exists", "replace", "--safety-dir", stage.path("safety")];
+      const words = ["--subject", "S.urgent", "--if-exists", "replace"];
       assert.deepEqual(left(await reportOf("restore", "latest", "S", ...words)), [["missing", 3]]);
       assert.deepEqual(await alarms(), ["S"]);
     });

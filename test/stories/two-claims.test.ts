@@ -129,7 +129,7 @@ describe("a backup only adds", () => {
     await write(staging.url, ["TEST"]);
     await shared.backUp(prod, named);
     await shared.backUp(staging, "--site staging");
-    const refresh = `restore latest --if-exists replace --yes ${named} --to-site staging --safety-dir ${shared.directory}`;
+    const refresh = `restore latest --if-exists replace --yes ${named} --to-site staging`;
     for (const [flag, placed] of [
       ["--site staging", /^staging$/],
       ["", / claims prod$/],

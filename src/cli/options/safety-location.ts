@@ -26,6 +26,6 @@ export function withSafetyDirCommand(error: unknown, command: Command): unknown 
   const args = command.name() === "restore" ? command.args.map(fixedTime) : command.args;
   const typed = typedWords(["safetySnapshot", "safetyDir"]);
   const rerun = shellCommand`relight ${command.name()} ${args} --safety-dir ${context.suggestedSafetyDir} ${{ typed }}`;
-  const hint = `Allow writes to the repository, or save the safety backup unencrypted on this host: ${rerun}`;
+  const hint = `To save the safety backup unencrypted on this host: ${rerun}`;
   return new RelightError(code, message, { cause: error, context, hint });
 }

@@ -85,8 +85,12 @@ const savedInDirectories = (stage: Stage, name: string): readonly number[] =>
 async function heldIn(stage: Stage, name: string): Promise<readonly number[]> {
   const repository = await Repository.open(new DiskStore(stage.path("repository")), {});
   const site = repository.ofSite(await pickSite(repository, {}));
-  const snapshots = await Array.fromAsync((await heldSnapshots(site)).keys(), (id) => site.readSnapshot(id));
-  return snapshots.flatMap(({ streams }) => streams.flatMap((entry) => (entry.stream === name ? entry.lastSequence : [])));
+  const held = await heldSnapshots(site);
+  const names = (await site.snapshots()).filter(({ id }) => held.has(id));
+  const snapshots = await Array.fromAsync(names, (snapshot) => site.readSnapshot(snapshot));
+  return snapshots.flatMap(({ streams }) =>
+    streams.flatMap((entry) => (entry.stream === name ? entry.lastSequence : [])),
+  );
 }
 
 const origins = (streams: readonly ExpectedStream[]): readonly ExpectedStream[] =>
