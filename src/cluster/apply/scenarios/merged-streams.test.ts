@@ -126,7 +126,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
         const restore = scenes.map(({ name }) => `APP/${name}`);
         const refused = await on.recover({ restore }, { repository });
         assert.deepEqual([refused.status, refused.steps], ["left", []], told(refused));
-        assert.match(refused.left.at(-1)?.hint ?? "", /--safety-dir/);
+        assert.match(refused.left.map(({ hint }) => hint).join("\n"), /--safety-dir/);
         const controlled = new Set([stub, used]);
         const stops = new Map<UndoScene, ReturnType<UndoScene["keepPublishing"]>>();
         let isOver = false;

@@ -57,3 +57,8 @@ describe("safety backups are", () => {
     });
   });
 });
+
+it("a restore from a repository gets no safety directory that the operator has not named", async () => {
+  const place = new SafetyPlace({ isFromRepository: true });
+  await assert.rejects(place.take("A", { path: "missing" }), { code: "STORE_DENIED", hint: /--safety-dir \S+$/ });
+});
