@@ -7,7 +7,7 @@ import type {
   PendingRestoresOptions,
 } from "../restore/journal/pending/pending-restores.ts";
 import { countText, timeText } from "../text/text.ts";
-import { printMessage, terminalText, warnOnce } from "./output/print-text.ts";
+import { isHoldingText, printMessage, terminalText, warnOnce } from "./output/print-text.ts";
 
 /**
  * Reports on stderr what a person must know before any work in an account: a server that is newer than Relight, and
@@ -26,7 +26,7 @@ export async function reportPending(api: JetStreamApi, options: PendingRestoresO
 /** A process that gets SIGKILL can say nothing afterwards, so the terminal is told before a stream is deleted. */
 function announce({ stream, before, command }: PendingRestore): void {
   // Where a directory cannot be written, the note may be nowhere else.
-  if (before === null || !(process.stderr.isTTY || before.snapshot)) return;
+  if (before === null || isHoldingText() || !(process.stderr.isTTY || before.snapshot)) return;
   // A progress bar may be on the line. The command stays on one line, so that it can be copied.
   const text = `Deleting stream ${stream}. If this restore is interrupted, recover the stream with:\n  ${command}\n`;
   process.stderr.write(`${process.stderr.isTTY ? "\r\x1b[K" : ""}${terminalText(text)}`);

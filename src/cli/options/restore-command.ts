@@ -28,9 +28,10 @@ const files = new Set([
   "systemCreds",
   "systemNkey",
   "signingKeys",
+  "safetyDir",
 ]);
 /** Options of the restore itself, which the new command does not repeat. */
-const notRepeated = new Set(["ifExists", "safetyDir", "updateStreams", "progress", "json", "dryRun"]);
+const notRepeated = new Set(["ifExists", "updateStreams", "progress", "json", "dryRun"]);
 
 const opensRepository = ({ option }: TypedOption): boolean =>
   /^(?:repository|passwordFile|identity|signingKeys|credentialsCommand|system[A-Z]\w+)$/.test(option.attributeName()) ||
@@ -108,7 +109,8 @@ function fromEnvironment(
     if (!hidden.has(name.slice(2))) add(name, environment[variable] || configured[name.slice(2)] || undefined);
   }
   if (!given.has("context") && !isConfigured(command, "context")) add(Flag.context, selectedContext(environment));
-  if (!given.has("context")) add(Flag.server, "nats://127.0.0.1:4222");
+  // Without another server, a command uses that of the system context.
+  if (!given.has("context") && !configured.systemContext) add(Flag.server, "nats://127.0.0.1:4222");
   return found;
 }
 
