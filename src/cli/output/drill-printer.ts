@@ -22,6 +22,9 @@ export class DrillPrinter {
 
   take(event: DrillEvent): void {
     switch (event.kind) {
+      case "preparing":
+        this.#out.line(event.text);
+        return;
       case "started":
         this.#out.line(
           `Started a test cluster on localhost: ${event.servers.join(", ")} (nats-server ${event.version})`,

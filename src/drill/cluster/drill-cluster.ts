@@ -15,6 +15,7 @@ import { stopwatch } from "../../system/stopwatch.ts";
 import { type Patience, pause, retry, until } from "../../system/until.ts";
 import { readStreamContent, unreadable } from "../read-stream.ts";
 import { LocalCluster } from "../servers/local-cluster.ts";
+import { randomSecret } from "../servers/server-config.ts";
 import { compareRecovered } from "./compare-recovered.ts";
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "./drill-report.ts";
 import { drillStreams, publish } from "./drill-streams.ts";
@@ -79,10 +80,13 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const backups = join(directory, "backup");
   const ledger = join(directory, "ledger.json");
 
+  const secret = randomSecret();
   const cluster = resources.use(
     await LocalCluster.start({
       version: serverVersion,
       size,
+      secret,
+      onStep: (text) => onEvent?.({ kind: "preparing", text }),
       node: (name) => (keep ? { storeDirectory: join(directory, "stores", name) } : {}),
     }),
   );
@@ -92,7 +96,7 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
   onEvent?.({ kind: "started", version: cluster.version, servers: cluster.servers.map(({ name }) => name) });
 
   const streams = drillStreams(size);
-  const all = resources.use(await openDrillSessions(options, cluster.urls));
+  const all = resources.use(await openDrillSessions(options, cluster.urls, secret));
   const prepared = await prepareDrill(options, cluster, all, {
     streams,
     hasSpare: nodes > size,
@@ -107,7 +111,7 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
   await cluster.wipe(victim);
   onEvent?.({ kind: "killed", server: victim, lost });
   const urls = cluster.servers.filter(({ name }) => name !== victim).map(({ url }) => url);
-  const sessions = resources.use(await openDrillSessions(options, urls));
+  const sessions = resources.use(await openDrillSessions(options, urls, secret));
   const { api } = sessions.session;
   const added = new Map<string, readonly number[]>();
   for (const stream of streams.filter(({ replicas }) => replicas > 1)) {

@@ -2,6 +2,8 @@ import type { StreamComparison } from "../../maintenance/overview/restore-drill-
 
 /** Events of a drill, as they happen. Times are in seconds. */
 export type DrillEvent =
+  /** A step in finding, downloading or building the nats-server. */
+  | { readonly kind: "preparing"; readonly text: string }
   | { readonly kind: "started"; readonly version: string; readonly servers: readonly string[] }
   | {
       readonly kind: "loaded";

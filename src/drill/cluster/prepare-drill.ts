@@ -103,13 +103,17 @@ export interface DrillSessions extends AsyncDisposable {
 }
 
 /** Connects to the given servers as the ordinary user and as the system user. Ignores the environment. */
-export async function openDrillSessions({ signal }: Context, urls: readonly string[]): Promise<DrillSessions> {
+export async function openDrillSessions(
+  { signal }: Context,
+  urls: readonly string[],
+  password: string,
+): Promise<DrillSessions> {
   const environment = {};
   const server = urls.join(",");
   await using opening = new ResourceStack();
-  const settings = resolveConnectionSettings({ server, context: false }, environment);
+  const settings = resolveConnectionSettings({ server, context: false, user: "app", password }, environment);
   const session = opening.use(await openSettingsSession(settings, { environment, signal }));
-  const asSystem = resolveConnectionSettings({ server, context: false, user: "sys", password: "sys" }, environment);
+  const asSystem = resolveConnectionSettings({ server, context: false, user: "sys", password }, environment);
   const system = await connect(asSystem, { environment, signal });
   opening.defer(() => system.close());
   const resources = opening.move();

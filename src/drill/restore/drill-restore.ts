@@ -24,6 +24,7 @@ import { type Context, type EventContext, throwIfCancelled } from "../../system/
 import { stopwatch } from "../../system/stopwatch.ts";
 import { type FoundServer, findBundledServer, findServer } from "../servers/find-server.ts";
 import { LocalServer } from "../servers/local-server.ts";
+import { randomSecret } from "../servers/server-config.ts";
 import { compareRestored } from "./compare-restored.ts";
 import { type DrillRoom, findDrillSpace } from "./drill-space.ts";
 import type { RestoredStream } from "./drilled-backup.ts";
@@ -181,7 +182,8 @@ async function runRound(
   const { tool, onEvent, liftMaxAge = false } = options;
   const sinceBegin = stopwatch(options);
   const accounts = [...new Set(plan.batches.flat().map(({ record }) => record.account))];
-  await using server = await startDrillServer(found.path, accounts.length);
+  const secret = randomSecret();
+  await using server = await startDrillServer(found.path, accounts.length, secret);
   const start = sinceBegin();
   onEvent?.({ kind: "started", version: found.version });
 
@@ -190,7 +192,7 @@ async function runRound(
   const origins = new Map(accounts.map((account) => [account, new Map<string, number>()]));
   const inAccount = async (account: string, work: (session: Session) => Promise<void>): Promise<void> => {
     throwIfCancelled(options);
-    await using session = await openDrillSession(options, server, accounts.indexOf(account));
+    await using session = await openDrillSession(options, server, accounts.indexOf(account), secret);
     await work(session);
   };
   const copied = new Set(plan.batches.flat().flatMap(({ record }) => originNames(record.config)));
@@ -256,14 +258,13 @@ async function runRound(
   return { streams, seconds: { start, read, restore, restart, compare: sinceComparison() + comparedEarly } };
 }
 
-const password = "drill";
-
 /** Starts an empty server with these accounts. Throws SERVER_NOT_FOUND, SERVER_START_FAILED. */
-async function startDrillServer(binary: string, accounts: number): Promise<LocalServer> {
+async function startDrillServer(binary: string, accounts: number, secret: string): Promise<LocalServer> {
   return await LocalServer.start({
     binary,
+    secret,
     accounts: Array.from({ length: accounts }, (_, index) => {
-      return { name: `ACCOUNT${index}`, users: [{ user: userOf(index), password }] };
+      return { name: `ACCOUNT${index}`, users: [{ user: userOf(index), password: secret }] };
     }),
     // Large enough for every reservation and message.
     maxFileStore: Number.MAX_SAFE_INTEGER,
@@ -273,7 +274,12 @@ async function startDrillServer(binary: string, accounts: number): Promise<Local
 }
 
 /** Connects to one of the accounts. Ignores the environment. */
-async function openDrillSession({ signal }: Context, server: LocalServer, account: number): Promise<Session> {
+async function openDrillSession(
+  { signal }: Context,
+  server: LocalServer,
+  account: number,
+  password: string,
+): Promise<Session> {
   const environment = {};
   const flags = { server: server.url, context: false as const, user: userOf(account), password };
   return await openSettingsSession(resolveConnectionSettings(flags, environment), { environment, signal });

@@ -19,7 +19,7 @@ interface Route {
  * on the meta leader, all are current members for that leader, and system requests reach every node. `missing` members
  * may be down.
  *
- * It asks over HTTP, which needs no credentials and works without a JetStream leader. Source: nats-server
+ * It asks over HTTP, which needs no account and works without a JetStream leader. Source: nats-server
  * `server/monitor.go` (`JSInfo`, `MetaClusterInfo`, `Routez`).
  */
 export async function findClusterProblem(nodes: readonly LocalServer[], missing = 0): Promise<string | undefined> {

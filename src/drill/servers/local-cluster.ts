@@ -51,8 +51,9 @@ const foundingMs = 20_000;
  * A cluster of nats-servers n1, n2, ... on loopback, with JetStream and the system account SYS (user sys, password
  * sys).
  *
- * With `operator` it has that operator's accounts instead. Without `accounts`, clients without credentials use the account APP. Nodes keep their ports while they are down. You
- * can kill, launch and restart each of `servers`, then wait with `ready` until the cluster has recovered.
+ * With `operator` it has that operator's accounts instead. Without `accounts` and `secret`, clients without credentials
+ * use the account APP. Nodes keep their ports while they are down. You can kill, launch and restart each of `servers`,
+ * then wait with `ready` until the cluster has recovered.
  */
 export class LocalCluster implements AsyncDisposable {
   readonly name: string;
@@ -200,7 +201,7 @@ export class LocalCluster implements AsyncDisposable {
     const server = this.node(name);
     await server.kill();
     await rm(server.storeDirectory, { recursive: true, force: true });
-    await mkdir(server.storeDirectory);
+    await mkdir(server.storeDirectory, { mode: 0o700 });
   }
 
   async stop(): Promise<void> {

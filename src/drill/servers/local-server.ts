@@ -80,9 +80,10 @@ export class LocalServer implements AsyncDisposable {
     return this.#ports.webSocket === 0 ? "" : `ws://127.0.0.1:${this.#ports.webSocket}`;
   }
 
-  /** The URL for monitoring; empty without the option `monitor`. */
+  /** The URL for monitoring; empty without the option `monitor`. It contains the `secret`, so never print it. */
   get monitorUrl(): string {
-    return this.#ports.monitor === 0 ? "" : `http://127.0.0.1:${this.#ports.monitor}`;
+    const { secret } = this.#options;
+    return this.#ports.monitor === 0 ? "" : `http://127.0.0.1:${this.#ports.monitor}${secret ? `/${secret}` : ""}`;
   }
 
   /** 0 while the server is down. */
@@ -123,9 +124,9 @@ export class LocalServer implements AsyncDisposable {
     const config = join(this.directory, "server.conf");
     await rm(portsDirectory, { recursive: true, force: true });
     await mkdir(portsDirectory, { recursive: true });
-    await mkdir(this.storeDirectory, { recursive: true });
-    await writeFile(config, serverConfigText(this.#options, this.#ports, this.storeDirectory));
-    const log = await open(this.logPath, "a");
+    await mkdir(this.storeDirectory, { recursive: true, mode: 0o700 });
+    await writeFile(config, serverConfigText(this.#options, this.#ports, this.storeDirectory), { mode: 0o600 });
+    const log = await open(this.logPath, "a", 0o600);
     this.#logged = (await log.stat()).size;
     const args = ["-c", config, "--ports_file_dir", portsDirectory, ...(this.#options.args ?? [])];
     const child = spawn(this.binary, args, { stdio: ["ignore", log.fd, log.fd] });

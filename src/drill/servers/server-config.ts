@@ -1,7 +1,18 @@
+import { randomBytes } from "node:crypto";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-/** The configuration of a local server. The defaults suit tests and drills. */
+
+/** For {@link ServerConfig.secret}. It is safe in a URL. */
+export const randomSecret = (): string => randomBytes(24).toString("hex");
+
+/** The configuration of a local server. The defaults suit tests. */
 export interface ServerConfig {
+  /**
+   * Keeps other users of the host out, who can reach loopback too. Every drill must set it. It is the password of the
+   * routes and of the users app and sys, and the base path of the monitoring port, which has no login. Clients without
+   * credentials are rejected. It is written only to the private configuration file.
+   */
+  readonly secret?: string | undefined;
   /** Default: a name that the server chooses. */
   readonly name?: string | undefined;
   /** The port for clients. Default: 0, a free one. */
@@ -26,7 +37,7 @@ export interface ServerConfig {
   readonly accounts?: readonly AccountConfig[] | undefined;
   /**
    * Adds the system account SYS (user sys, password sys). Without `accounts` it also adds the account APP (user app,
-   * password app), which clients without credentials use.
+   * password app), which clients without credentials use. `secret` replaces both passwords.
    */
   readonly systemAccount?: boolean | undefined;
   /** Further users of SYS. */
@@ -116,10 +127,11 @@ export function serverConfigText(config: ServerConfig, ports: ServerPorts, store
     ...(config.name ? [`server_name: ${value(config.name)}`] : []),
     ...(config.maxPayload ? [`max_payload: ${config.maxPayload}`] : []),
     ...(config.monitor ? [`http: ${onLoopback(ports.monitor)}`] : []),
+    ...(config.monitor && config.secret ? [`http_base_path: ${value(`/${config.secret}`)}`] : []),
     ...(config.webSocket ? [`websocket { listen: ${onLoopback(ports.webSocket)}, no_tls: true }`] : []),
     ...(config.tags?.length ? [`server_tags: ${JSON.stringify(config.tags)}`] : []),
     ...(config.tls ? [tlsText(config.tls)] : []),
-    ...(config.cluster ? [clusterText(config.cluster)] : []),
+    ...(config.cluster ? [clusterText(config.cluster, config.secret)] : []),
     ...(config.operator ? operatorText(config.operator, storeDirectory) : accountsText(config)),
     ...(config.jetStreamEnabled === false ? [] : jetStreamText(config, storeDirectory)),
     ...(config.config ? [config.config] : []),
@@ -143,16 +155,16 @@ function jetStreamText(config: ServerConfig, storeDirectory: string): readonly s
 }
 
 function accountsText(config: ServerConfig): readonly string[] {
-  const { systemAccount = false, systemUsers = [], accounts = [] } = config;
-  const app: AccountConfig = { name: "APP", users: [{ user: "app", password: "app" }] };
+  const { systemAccount = false, systemUsers = [], accounts = [], secret } = config;
+  const app: AccountConfig = { name: "APP", users: [{ user: "app", password: secret ?? "app" }] };
   const sys: AccountConfig = {
     name: "SYS",
-    users: [{ user: "sys", password: "sys" }, ...systemUsers],
+    users: [{ user: "sys", password: secret ?? "sys" }, ...systemUsers],
     jetstream: false,
   };
-  const own = accounts.length === 0 && systemAccount ? [app] : accounts;
+  const own = accounts.length === 0 && (systemAccount || secret) ? [app] : accounts;
   const all = systemAccount ? [...own, sys] : own;
-  const noAuthUser = config.noAuthUser ?? (own[0] === app ? "app" : undefined);
+  const noAuthUser = config.noAuthUser ?? (own[0] === app && !secret ? "app" : undefined);
   if (all.length === 0) return [];
   const texts = all.map(({ name, users, jetstream = true }) => {
     const limits = jetstream === true ? "enabled" : JSON.stringify(jetstream);
@@ -187,11 +199,12 @@ function tlsText({ cert, key, ca, verify }: TlsConfig): string {
   return `tls { timeout: 60, cert_file: ${value(cert)}, key_file: ${value(key)}${trusted}${verify ? ", verify: true" : ""} }`;
 }
 
-function clusterText({ name, port, routes, unadvertised }: ClusterConfig): string {
-  const urls = routes.map((route) => `nats://127.0.0.1:${route}`);
+function clusterText({ name, port, routes, unadvertised }: ClusterConfig, secret: string | undefined): string {
+  const urls = routes.map((route) => `nats://${secret ? `route:${secret}@` : ""}127.0.0.1:${route}`);
+  const login = secret ? `, authorization { user: route, password: ${value(secret)}, timeout: 60 }` : "";
   // `no_advertise` hides the address only from clients. The other nodes get one where nobody listens.
   const hidden = unadvertised ? `, no_advertise: true, cluster_advertise: "127.0.0.1:9"` : "";
-  return `cluster { name: ${value(name)}, listen: ${onLoopback(port)}, routes: ${JSON.stringify(urls)}${hidden} }`;
+  return `cluster { name: ${value(name)}, listen: ${onLoopback(port)}, routes: ${JSON.stringify(urls)}${hidden}${login} }`;
 }
 
 /**

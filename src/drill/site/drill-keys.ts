@@ -66,11 +66,13 @@ export async function makeDrillKeys(
     ...(leaves.length > 0 || !given.system ? [system.id] : []),
   ]);
   const isAdopted = (id: string): boolean => withUser.has(id) || (!hasKeys && id !== system.id);
-  const systemJwt = isAdopted(system.id) ? await own.adopt(system.jwt) : system.jwt;
+  const systemJwt = isAdopted(system.id)
+    ? await own.adopt(system.jwt, { keepsUsers: given.system !== undefined })
+    : system.jwt;
   const needed = accounts.filter(({ id, jwt }) => jwt !== null || withStreams.has(id));
   const pushed = await Array.fromAsync(needed, async ({ id, name, jwt }) => {
     if (id === system.id) return { id, name, jwt: systemJwt };
-    return { id, name, jwt: jwt !== null && isAdopted(id) ? await own.adopt(jwt) : jwt };
+    return { id, name, jwt: jwt !== null && isAdopted(id) ? await own.adopt(jwt, { keepsUsers: hasKeys }) : jwt };
   });
   const linkCreds = (account: string): string => join(directory, `${encodeURIComponent(account)}.creds`);
   for (const id of withUser) await writeFile(linkCreds(id), await own.creds(id), { mode: 0o600 });

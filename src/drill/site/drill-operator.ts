@@ -13,6 +13,7 @@ import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
 import { signUser, unlimited } from "../../jetstream/accounts/issue-user.ts";
 import { signersOf } from "../../jetstream/accounts/jwt-signers.ts";
 import { nativeKey } from "../../jetstream/connection/native-key.ts";
+import { systemClock } from "../../system/clock.ts";
 
 /**
  * An operator that exists for one drill. It signs an account's JWT again with one more signing key, so that the drill
@@ -22,6 +23,8 @@ export class DrillOperator {
   readonly #key = nativeKey(createOperator().getSeed());
   readonly #signingKey = nativeKey(createAccount().getSeed());
   readonly #trusted: ReadonlySet<unknown>;
+  /** In seconds. The drill's own users are issued later, even if the clock is set back a little. */
+  readonly #beforeDrill = Math.floor(systemClock.now() / 1000) - 5;
 
   /** `operators`: the JWTs of the real ones. */
   constructor(operators: readonly string[]) {
@@ -37,8 +40,13 @@ export class DrillOperator {
     return encodeOperator("relight-drill", this.#key);
   }
 
-  /** A JWT that the real operators do not vouch for stays as it is, so that the drill's servers refuse it too. */
-  async adopt(jwt: string): Promise<string> {
+  /**
+   * A JWT that the real operators do not vouch for stays as it is, so that the drill's servers refuse it too.
+   *
+   * The account's real users are revoked unless the drill is to test them. The drill removes the auth callout, so even a
+   * sentinel user, whose credentials are often public, could log in.
+   */
+  async adopt(jwt: string, { keepsUsers }: { readonly keepsUsers: boolean }): Promise<string> {
     const { nats, ...claims } = claimsOf(jwt);
     if (!this.#trusted.has(claims.iss)) return jwt;
     const adopted = {
@@ -48,6 +56,7 @@ export class DrillOperator {
       limits: { ...(nats?.limits as object), leaf: -1 },
       // The service of an auth callout does not run in a drill.
       authorization: undefined,
+      ...(!keepsUsers && { revocations: { "*": this.#beforeDrill } }),
     };
     return await encode(Algorithms.v2, { ...claims, nats: adopted } as unknown as ClaimsData<unknown>, this.#key);
   }

@@ -7,7 +7,7 @@ import { until } from "../../system/until.ts";
 import { freePorts } from "../servers/free-ports.ts";
 import { LocalCluster } from "../servers/local-cluster.ts";
 import { LocalServer, type LocalServerOptions } from "../servers/local-server.ts";
-import type { OperatorConfig } from "../servers/server-config.ts";
+import { type OperatorConfig, randomSecret } from "../servers/server-config.ts";
 import type { DrillDomain, SiteLayout } from "./site-layout.ts";
 
 export interface SiteServerOptions {
@@ -56,6 +56,7 @@ export class SiteServers implements AsyncDisposable {
     const shared: LocalServerOptions = {
       binary,
       operator,
+      secret: randomSecret(),
       name,
       domain: domain ?? undefined,
       // Large enough for every reservation and message.
