@@ -48,6 +48,12 @@ if (!existsSync(kernelOutput) || [compiler, ...kernelSources].some((source) => n
   run(node, [compiler]);
 }
 
+// These scripts have only made-up data, so they may use the unofficial PyPI build of nats-server. It comes before Go,
+// because a build takes minutes and tests need many versions. Scripts that package a server must not be listed.
+if (/^scripts\/(test\/|mutate\/|soak\/|bench\/|docs\/|samples\/|server\.ts)/.test(script)) {
+  process.env.RELIGHT_SERVER_SOURCES ||= "release,pypi,go";
+}
+
 const child = spawn(node, ["--disable-warning=ExperimentalWarning", at(script), ...args], {
   stdio: "inherit",
   cwd: process.env.INIT_CWD || process.cwd(),

@@ -1,9 +1,6 @@
 import { findServer } from "../../src/drill/servers/find-server.ts";
 import { isRelightError } from "../../src/errors.ts";
 
-/** Try the quick sources first: building a server takes both cores for half a minute, and tests need many versions. */
-const quickFirst = { RELIGHT_SERVER_SOURCES: "release,pypi,go" };
-
 /**
  * Finds or downloads a server of each version before the tests, so that this does not count against a test's time
  * limit. Reports each one. Returns an explanation for every version that is not available.
@@ -16,11 +13,7 @@ export async function prepareServers(
     versions.map(async (wanted) => {
       try {
         const onStep = (text: string): void => tell(`${text} ...`);
-        const { version, from, path } = await findServer({
-          version: wanted,
-          onStep,
-          env: { ...quickFirst, ...process.env },
-        });
+        const { version, from, path } = await findServer({ version: wanted, onStep });
         tell(`nats-server ${version}: ${path} (${from})`);
         return undefined;
       } catch (error) {

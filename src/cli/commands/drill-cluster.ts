@@ -5,7 +5,7 @@ import { Flag } from "../../hints/flag.ts";
 import { drillReportJson } from "../../results/drill-json.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
-import { printJson, printText, useColor } from "../output/print-text.ts";
+import { printJson, printMessage, printText, useColor } from "../output/print-text.ts";
 import { performCommand } from "../perform-command.ts";
 import { tool } from "../version.ts";
 
@@ -52,6 +52,7 @@ export function registerDrillCluster(parent: Command): void {
         exitCode: ({ passed }) => (passed ? ExitCode.ok : ExitCode.drillFailed),
         renderer: {
           eventText: (event) => printer.take(event),
+          eventJson: (event) => event.kind === "preparing" && printMessage(`${event.text}\n`),
           text: (report) => printer.end(report),
           json: (report) => printJson(drillReportJson(report)),
         },

@@ -25,7 +25,7 @@ import { addSiteOptions } from "../options/site-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { printLateShards } from "../output/late-shards.ts";
 import { exitCodeOfExpired, printExpired } from "../output/left-out.ts";
-import { printJson, printNotice, printText } from "../output/print-text.ts";
+import { printJson, printMessage, printNotice, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
 import type { CommandContext } from "../perform-command.ts";
 import { performCommand } from "../perform-command.ts";
@@ -78,6 +78,7 @@ export function registerDrillRestore(parent: Command): void {
       exitCode: ({ report, expired }) => (report.passed ? exitCodeOfExpired(expired) : ExitCode.drillFailed),
       renderer: {
         eventText: (event) => printer.take(event),
+        eventJson: (event) => event.kind === "preparing" && printMessage(`${event.text}\n`),
         text: ({ report }) => printer.end(report),
         json: ({ report, late, expired }) =>
           printJson({ ...restoreDrillJson(report), ...lateShardsJson(late), ...expiredJson(expired) }),

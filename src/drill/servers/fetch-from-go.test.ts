@@ -3,7 +3,8 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { versionTeller, writeProgram } from "../../../test/support/stand-in-program.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
-import { goSource } from "./fetch-from-go.ts";
+import { systemClock } from "../../system/clock.ts";
+import { BuildProgress, goSource, runGo } from "./fetch-from-go.ts";
 import { serverVersionOf } from "./run-program.ts";
 
 /** Replaces the Go toolchain, as a real build takes most of a minute. */
@@ -23,11 +24,44 @@ describe("go install", () => {
       const made = await writeProgram(join(scratch, "made"), versionTeller("2.9.25"));
       await toolchain(
         scratch,
-        `[ "$2" = github.com/nats-io/nats-server/v2@v2.9.25 ] && [ -n "$HOME" ] && cp ${made} "$GOBIN/nats-server"`,
+        `[ "$3" = github.com/nats-io/nats-server/v2@v2.9.25 ] && [ -n "$HOME" ] && cp ${made} "$GOBIN/nats-server"`,
       );
       const target = join(scratch, "fetched");
-      await goSource.fetch("2.9.25", target, { PATH: `${join(scratch, "bin")}:/usr/bin:/bin`, GOBIN: "/nowhere" });
+      const env = { PATH: `${join(scratch, "bin")}:/usr/bin:/bin`, GOBIN: "/nowhere" };
+      const steps: string[] = [];
+      await goSource.fetch("2.9.25", target, env, undefined, (text) => steps.push(text));
+      assert.match(steps[0] ?? "", /^building nats-server 2\.9\.25 from source with Go/);
       assert.equal(await serverVersionOf(target), "2.9.25");
+    }));
+
+  it("reports its progress every ten seconds, also while Go is silent", () =>
+    inTemporaryDirectory(async (scratch) => {
+      await toolchain(scratch, "printf 'go: downloading example.com/a v1.0.0\\nfmt\\nnet/http\\n' >&2");
+      const ticks: (() => void)[] = [];
+      let time = 0;
+      const after = (ms: number, act: () => void): (() => void) => {
+        ticks.push(() => {
+          time += ms;
+          act();
+        });
+        return () => void ticks.pop();
+      };
+      const reports: string[] = [];
+      {
+        using progress = new BuildProgress((text) => reports.push(text), {
+          ...systemClock,
+          after,
+          monotonic: () => time,
+        });
+        ticks.shift()?.();
+        await runGo(["install"], scratch, { PATH: `${join(scratch, "bin")}:/usr/bin:/bin` }, progress.take);
+        ticks.shift()?.();
+      }
+      assert.deepEqual(reports, [
+        "downloading (0 modules so far), 10 s elapsed",
+        "compiling (2 packages so far), 20 s elapsed",
+      ]);
+      assert.deepEqual(ticks, []);
     }));
 
   it("reports the error of the toolchain", () =>

@@ -1,7 +1,20 @@
-import { randomBytes } from "node:crypto";
-import { access, chmod, constants, copyFile, lstat, mkdir, readdir, rename, rm } from "node:fs/promises";
+import { hash, randomBytes } from "node:crypto";
+import {
+  access,
+  chmod,
+  constants,
+  copyFile,
+  lstat,
+  mkdir,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  writeFile,
+} from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { cacheDirectory } from "../../system/cache-directory.ts";
 import { findForeign, findForeignAbove } from "./foreign-paths.ts";
 import { binaryName, serverVersionOf } from "./run-program.ts";
@@ -51,6 +64,29 @@ async function ownTemporaryDirectory(): Promise<string> {
 
 export function cachedServer(cache: string, version: string): string {
   return join(cache, version, binaryName);
+}
+
+/**
+ * An empty file beside a cached server says that a binary with this checksum came from the NATS project. The checksum
+ * binds it to the content, so it cannot vouch for a PyPI build that another run or an older release puts in its place.
+ */
+const officialMark = async (path: string, binary = path): Promise<string> =>
+  join(dirname(path), `official-${hash("sha256", await readFile(binary))}`);
+
+/** Records that `binary`, which is about to be added for `version`, came from the NATS project. */
+export async function markOfficial(cache: string, version: string, binary: string): Promise<void> {
+  await mkdir(join(cache, version), { recursive: true, mode: 0o755 });
+  await writeFile(await officialMark(cachedServer(cache, version), binary), "", { mode: 0o644 });
+}
+
+/** False for a PyPI build, and for a server of unknown origin, such as any that Relight 1.x has cached. */
+export function isMarkedOfficial(path: string): Promise<boolean> {
+  return officialMark(path)
+    .then(stat)
+    .then(
+      () => true,
+      () => false,
+    );
 }
 
 /**
