@@ -100,11 +100,9 @@ const checkSourceFields: RefusalCheck = ({ lostOfSources, options }) =>
         },
       ];
 
-const checkFirstStart: WarningCheck = ({ source, store, options }) =>
-  !options.version && !store.indexed && !store.encrypted && source.facts.decodedBytes > longToRead
-    ? [
-        `the server will scan all messages on first startup. To avoid the scan on nats-server 2.10 or later, pass the server version with ${Flag.forServer}`,
-      ]
+const checkFirstStart: WarningCheck = ({ source, store }) =>
+  !store.indexed && !store.encrypted && source.facts.decodedBytes > longToRead
+    ? ["the server will scan all messages on first startup"]
     : [];
 
 const ages = ({ source, config }: ExtractCase): Findings =>

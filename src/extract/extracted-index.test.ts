@@ -7,7 +7,7 @@ import { assertSameStream } from "../../test/support/compare-streams.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
 import { readStream, type StreamContents } from "../../test/support/read-stream.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
-import { deleteMessage } from "../../test/support/stream-setup.ts";
+import { createStream, deleteMessage } from "../../test/support/stream-setup.ts";
 import { needs29, testedVersions } from "../../test/support/tested-versions.ts";
 import { readBackup } from "../archive/read-backup.ts";
 import { backupStream } from "../backup/stream/backup-stream.ts";
@@ -50,6 +50,12 @@ describe("the index.db of an extraction", () => {
   for (const release of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
     it(`V1-76: gives ${release} the same state as without it, and new messages survive a kill -9`, async () => {
       await using server = await LocalServer.start({ version: release });
+      {
+        // Its index shows that the store is not encrypted.
+        await using session = await openTestSession(server.url);
+        await createStream(session.api.connection, { name: "OTHER", subjects: ["other"] });
+        await session.api.connection.request("other", "");
+      }
       await server.terminate("SIGTERM");
       const version = parseServerVersion(server.version);
       assert.ok(version);
@@ -123,23 +129,5 @@ describe("the index.db of an extraction", () => {
     await extract({ storeDirectory: server.storeDirectory });
     assert.ok(existsSync(join(server.storeDirectory, ...msgs, "index.db")));
     await server.launch();
-  });
-
-  it("does no harm to nats-server 2.9", needs29, async () => {
-    await using server = await LocalServer.start({ version: "2.9" });
-    await server.terminate("SIGTERM");
-    await extract({
-      storeDirectory: server.storeDirectory,
-      version: { major: 2, minor: 10, patch: 0, text: "2.10.0" },
-    });
-    await server.launch();
-    for (let start = 0; start < 2; start++) {
-      {
-        await using session = await openTestSession(server.url);
-        assertSameStream(contents, await readStream(session.api.connection, "ORDERS"), { created: true });
-      }
-      await server.kill();
-      await server.launch();
-    }
   });
 });

@@ -206,13 +206,14 @@ describe("the plan of an extraction", () => {
     assert.deepEqual([lifted.action, lifted.config.max_age, lifted.changes], ["extract", 0, ["max_age is removed"]]);
   });
 
-  it("writes an index if the server reads it, but not into an encrypted store", () => {
-    assert.equal(plan({ options: { version: version("2.10.0") } }).index, true);
+  it("writes an index if the server reads it, and only into a store that is known to be unencrypted", () => {
+    assert.equal(plan({ options: { version: version("2.10.0") } }).index, false);
+    assert.equal(plan({ options: { version: version("2.10.0") }, store: { indexed: true } }).index, true);
     assert.equal(plan({ options: { version: version("2.9.25") }, store: { indexed: true } }).index, false);
     assert.deepEqual([plan({}).index, plan({ store: { indexed: true } }).index], [false, true]);
     assert.equal(plan({ store: { indexed: true, encrypted: true } }).index, false);
     const large = { decodedBytes: 1e9 };
-    assert.match(plan({ facts: large }).notes.join(), /scan all messages on first startup.*--for-server/);
+    assert.match(plan({ facts: large }).notes.join(), /scan all messages on first startup/);
     assert.deepEqual(plan({ facts: large, store: { indexed: true } }).notes, []);
   });
 

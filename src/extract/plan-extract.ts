@@ -53,9 +53,10 @@ export function planExtract(
     config,
     created: source.created ?? new Date(source.now).toISOString(),
     owner: self?.uid === 0 && store.owner && store.owner.uid !== 0 ? store.owner : undefined,
-    // Not for 2.9: it would not update the index, and after an upgrade the server would trust it. Encrypted ones cannot
-    // be written.
-    index: !store.encrypted && (rules?.readsDeletes ?? store.indexed),
+    // With an index, an encrypted server leaves the blocks in plaintext. Only an index that a server has written without a
+    // key rules that out: an empty store may belong to either kind. Not for 2.9: it would not update the index, and after
+    // an upgrade the server would trust it.
+    index: store.indexed && !store.encrypted && (rules?.readsDeletes ?? true),
     emptyAs29,
     subjectRules,
     restoredOrigins,
