@@ -1,10 +1,24 @@
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { RelightError } from "../errors.ts";
-import { type ArchiveOutline, outlineArchive } from "../formats/archive/archive-outline.ts";
+import {
+  type ArchiveOutline,
+  findArchiveIndex,
+  outlineArchive,
+  type ReadAnywhere,
+} from "../formats/archive/archive-outline.ts";
 import type { Kernels } from "../formats/kernels/kernels.ts";
 
 /** The {@link outlineArchive} of a file. */
 export function outlineOf(path: string, kernels: Kernels): ArchiveOutline | undefined {
+  return withFile(path, (file) => outlineArchive(file, kernels));
+}
+
+/** {@link findArchiveIndex} for a file. Throws errors of the file system, and ARCHIVE_DAMAGED if the file shrinks. */
+export function readArchiveIndex(path: string, kernels: Kernels): ReturnType<typeof findArchiveIndex> {
+  return withFile(path, (file) => findArchiveIndex(file, kernels));
+}
+
+function withFile<Result>(path: string, use: (file: ReadAnywhere) => Result): Result {
   const source = openSync(path, "r");
   let buffer = new Uint8Array(1024 * 1024);
   try {
@@ -18,7 +32,7 @@ export function outlineOf(path: string, kernels: Kernels): ArchiveOutline | unde
       }
       return bytes;
     };
-    return outlineArchive({ size: fstatSync(source).size, read }, kernels);
+    return use({ size: fstatSync(source).size, read });
   } finally {
     closeSync(source);
   }

@@ -28,6 +28,8 @@ export interface VersionRules {
    * each read (measured on 2.10.26; same code in 2.11.11 and 2.12.0; not 2.12.8).
    */
   readonly needsIndexIfEncrypted: boolean;
+  /** Does not load the blocks that a restored `index.db` lists, so an encrypted store leaves them in plaintext (2.10). */
+  readonly trustsIndex: boolean;
   /** `first_seq` in a restored configuration empties the stream (2.10 only). */
   readonly firstSequenceEmptiesStream: boolean;
   /** Refuses subjects that do not contain the source of `republish` (2.9). */
@@ -173,6 +175,7 @@ function rulesOfRelease(version: ServerVersion): VersionRules {
     readsDeletes: isAtLeast(version, 2, 10),
     acceptsCompressedBlocks: isAtLeast(version, 2, 11, 11),
     needsIndexIfEncrypted: !isAtLeast(version, 2, 12, 8),
+    trustsIndex: isAtLeast(version, 2, 10),
     checksRepublishSource: !isAtLeast(version, 2, 10),
     firstSequenceEmptiesStream: is210,
     firstSequence: isAtLeast(version, 2, 10),

@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers/promises";
 import { RelightError } from "../errors.ts";
 import type { ArchivedConsumer } from "../formats/archive/archive-report.ts";
-import { V1Writer } from "../formats/archive/v1-writer.ts";
+import { V1Writer, type V1WriterOptions } from "../formats/archive/v1-writer.ts";
 import { V2Writer } from "../formats/archive/v2-writer.ts";
 import type { ArchiveEdit, EditTarget } from "../formats/edit/archive-edit.ts";
 import { ConsumerEditor } from "../formats/edit/consumer-editor.ts";
@@ -16,6 +16,7 @@ import { drain, type ReadEditedOptions, readEdited } from "./read-edited.ts";
 export interface EncodeOptions
   extends Context,
     Omit<EditTarget, "compress">,
+    Pick<V1WriterOptions, "forcesIndexRewrite" | "onIndex">,
     Pick<ReadEditedOptions, "cut" | "onRead"> {
   readonly compress: Compress;
   /** v1 only: compress the message blocks as a server does on disk. */

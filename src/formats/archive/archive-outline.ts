@@ -32,6 +32,24 @@ const peekBytes = 4 + 4 + 5;
  * ARCHIVE_DAMAGED: the full pass will report what is wrong.
  */
 export function outlineArchive(file: ReadAnywhere, kernels: Kernels): ArchiveOutline | undefined {
+  const { stream, index, consumers = [], odd } = walkOutline(file, kernels) ?? {};
+  return stream && index && !odd ? { stream, index, consumers } : undefined;
+}
+
+/** The `index.db` of a v1 archive, read as quickly as its outline. "unknown": the archive is damaged or unusual. */
+export function findArchiveIndex(file: ReadAnywhere, kernels: Kernels): IndexDb | "none" | "unknown" {
+  const walked = walkOutline(file, kernels);
+  return walked?.index ?? (walked && !walked.odd ? "none" : "unknown");
+}
+
+interface WalkedOutline {
+  readonly stream: StreamMeta | undefined;
+  readonly index: IndexDb | undefined;
+  readonly consumers: readonly ArchivedConsumer[];
+  readonly odd: boolean;
+}
+
+function walkOutline(file: ReadAnywhere, kernels: Kernels): WalkedOutline | undefined {
   let stream: StreamMeta | undefined;
   let index: IndexDb | undefined;
   let odd = false;
@@ -63,7 +81,7 @@ export function outlineArchive(file: ReadAnywhere, kernels: Kernels): ArchiveOut
     if (isRelightError(error)) return undefined;
     throw error;
   }
-  return stream && index && !odd ? { stream, index, consumers } : undefined;
+  return { stream, index, consumers, odd };
 }
 
 /**

@@ -80,8 +80,13 @@ export class StoreIndex {
     this.#deleted = [];
   }
 
+  /** The last sequence of each block. */
+  get blockEnds(): readonly number[] {
+    return this.#blocks.map(({ last }) => last);
+  }
+
   /** Returns the index without its final hash; undefined if it is left out. `lastChecksum`: of the last record. */
-  encode(lastChecksum: bigint): Uint8Array | undefined {
+  encode(lastChecksum: bigint, forcesRewrite?: boolean): Uint8Array | undefined {
     if (!this.#usable || this.#blocks.length === 0) return undefined;
     return encodeIndexDb({
       messages: this.#messages,
@@ -89,6 +94,7 @@ export class StoreIndex {
       subjectCount: this.#subjects.size,
       subjects: this.#subjects.subjects(),
       lastChecksum,
+      forcesRewrite,
     });
   }
 }

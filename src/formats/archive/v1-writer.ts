@@ -28,6 +28,10 @@ export interface V1WriterOptions {
    * if it would be large or not exact: see {@link StoreIndex}. Default false.
    */
   readonly index?: boolean | undefined;
+  /** Make the server rewrite that index soon, which an encrypted store then encrypts. Default false. */
+  readonly forcesIndexRewrite?: boolean | undefined;
+  /** Called if an index is written, with the last sequence of each block. */
+  readonly onIndex?: ((blockEnds: readonly number[]) => void) | undefined;
   /**
    * Store how far the stream has copied its sources: the origins that were restored with it, and their last sequences.
    * For servers from 2.15 on. See {@link SourceProgress}.
@@ -191,8 +195,9 @@ export class V1Writer {
   }
 
   #writeIndex(): void {
-    const index = this.#index?.encode(this.#lastChecksum);
-    if (!index) return;
+    const index = this.#index?.encode(this.#lastChecksum, this.#options.forcesIndexRewrite);
+    if (!this.#index || !index) return;
+    this.#options.onIndex?.(this.#index.blockEnds);
     const file = new Uint8Array(index.length + 8);
     file.set(index);
     const hash = this.#hash(streamHashKey(this.#options.config.name), index);

@@ -23,6 +23,11 @@ export interface IndexToEncode {
   readonly subjects: Iterable<IndexedSubject>;
   /** Checksum of the last record in the last block. */
   readonly lastChecksum: bigint;
+  /**
+   * Lists an empty block 0, which has no file. A server drops it while loading, and so rewrites the index within about
+   * two minutes. Otherwise an encrypted store keeps the subjects in plaintext until the stream is next written to.
+   */
+  readonly forcesRewrite?: boolean | undefined;
 }
 
 /**
@@ -30,7 +35,8 @@ export interface IndexToEncode {
  * per-message TTLs or schedules, so it cannot be used for streams with such messages. Source: nats-server
  * server/filestore.go (`_writeFullState` of 2.10, `recoverFullState`).
  */
-export function encodeIndexDb({ messages, blocks, subjectCount, subjects, lastChecksum }: IndexToEncode): Uint8Array {
+export function encodeIndexDb(index: IndexToEncode): Uint8Array {
+  const { messages, blocks, subjectCount, subjects, lastChecksum, forcesRewrite } = index;
   const first = blocks[0] as BlockToIndex;
   const last = blocks.at(-1) as BlockToIndex;
   const writer = new ByteWriter().u8(11).u8(1);
@@ -41,8 +47,11 @@ export function encodeIndexDb({ messages, blocks, subjectCount, subjects, lastCh
     writer.uvarint(subject.length).bytes(subject).uvarint(total).uvarint(firstBlock);
     if (total > 1) writer.uvarint(lastBlock);
   }
-  writer.uvarint(blocks.length);
-  for (const block of blocks) {
+  const listed = forcesRewrite
+    ? [{ ...first, number: 0, bytes: 0, last: first.first - 1, deleted: [] }, ...blocks]
+    : blocks;
+  writer.uvarint(listed.length);
+  for (const block of listed) {
     writer.uvarint(block.number).uvarint(block.bytes);
     writer.uvarint(block.first).varint(block.firstTime - first.firstTime);
     writer.uvarint(block.last).varint(block.lastTime - first.firstTime);

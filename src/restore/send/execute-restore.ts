@@ -15,6 +15,7 @@ import type { RestorePlan } from "../plan/restore-plan.ts";
 import { isSentAsV1 } from "../plan/sent-format.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
 import { confirmJumps, skippedFault } from "./consumer-faults.ts";
+import { type BlockEnds, encryptBlocks } from "./encrypt-blocks.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
 import { recreateConsumers } from "./publish/recreate-consumers.ts";
@@ -28,7 +29,7 @@ import {
 import { removeHalfMade } from "./remove-half-made.ts";
 import { resetToFloors, restoreMemoryStorage } from "./repair-consumers.ts";
 import { scaleUp, withOneReplica } from "./scale-up.ts";
-import { PlanChanged, type SendBackupOptions, sendBackup } from "./send-backup.ts";
+import { findSentBlocks, PlanChanged, type SendBackupOptions, sendBackup } from "./send-backup.ts";
 import type { RestoreOutcome } from "./verify-restored.ts";
 
 export interface ExecuteOptions extends SendBackupOptions, Context {
@@ -41,6 +42,8 @@ export interface ExecuteOptions extends SendBackupOptions, Context {
 /** The backup is verified while it is sent, which updates the plan. Cleanup needs that update even if sending throws. */
 interface RestoreAttempt {
   prepared: PreparedRestore;
+  /** Set if this run has sent an archive with an index. */
+  blockEnds?: BlockEnds;
 }
 
 export interface ExecutedRestore {
@@ -174,10 +177,15 @@ async function transfer(session: Session, attempt: RestoreAttempt, options: Exec
   const hasMemoryConsumers = prepared.facts.consumers.some(({ config }) => config.mem_storage === true);
   const reusableResult = isScaledDown || isPinned || hasMemoryConsumers ? undefined : earlyResult;
   let { result, repairNotes } = await verifyAndRepair(session, prepared, { interimConfig, reusableResult }, options);
+  const blockEnds = async (): Promise<BlockEnds> =>
+    options.isSent ? await findSentBlocks(session, prepared, sentConfig, options) : (attempt.blockEnds ?? []);
+  const plaintext = await encryptBlocks(api, result.info, blockEnds);
   if (hasPostponedSettings) {
     await retryUntilFound(api, () => setInterestRetention(session, prepared, options), options);
     result = await proveRestored(session, prepared, options);
   }
+  if (plaintext)
+    result = { ...result, outcome: { ...result.outcome, faults: [...(result.outcome.faults ?? []), plaintext] } };
   return withExpiryNotes(withNotes(result, repairNotes), prepared, restoredAt);
 }
 
@@ -194,8 +202,11 @@ async function sendOrRecover(
   const onVerified = (verified: PreparedRestore): void => {
     attempt.prepared = verified;
   };
+  const onIndex = (blockEnds: BlockEnds): void => {
+    attempt.blockEnds = blockEnds;
+  };
   try {
-    if (!options.isSent) await sendBackup(session, attempt.prepared, config, { ...options, onVerified });
+    if (!options.isSent) await sendBackup(session, attempt.prepared, config, { ...options, onVerified, onIndex });
     return undefined;
   } catch (error) {
     // The end of an unverified archive is never sent, so that transfer cannot have succeeded.

@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
+import { readArchiveIndex } from "../../archive/outline-of.ts";
 import { smallArchiveBytes } from "../../archive/prove-archive.ts";
 import type { EditedStream } from "../../formats/edit/stream-editor.ts";
+import { Kernels } from "../../formats/kernels/kernels.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -12,7 +14,9 @@ import { lateConsumers } from "../plan/interest-last.ts";
 import { continuesAfter, type PreparedRestore, withContent } from "../plan/prepare-restore.ts";
 import { ContentSurvey, verifyRestore } from "../plan/read-content.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { isSentAsV1 } from "../plan/sent-format.ts";
 import { compressesBlocks, isCompressed, sendsIndex } from "../plan/store-compression.ts";
+import { type BlockEnds, blockEndsOf } from "./encrypt-blocks.ts";
 import { EndGate, type RunningProof } from "./end-gate.ts";
 import { consumerChanges } from "./scale-up.ts";
 import { type Link, type SendOptions, sendArchive } from "./send-archive.ts";
@@ -46,7 +50,11 @@ export function verifiesWhileSending({ api }: Session, { plan, backup, content }
   return backup.archive === undefined || (api.topology === "standalone" && backup.storedBytes > smallArchiveBytes);
 }
 
-type VerifyingOptions = SendBackupOptions & { readonly onVerified: (verified: PreparedRestore) => void };
+interface VerifyingOptions extends SendBackupOptions {
+  readonly onVerified: (verified: PreparedRestore) => void;
+  /** Called before the end of an archive that has an index is sent. */
+  readonly onIndex: (blockEnds: BlockEnds) => void;
+}
 
 /**
  * Sends the backup, and waits until the server has created the stream. An archive file is sent unchanged if possible.
@@ -77,6 +85,7 @@ export async function sendBackup(
       signal: options.signal,
       onRead: onProgress,
       watch: survey,
+      onIndex: options.onIndex,
       beforeEnd: async (edited) => {
         await verification?.done;
         if (survey)
@@ -93,11 +102,12 @@ export async function sendBackup(
     return verification ? holdBackEnd(pieces, verification) : pieces;
   };
 
-  const path = isSentUnchanged(prepared) ? backup.archive?.path : undefined;
+  const file = unchangedFile(prepared);
+  if (file) options.onIndex(file.blockEnds);
   const payload =
-    path === undefined
+    file === undefined
       ? { isInChunks: true, archive: encode }
-      : { isInChunks: false, archive: (link: Link) => readFile(path, link), onProgress };
+      : { isInChunks: false, archive: (link: Link) => readFile(file.path, link), onProgress };
   const size = { facts: content.facts, storedBytes: backup.storedBytes };
   const onSent = (): void => options.onEvent?.({ kind: "finishing", stream: plan.stream });
   try {
@@ -107,6 +117,25 @@ export async function sendBackup(
     await verification?.done;
     throw error;
   }
+}
+
+/** The blocks of an archive that an interrupted run has sent. It may read the backup again. Throws what the source throws. */
+export async function findSentBlocks(
+  session: Session,
+  prepared: PreparedRestore,
+  config: StreamConfig,
+  { restored }: SendBackupOptions,
+): Promise<BlockEnds> {
+  const file = unchangedFile(prepared);
+  if (file) return file.blockEnds;
+  const encoding = encodingOf(session, prepared, config, restored);
+  let blockEnds: BlockEnds = [];
+  if (encoding.format !== "v1" || !encoding.index) return blockEnds;
+  const onIndex = (ends: BlockEnds): void => {
+    blockEnds = ends;
+  };
+  for await (const _piece of encodeArchive(prepared.source, { ...encoding, compress: false, onIndex }));
+  return blockEnds;
 }
 
 /** The verification of an archive file, which runs concurrently with its transfer. */
@@ -159,6 +188,24 @@ function throttledProgress({ plan, backup }: PreparedRestore, options: SendBacku
   };
 }
 
+/** The archive file, if it can be sent as it is and reading can encrypt all of its blocks afterwards. */
+function unchangedFile(
+  prepared: PreparedRestore,
+): { readonly path: string; readonly blockEnds: BlockEnds } | undefined {
+  const path = prepared.backup.archive?.path;
+  if (path === undefined || !isSentUnchanged(prepared)) return undefined;
+  if (!isSentAsV1(prepared.plan) || !versionRules(prepared.target.version).trustsIndex) return { path, blockEnds: [] };
+  try {
+    const index = readArchiveIndex(path, Kernels.create());
+    if (index === "unknown") return undefined;
+    const blockEnds = index === "none" ? [] : blockEndsOf(index);
+    return blockEnds && { path, blockEnds };
+  } catch {
+    // Encoding reads the same file, and reports why it cannot.
+    return undefined;
+  }
+}
+
 function isSentUnchanged(prepared: PreparedRestore): boolean {
   const { plan, backup, edit, content } = prepared;
   if (plan.expected.streamLastSequence > content.facts.streamLastSequence) return false;
@@ -198,6 +245,7 @@ function encodingOf(
     compressBlocks: compressesBlocks(plan.config, target.version),
     // The read-back of a failed attempt may have shown an older server than the plan knows, which needs the index.
     index: sendsIndex(plan.config, target.version.plainArchives ? api.hostVersion : target.version),
+    forcesIndexRewrite: true,
     restoredOrigins: remembersOrigins && origins.length > 0 ? Object.fromEntries(origins) : undefined,
   };
 }
