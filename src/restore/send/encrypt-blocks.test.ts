@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdir, readFile } from "node:fs/promises";
+import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { eventually } from "../../../test/support/eventually.ts";
@@ -152,8 +152,9 @@ describe("a restore to an encrypted server", () => {
       const { outcome } = await executeRestore(session, await verifyRestore(planned, {}), { isSent: true });
       assert.deepEqual([outcome.faults, await plaintextFiles([server])], [undefined, []]);
 
-      await session.api.deleteStream("S");
+      // Nothing on a new disk shows that its server is encrypted.
       await server.terminate("SIGTERM");
+      await rm(join(server.storeDirectory, "jetstream"), { recursive: true });
       const [stored] = await readBackup(join(scratch, "backup"));
       assert.ok(stored);
       await extractArchive(stored, {
