@@ -43,7 +43,7 @@ export async function inPartsIfNeeded(
 }
 
 async function drillTogether(
-  { repository, settings, view, tool, signal }: DrillContext,
+  { repository, settings, view, tool, signal, report }: DrillContext,
   streams: readonly string[],
 ): Promise<EventDetails & { readonly text: string }> {
   const startedAt = view.clock.monotonic();
@@ -62,7 +62,7 @@ async function drillTogether(
       const attempts = nextAttempts(partOfShard(view, settings.shard).facts, streams, at);
       await reportOf(repository, attemptsKind(settings.shard), { attempts });
     },
-    onEvent: () => {},
+    onEvent: (event) => event.kind === "preparing" && report("drill", event.text),
   });
   const failed = drilled.streams.filter(({ differences }) => differences.length > 0);
   const names = shortNameList(failed.map(({ stream }) => stream));

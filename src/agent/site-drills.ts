@@ -37,7 +37,7 @@ export async function drillWholeSite(context: UpkeepContext & Pick<JobContext, "
       keys: {},
       tool,
       signal,
-      onEvent: () => {},
+      onEvent: (event) => event.kind === "preparing" && report("drill", event.text),
       liftMaxAge: settings.drillLiftsMaxAge,
       maxBytes: settings.drillBytes,
     });

@@ -11,6 +11,7 @@ import { copySite } from "../../maintenance/copy/copy-sites.ts";
 import { failureOf } from "../../maintenance/overview/alarm.ts";
 import { reportOf } from "../../maintenance/overview/facts.ts";
 import { partialText } from "../../maintenance/overview/partial-drills.ts";
+import type { RestoreDrillEvent } from "../../maintenance/overview/restore-drill-report.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { undecided } from "../../repository/sites/site-questions.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -21,6 +22,7 @@ import { countText, shortNameList } from "../../text/text.ts";
 import { agentHost } from "../agent-host.ts";
 import { siteOfServers } from "../connect-site.ts";
 import { storeOf } from "../options/repository-options.ts";
+import { printMessage } from "../output/print-text.ts";
 import { printSiteNotices } from "../output/site-notices.ts";
 import type { CommandContext } from "../perform-command.ts";
 import { tool } from "../version.ts";
@@ -144,7 +146,10 @@ async function drill({ signal, onSample }: SetupContext, { repository, entries }
       messages += one.messages;
       return at === 0 || (at < maxDrilled.streams && messages <= maxDrilled.messages);
     });
-  const request = { snapshot: "latest", streams: chosen.map(keyOf), tool, signal, onEvent: () => {} };
+  const onEvent = (event: RestoreDrillEvent): void => {
+    if (event.kind === "preparing") printMessage(`        ${event.text}\n`);
+  };
+  const request = { snapshot: "latest", streams: chosen.map(keyOf), tool, signal, onEvent };
   const { passed, serverVersion, streams } = await drillRestore(repository, request).catch(async (cause: unknown) => {
     const error = isRelightError(cause, "SERVER_NOT_FOUND") ? noServer(cause) : cause;
     // Without this report, the status would call backups safe that have never been restored.
