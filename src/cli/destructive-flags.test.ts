@@ -64,8 +64,8 @@ describe("retention commands", () => {
     },
   );
   itPasses("forget -r repo", "forgetBackups", {}, { "": usage, latest: usage, "--stream A --keep-last 1": usage });
-  // A time must name a snapshot exactly. Otherwise the last one before it would be deleted.
-  itPasses(`forget 0s ${prod}`, "forgetBackups", {}, { "": ExitCode.failed });
+  // A time is no snapshot. Otherwise the last one before it would be deleted.
+  itPasses(`forget 0s ${prod}`, "forgetBackups", {}, { "": usage });
   const withFile = `forget ${prod} --keep-last 9 --agent-config rules.yaml`;
   itPasses(withFile, "recordFileRules", { args: ["prod"], "perStream.0.last": 20 }, dryRun);
   itPasses(`${withFile} --dry-run`, "forgetBackups", { "atLeast.0.last": 20 });

@@ -9,6 +9,8 @@ import { eventually } from "../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { WatchProcess } from "../../test/support/watch-process.ts";
+import { Repository } from "../repository/repository.ts";
+import { DiskStore } from "../repository/store/disk/disk-store.ts";
 
 const home = await mkdtemp(join(tmpdir(), "relight-remaining-"));
 after(() => rm(home, { recursive: true, force: true }));
@@ -24,6 +26,17 @@ describe("the remaining commands", { concurrency: true }, () => {
     assert.match(await outputOf("version"), /^\d+\.\d+\.\d+/);
     assert.equal(typeof JSON.parse(await outputOf("schema", "status.json")).$schema, "string");
     assert.match(await outputOf("completion", "bash"), /^complete .*relight$/m);
+  });
+
+  it("key trust accepts the code of a repository that another host has replaced", async () => {
+    const repository = join(home, "replaced");
+    await outputOf("init", "-r", repository, "--no-encryption");
+    await rm(repository, { recursive: true });
+    await Repository.init(new DiskStore(repository), undefined);
+    const { stdout } = await runRelight(home, ["status", "-r", repository]);
+    const [, code = ""] = /relight key trust (\w+)/.exec(stdout) ?? assert.fail(stdout);
+    await outputOf("key", "trust", code);
+    assert.doesNotMatch((await runRelight(home, ["status", "-r", repository])).stdout, /key trust/);
   });
 
   it("key list shows a key, and drill verify-report refuses an invented signature", async () => {

@@ -35,7 +35,7 @@ describe("the commands that move and keep what a repository has", () => {
     const later = "2999-01-01T00:00:00Z";
     assert.equal((await run(0, "hold", later)).snapshot, snapshot);
     assert.equal((await run(0, "release", later)).snapshot, snapshot);
-    await run(1, "forget", later);
+    await run(2, "forget", later);
     assert.deepEqual((await run(0, "release", "ORDERS")).kept, []);
     await story.session.api.deleteStream("ORDERS");
     await run(16, "backup", "-s", story.server.url, "--allow-empty");

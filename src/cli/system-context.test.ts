@@ -64,6 +64,13 @@ it("setup and the configuration file use the system context's URL and CA if noth
     const expected = { server: "tls://127.0.0.1:1", tlsca: "/etc/ca.pem", context: false };
     for (const wishes of [{ systemContext }, { systemContext, allAccounts: true }])
       assert.deepEqual(withDefaultServer({ connection: { context: false }, wishes }), expected);
+    const [bare, full] = [join(home, "bare.json"), join(home, "full.json")];
+    writeFileSync(bare, JSON.stringify({ user: "app", password: "app" }));
+    writeFileSync(full, JSON.stringify({ url: "tls://127.0.0.1:2" }));
+    const withAccount = (context: string) =>
+      withDefaultServer({ connection: { context: false }, wishes: { systemContext, accountContext: [context] } });
+    assert.deepEqual(withAccount(bare), { ...expected, context: bare });
+    assert.deepEqual(withAccount(full), { context: full });
 
     const file = join(home, "relight.yaml");
     writeFileSync(file, `system_context: ${systemContext}\nall_accounts: true\nrepository: backups\n`);

@@ -40,10 +40,12 @@ export class LocationTrust {
   /** The reason not to write messages to this repository: NOT_ENCRYPTED or REPOSITORY_CHANGED. Records nothing. */
   async findRefusal(repository: Identified): Promise<RelightError | undefined> {
     const { config, fingerprint, store } = repository;
-    if (this.#requiresEncryption && config.encryption === "none") return notEncrypted(store);
     const records = (await Promise.all(this.#locations.map(findRecord))).filter((record) => record !== undefined);
-    if (records.some(({ confirmed }) => confirmed === fingerprint)) return undefined;
-    const conflict = records.find((record) => record.fingerprint !== fingerprint);
+    const isConfirmed = records.some(({ confirmed }) => confirmed === fingerprint);
+    const conflict = isConfirmed ? undefined : records.find((record) => record.fingerprint !== fingerprint);
+    // Where an encrypted repository was, the advice to omit the key would complete the substitution.
+    const wasEncrypted = conflict !== undefined && conflict.encryption !== "none";
+    if (this.#requiresEncryption && config.encryption === "none" && !wasEncrypted) return notEncrypted(store);
     return conflict && repositoryChanged(conflict, repository);
   }
 

@@ -112,6 +112,7 @@ describe("a repository that was replaced by one encrypted to the host's public k
     const packs = await readdir(join(shared.address, "packs"));
 
     await shared.ends(0, undefined, `init --if-missing --identity ${key}`);
+    assert.match(await shared.ends(1, undefined, `status --identity ${key}`), /^Critical: .*relight key trust/ms);
     for (const words of ["backup --follow", "backup --dry-run"]) assert.match(await ends(12, words), /was replaced/);
     await shared.ends(12, undefined, `import ${shared.directory} --identity ${key}`);
     const original = ["-r", `${shared.address}-original`, "--identity", key];

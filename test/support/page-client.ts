@@ -42,6 +42,12 @@ export class PageClient implements AsyncDisposable {
   readonly #resources = new AsyncDisposableStack();
   readonly #headers: Record<string, string> = {};
 
+  /** The address for a browser, with the token if there is one. */
+  get url(): string {
+    const token = this.#headers.authorization?.replace("Bearer ", "");
+    return token ? `${this.address}#token=${token}` : this.address;
+  }
+
   private constructor(address: string) {
     this.address = address;
   }

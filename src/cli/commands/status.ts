@@ -1,11 +1,12 @@
 import type { Command } from "commander";
-import { ExitCode, RelightError } from "../../errors.ts";
+import { ExitCode, hintOf, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { incidentText } from "../../maintenance/overview/incident-text.ts";
 import { notCheckedText, replicaChecks } from "../../maintenance/overview/replica-checks.ts";
 import { LeaseObjects } from "../../repository/leases/lease-objects.ts";
+import type { Repository } from "../../repository/repository.ts";
 import type { Hold } from "../../repository/retention/holds.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import { holdJson } from "../../results/holds-json.ts";
@@ -18,7 +19,13 @@ import { titleOf } from "../../web/server/documents/problems.ts";
 import { whereaboutsInShell } from "../options/hint-args.ts";
 import { withholdAmbiguousConnection } from "../options/hint-connection.ts";
 import { enterSite, type OpenSites, openSites } from "../options/open-sites.ts";
-import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
+import {
+  addRepositoryOptions,
+  examples,
+  openWhole,
+  type RepositoryFlags,
+  trustOf,
+} from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { siteNameOf } from "../options/site-choice.ts";
 import { summarizeHolds } from "../output/holds-report.ts";
@@ -95,11 +102,17 @@ export function registerStatus(parent: Command): void {
           const isRetired = facts.standing?.retired !== undefined;
           const lease = isRetired ? undefined : await new LeaseObjects(repository.store).lastHeld(now);
           const stopped = stoppedAgent(lease, facts, status.alarms);
+          const replaced = await describeReplacement(repository, flags);
           return {
             site,
             areMany,
-            notice: stopped?.notice,
-            status: { ...status, alarms: stopped?.alarms ?? status.alarms, replicas: replicaChecks(facts) },
+            notice: replaced ?? stopped?.notice,
+            status: {
+              ...status,
+              ...(replaced && { state: "wrong" }),
+              alarms: stopped?.alarms ?? status.alarms,
+              replicas: replicaChecks(facts),
+            },
             holds: await readHolds(repository, now),
             isRetired,
           };
@@ -107,6 +120,13 @@ export function registerStatus(parent: Command): void {
       },
     });
   });
+}
+
+/** This host stores no backup in a replaced repository, so no alarm in that repository can say so. */
+async function describeReplacement(repository: Repository, flags: RepositoryFlags): Promise<string | undefined> {
+  const refusal = await (await trustOf(flags)).findRefusal(repository);
+  if (refusal?.code !== "REPOSITORY_CHANGED") return undefined;
+  return `Critical: this host refuses to back up, because ${refusal.message}.\n  ${suggest(hintOf(refusal))}`;
 }
 
 /** The agent's file may be that of a site which has never been backed up. Another site's streams must not stand in. */
@@ -123,7 +143,7 @@ interface SiteStatus {
   /** Set if the repository has several, or a named one. */
   readonly site: string | undefined;
   readonly areMany: boolean;
-  /** Set if the agent has stopped. It comes before the headline. */
+  /** Set if the agent has stopped, or the repository was replaced. It comes before the headline. */
   readonly notice: string | undefined;
   readonly status: Status;
   readonly holds: readonly Hold[];

@@ -139,6 +139,8 @@ export function withDefaultServer({
   const system = serverOfSystemContext(wishes.systemContext);
   const isOtherSite = wishes.allAccounts && system && withoutUsers(urlOf({ context }) ?? "") !== system.server;
   if (context && !isOtherSite) return { ...flags, context };
+  const [firstAccount] = wishes.accountContext ?? [];
+  if (firstAccount) return { ...(!urlOf({ context: firstAccount }) && system), ...flags, context: firstAccount };
   // With signing keys, the file needs no copy of the context's settings, and follows later changes to them.
   if (system && wishes.allAccounts && wishes.signingKeys && !hasAny(serverKeys(flags, {}))) return flags;
   return { ...system, ...flags, server: system?.server ?? usualServer };

@@ -125,7 +125,10 @@ describe("a hold", () => {
     const newer = await scene.snapshot(1);
     await assert.rejects(releaseSnapshots(repository, "latest", { dryRun: false }), /no snapshot on hold/);
     await holdSnapshots(repository, "latest", { dryRun: false });
-    await assert.rejects(releaseSnapshots(repository, "0304T", { dryRun: false }), /2 snapshots on hold match/);
+    await assert.rejects(
+      releaseSnapshots(repository, newer.slice(0, 8), { dryRun: false }),
+      /2 snapshots on hold match/,
+    );
     await releaseSnapshots(repository, older, { dryRun: true });
     assert.equal(await releaseSnapshot(repository, "latest"), newer);
     assert.deepEqual(await heldIds(repository), [older]);

@@ -50,7 +50,7 @@ it("the page takes a key or a bucket back to a moment, downloads an object, and 
   await using browser = await openBrowser();
   const page = await browser.newPage({ viewport: { width: 1400, height: 1400 } });
   page.setDefaultTimeout(120_000);
-  await page.goto(open.address);
+  await page.goto(open.url);
   await page.getByRole("link", { name: "OBJ_docs" }).first().click();
   await page.locator("summary", { hasText: "reports/a.html" }).click();
   await page.getByRole("button", { name: "Show history" }).click();
