@@ -6,6 +6,7 @@ import { mayIgnoreRestoredConsumers } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { configToSend, lateConsumers, setInterestRetention } from "../plan/interest-last.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
+import type { DataGap } from "../plan/loss-report.ts";
 import { deletionNotes } from "../plan/plan-lifetimes.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { inHomeCluster } from "../plan/prepare-restore.ts";
@@ -62,6 +63,8 @@ export interface ExecutedRestore {
   readonly safetySnapshot?: string | undefined;
   /** A merge: how long publishers were refused. */
   readonly refusedSeconds?: number | undefined;
+  /** The periods of a swap in which publishes without an acknowledgement were not kept. */
+  readonly missedPublishes?: readonly DataGap[] | undefined;
   /** The interval in which publishers were blocked, in ms since 1970. */
   readonly blocked?: { readonly from: number; readonly until: number } | undefined;
   /** For an append: what each downstream stream receives, by name. */

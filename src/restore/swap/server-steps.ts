@@ -34,7 +34,14 @@ import {
 } from "./swap-conditions.ts";
 import { causeOf, isUnanswered, mayBeFormatError, stillChanging } from "./swap-errors.ts";
 import { allOf, findPlannedFact, hasGivenUp, savedStreams, since } from "./swap-facts.ts";
-import { plannedFact, type ServerFact, type SwapArchives, type SwapJob, takenStreams } from "./swap-job.ts";
+import {
+  type BlockListener,
+  plannedFact,
+  type ServerFact,
+  type SwapArchives,
+  type SwapJob,
+  takenStreams,
+} from "./swap-job.ts";
 import type { Latecomer, Sending, SwapContent, SwapOrder } from "./swap-order.ts";
 import { Workers } from "./workers.ts";
 
@@ -62,13 +69,15 @@ export class ServerSteps implements SwapSteps {
   readonly #stream: string;
   readonly #nameKeeper: NameKeeper;
   readonly #workers: Workers;
+  readonly #listener: BlockListener | undefined;
   #copyFindings: Partial<Findings> = {};
   #consumerFindings: Partial<Findings> = {};
   /** The error of the last transfer, if the plain form may avoid it. */
   #formatError: unknown;
 
-  constructor(context: SwapContext, job: SwapJob, order: SwapOrder) {
+  constructor(context: SwapContext, job: SwapJob, order: SwapOrder, listener?: BlockListener) {
     this.facts = [plannedFact(order)];
+    this.#listener = listener;
     this.#context = context;
     this.#job = job;
     this.#archives = job.archives ?? { executeRestore, prepareRollback };
@@ -118,6 +127,7 @@ export class ServerSteps implements SwapSteps {
       const state = classifySwapState(this.facts, await this.#observe());
       if (state !== "serving" || this.info?.created !== current.created) return;
     }
+    await this.#listener?.beforeBlock(this.info ?? current);
     const at = clockOf(context).now();
     if (allOf(this.facts, "blocked").length === 0) context.onEvent?.({ kind: "blocking", stream: this.#stream });
     const info = await blockPublishers(uncancelled(context), session, this.info ?? current).catch((error: unknown) => {
@@ -126,6 +136,7 @@ export class ServerSteps implements SwapSteps {
     // Tight: no message can arrive. A mirror cannot be blocked, and the server may have refused the update.
     const isTight = info !== undefined && holderOf(info).stage === "blocked";
     this.facts.push({ kind: "blocked", stream: toStreamMark(info ?? current), isTight, info: info ?? current, at });
+    this.#listener?.afterBlock(isTight);
   }
 
   async save(): Promise<void> {
@@ -138,7 +149,7 @@ export class ServerSteps implements SwapSteps {
       return;
     }
     const saved = await safety.save(this.#cancellable, info, entry.backups.at(-1)?.location);
-    await journal.noteSaved(entry, saved);
+    await Promise.all([journal.noteSaved(entry, saved), this.#listener?.beforeDeletion(info)]);
     const consumers = this.#isMerge ? await reportedConsumers(session, info, uncancelled(this.#context)) : [];
     const holds = { messages: saved.messages, lastSequence: saved.streamLastSequence };
     this.facts.push({ kind: "saved", stream, holds, taken: { info, saved, consumers } });
@@ -217,6 +228,7 @@ export class ServerSteps implements SwapSteps {
     await this.#workers.release();
     // The placeholder must go first, because the server rejects overlapping subjects.
     await this.#releaseName();
+    this.#listener?.beforeOpen();
     if (opening.needsUpdate) {
       this.info = await openStream(session, opening.config);
       requireSameStream(opening, this.info);
@@ -229,6 +241,7 @@ export class ServerSteps implements SwapSteps {
     const current = this.info;
     if (current) await this.#workers.release();
     await this.#releaseName();
+    this.#listener?.beforeOpen();
     if (current) await unblockOrDelete(this.#job.session, this.facts, current);
   }
 

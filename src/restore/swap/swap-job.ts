@@ -22,6 +22,16 @@ export interface SwapJob extends SwapSafety {
   readonly archives?: SwapArchives | undefined;
 }
 
+/** Follows the period in which a swap keeps publishers out. Each method can be called repeatedly, and none throws. */
+export interface BlockListener {
+  beforeBlock(info: StreamInfo): Promise<void>;
+  /** `isTight`: the block took effect, and the stream has stored every message that it accepted. */
+  afterBlock(isTight: boolean): void;
+  /** The last chance to read the blocked stream. */
+  beforeDeletion(info: StreamInfo): Promise<void>;
+  beforeOpen(): void;
+}
+
 /** The operations of a swap that read or send an archive. */
 export interface SwapArchives {
   readonly executeRestore: typeof executeRestore;
