@@ -15,7 +15,12 @@ export interface ToldUser {
   readonly account?: string;
   readonly user?: string;
   /** Missing if the user may do everything in its account. */
-  readonly permissions?: { readonly publish?: SubjectRule | null };
+  readonly permissions?: {
+    readonly publish?: SubjectRule | null;
+    readonly subscribe?: SubjectRule | null;
+    /** Set if the user may answer the requests that it receives. */
+    readonly responses?: object | null;
+  };
 }
 
 /** Where a server has put a connection. Credentials do not tell, because an auth callout may choose any account. */

@@ -13,6 +13,9 @@ export const anyAsideSubject = "_RELIGHT.>";
 const stages = Object.keys(prefixes) as readonly AsideStage[];
 const sourceSuffix = "_relight_blocked";
 const markPrefix = "_RELIGHT.CREATING.";
+const sidePrefix = "_RELIGHT.KEPT.";
+/** Matches the subjects of {@link withSideSubject}. */
+export const sideSubjects = `${sidePrefix}>`;
 
 /** A restored stream keeps its sources: they still have what it copies. `config` must not be set aside. Pure. */
 export function setAside(config: StreamConfig, stage: AsideStage): StreamConfig {
@@ -33,13 +36,29 @@ export function asideStage({ subjects, sources }: StreamConfig): AsideStage | un
 /** The configuration with its real subjects and sources. Pure. */
 export function withoutAside(config: StreamConfig): StreamConfig {
   const stage = asideStage(config);
-  if (stage === undefined) return config;
+  if (stage === undefined) return withoutSideSubject(config);
   const subjects = config.subjects?.filter((subject) => !subject.startsWith(markPrefix));
   return renamed(
     subjects ? { ...config, subjects } : config,
     (subject) => (subject.startsWith(prefixes[stage]) ? subject.slice(prefixes[stage].length) : subject),
     (source) => (source.endsWith(sourceSuffix) ? source.slice(0, -sourceSuffix.length) : source),
   );
+}
+
+/**
+ * Lets an open stream store a message that is published to `prefix` and its subject, which no subscriber of that subject
+ * receives. `config` must have no subject transform. Pure.
+ */
+export function withSideSubject(config: StreamConfig, id: string): { config: StreamConfig; prefix: string } {
+  const prefix = `${sidePrefix}${id}.`;
+  const subjects = [...(config.subjects ?? []), `${prefix}>`];
+  return { config: { ...config, subjects, subject_transform: { src: `${prefix}>`, dest: ">" } }, prefix };
+}
+
+function withoutSideSubject(config: StreamConfig): StreamConfig {
+  if (!config.subjects?.some((subject) => subject.startsWith(sidePrefix))) return config;
+  const { subject_transform: _, ...plain } = config;
+  return { ...plain, subjects: config.subjects.filter((subject) => !subject.startsWith(sidePrefix)) };
 }
 
 /** A further subject tells a closed stream that has taken no other stream's place. `config` must be set aside. Pure. */

@@ -26,7 +26,9 @@ export interface DataInBackupJson
 }
 
 /** The time between a stream's last backup and its loss. What the stream received then may be gone. */
-export interface DataGapJson extends Omit<DataGap, "atLeast" | "hasNoBackup" | "isOfDirectory"> {
+export interface DataGapJson extends Omit<DataGap, "atLeast" | "hasNoBackup" | "isOfDirectory" | "isDuringSwap"> {
+  /** The stream was blocked then. Only publishers that waited for no acknowledgement have lost messages. */
+  readonly during_swap?: boolean | undefined;
   /** Only a backup directory was looked at. A repository may have more. */
   readonly of_directory?: boolean | undefined;
   /** If the number is unknown: so many were seen in the stream. */
@@ -44,8 +46,9 @@ export const lossReportJson = ({ back, onlyInBackup, inNoBackup }: PlainLossRepo
     copy_command: copyCommand,
     expires_at: expiresAt,
   })),
-  in_no_backup: inNoBackup.map(({ atLeast, hasNoBackup, isOfDirectory, ...one }) => ({
+  in_no_backup: inNoBackup.map(({ atLeast, hasNoBackup, isOfDirectory, isDuringSwap, ...one }) => ({
     ...one,
+    during_swap: isDuringSwap,
     at_least: atLeast,
     has_no_backup: hasNoBackup,
     of_directory: isOfDirectory,

@@ -42,7 +42,7 @@ describe("what an undo says, and what it leaves alone", () => {
     await createConsumer(stage.nc, "A", { name: "tail", deliver_policy: "new", inactive_threshold: 600e9 });
     const fresh = await stage.publish("A.new", "new", 2);
     const said = await stage.expect(0, "undo", "A", "--yes");
-    assert.match(said, /deleted and rebuilt.*consumers will wait.*without waiting for an ack.*max_msgs.*--append/s);
+    assert.match(said, /deleted and rebuilt.*consumers will wait.*max_msgs.*--append/s);
     assert.doesNotMatch(said, /Consumer "tail"/);
     await stage.expect(0, ...commandAfter("\\(deletes newer messages\\):", said));
     assert.deepEqual(await stage.texts("A"), fresh);

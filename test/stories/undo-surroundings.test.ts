@@ -213,7 +213,7 @@ describe("the surroundings of an undo", () => {
     assert.match(said, /warning: the stream will reach its max_msgs.*Action required: "FULL" has reached max_msgs/s);
   });
 
-  it("MG-47: so does a stream that republishes into a swapped one meanwhile", widens, async () => {
+  it("SW-07: what another stream republishes into a swapped one meanwhile is kept", widens, async () => {
     await stage.create("SENDER", { republish: { src: "SENDER.>", dest: "FED.>" } });
     await stage.create("QUIET", { retention: "workqueue", republish: { src: "QUIET.rare", dest: "FED.rare" } });
     await stage.create("FAN", { republish: { src: "FAN.>", dest: "fan.>" } });
@@ -221,50 +221,42 @@ describe("the surroundings of an undo", () => {
     stage.nc.subscribe("$JS.API.STREAM.DELETE.FED", { callback: () => stage.nc.publish("FAN.us.new", "new") });
     stage.nc.subscribe("$JS.API.STREAM.DELETE.FED", { callback: () => stage.nc.publish("QUIET.busy", "new") });
     stage.nc.subscribe("$JS.API.STREAM.DELETE.FED", { callback: () => stage.nc.publish("SENDER.new", "new") });
-    const said = await stage.expect(3, "undo", "FED", "--yes");
-    assert.match(
-      said,
-      /warning: this stream will miss messages that "SENDER" republishes.*Action required: "FED" was blocked and missed .* sequences 1 to 1/s,
-    );
-    assert.doesNotMatch(said, /missed messages that "(?:QUIET|FAN)"|cannot (?:check|tell) whether/);
+    const said = await stage.expect(0, "undo", "FED", "--yes");
+    assert.doesNotMatch(said, /will miss messages|missed messages|cannot (?:check|tell) whether/);
+    assert.ok((await stage.texts("FED")).includes("new"));
   });
 
-  it("MG-47: also if that one has overwritten those messages since", widens, async () => {
-    await stage.create("VALUES", { max_msgs_per_subject: 1, republish: { src: "VALUES.>", dest: "AUDIT.>" } });
-    await purged(stage, "AUDIT");
-    await stage.publish("VALUES.static", "old", 1);
-    const writing = setInterval(() => stage.nc.publish("VALUES.hot", "new"), 5);
-    const said = await stage.expect(3, "undo", "AUDIT", "--yes").finally(() => clearInterval(writing));
-    assert.match(said, /Action required: "AUDIT" was blocked and missed messages that "VALUES"/);
-  });
-
-  it("MG-47: also if the undo was killed, whether it is then finished or cancelled", widens, async () => {
-    for (const [name, flag] of [
-      ["DONE", "--yes"],
-      ["GONE", "--yes"],
-      ["OFF", "--cancel"],
-    ] as const) {
-      await stage.create(`TO_${name}`, { republish: { src: `TO_${name}.>`, dest: `${name}.>` } });
-      await purged(stage, name);
-      let isBlocked = false;
-      const isDue = ({ text }: { readonly text: string }): boolean => {
-        const wasBlocked = isBlocked;
-        isBlocked ||= text.includes(`_RELIGHT.BLOCKED.${name}.`);
-        return wasBlocked && (name !== "GONE" || text.startsWith("$JS.API.STREAM.RESTORE.GONE "));
-      };
-      await stage.kill(isDue, "undo", name, "--yes");
-      await stage.publish(`TO_${name}.new`, "new", 2);
-      const said = await stage.expect(3, "undo", name, flag);
-      assert.match(
-        said,
-        new RegExp(
-          `Action required: "${name}" was blocked and missed messages that "TO_${name}" .* sequences 1 to 2`,
-          "s",
-        ),
-      );
-      assert.doesNotMatch(said, /Publishes were rejected/);
-    }
-  });
+  it(
+    "MG-47: a republishing stream is named if the undo was killed, and then finished or cancelled",
+    widens,
+    async () => {
+      for (const [name, flag] of [
+        ["DONE", "--yes"],
+        ["GONE", "--yes"],
+        ["OFF", "--cancel"],
+      ] as const) {
+        await stage.create(`TO_${name}`, { republish: { src: `TO_${name}.>`, dest: `${name}.>` } });
+        await purged(stage, name);
+        let isBlocked = false;
+        const isDue = ({ text }: { readonly text: string }): boolean => {
+          const wasBlocked = isBlocked;
+          isBlocked ||= text.includes(`_RELIGHT.BLOCKED.${name}.`);
+          return wasBlocked && (name !== "GONE" || text.startsWith("$JS.API.STREAM.RESTORE.GONE "));
+        };
+        await stage.kill(isDue, "undo", name, "--yes");
+        await stage.publish(`TO_${name}.new`, "new", 2);
+        const said = await stage.expect(3, "undo", name, flag);
+        assert.match(
+          said,
+          new RegExp(
+            `Action required: "${name}" was blocked and missed messages that "TO_${name}" .* sequences 1 to 2`,
+            "s",
+          ),
+        );
+        assert.doesNotMatch(said, /Publishes were rejected/);
+      }
+    },
+  );
 
   it("MG-47: the plan and the result both name the old messages that do not fit", widens, async () => {
     await purged(stage, "TIGHT", { max_msgs: 20 });

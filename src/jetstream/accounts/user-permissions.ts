@@ -35,9 +35,8 @@ export function userPermissions({ purpose, domain, inboxPrefix = "_INBOX", publi
   // Restores hold their lock here. A backup asks it whether the restore of a blocked stream is alive.
   const lock = [...new Set(["_INBOX", inboxPrefix])].map((prefix) => `${prefix}.relight-turn`);
   const subscribe = [`${inboxPrefix}.>`, ...(inboxPrefix === "_INBOX" ? [] : ["_INBOX.relight-turn"])];
-  // A merge listens for the receipts of an append.
-  const heard = ["_RELIGHT.APPEND.>"];
-  if (purpose !== "backup" && publishes) return { publish: [">"], subscribe: [...subscribe, ...heard] };
+  // A swap listens on the stream's subjects, to keep what is published while the stream is blocked.
+  if (purpose !== "backup" && publishes) return { publish: [">"], subscribe: [">"] };
   // A server checks the subject of its own domain after it has mapped it to $JS.API.
   const prefixes = domain === null ? ["$JS.API"] : ["$JS.API", `$JS.${domain}.API`];
   const api = prefixes.flatMap((prefix) => (purpose === "backup" ? reading : [">"]).map((one) => `${prefix}.${one}`));

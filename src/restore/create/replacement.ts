@@ -123,6 +123,7 @@ export class Replacement implements SwapContent {
       seconds,
       outcome,
       workers: swapped.workers,
+      missedPublishes: swapped.missedPublishes,
       ...(original && placeFields(original.place)),
     };
   }

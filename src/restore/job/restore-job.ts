@@ -13,7 +13,8 @@ import { SafetyPlace } from "../journal/safety/safety-place.ts";
 import type { Choices } from "../plan/choices.ts";
 import { joinFindings, withFaults } from "../plan/fault.ts";
 import type { LiveCopy } from "../plan/live-copies.ts";
-import type { LossReport } from "../plan/loss-report.ts";
+import { type DataGap, emptyReport, joinReports, type LossReport } from "../plan/loss-report.ts";
+import { killedSwapGaps } from "../plan/plain-publishes.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { Connections } from "../send/connections.ts";
@@ -86,6 +87,7 @@ export class RestoreJob implements AsyncDisposable {
   readonly #limitHeap = collectEvery(100);
   readonly #copyPatience: CopyPatience = { leftMs: 3_000 };
   readonly #reports = new Map<string, LossReport | undefined>();
+  readonly #gaps = new Map<string, DataGap[]>();
   #meter: JobMeter | undefined;
   #listing: Promise<readonly StreamInfo[] | undefined> | undefined;
 
@@ -132,11 +134,18 @@ export class RestoreJob implements AsyncDisposable {
     this.log.add({ ...restored, compared: compared?.length ? compared : undefined, comparedInTarget });
   }
 
+  /** Notes periods in which a swap may have lost plain publishes, for the reports of their streams. */
+  addGaps(gaps: readonly DataGap[]): void {
+    for (const gap of gaps) this.#gaps.getOrInsert(gap.stream, []).push(gap);
+  }
+
   /** The results, each with the report of its stream. */
   get reportedResults(): StreamRestoreResult[] {
     return this.results.map((result) => {
       const failedCompletely = result.status === "failed" && !result.done;
-      const lossReport = failedCompletely ? undefined : this.#reports.get(result.stream);
+      const report = failedCompletely ? undefined : this.#reports.get(result.stream);
+      const gaps = this.#gaps.get(result.stream);
+      const lossReport = gaps ? joinReports([report ?? emptyReport, { ...emptyReport, inNoBackup: gaps }]) : report;
       return lossReport ? { ...result, lossReport } : result;
     });
   }
@@ -193,8 +202,12 @@ export class RestoreJob implements AsyncDisposable {
         if (dependents && isRelightError(error, "NO_ROOM_LEFT")) throw await this.#withFaults(error, plan, dependents);
         throw error;
       });
-      if (result?.status === "restored") this.settle(await this.#withDependentFindings(result, dependents, awaySince));
-      else if (result) this.settle(result);
+      if (result?.status === "restored") {
+        const { info, missedPublishes = [] } = result.done;
+        const killed = killedSwapGaps(info.config, awaySince, clockOf(this.context).now());
+        this.addGaps(killed.length > 0 ? killed : missedPublishes);
+        this.settle(await this.#withDependentFindings(result, dependents, awaySince));
+      } else if (result) this.settle(result);
     } catch (error) {
       this.fail(plan.stream, error, plan);
     }

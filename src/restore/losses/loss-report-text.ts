@@ -2,6 +2,7 @@ import { Flag } from "../../hints/flag.ts";
 import { countText, groupDigits, nameList, shortNameList, timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import type { DataBack, DataGap, PlainDataInBackup, PlainLossReport } from "../plan/loss-report.ts";
+import { swapGapText } from "../plan/plain-publishes.ts";
 
 /** One of the three parts. Without items, it reads "none". */
 export interface ReportPart {
@@ -164,13 +165,17 @@ function gapItems(all: readonly DataGap[]): readonly ReportItem[] {
     : [];
   // A stream that is known to have lost messages must not vanish among those that only may have.
   const { certain = [], possible = [] } = Object.groupBy(
-    all.filter(({ hasNoBackup }) => !hasNoBackup),
+    all.filter(({ hasNoBackup, isDuringSwap }) => !hasNoBackup && !isDuringSwap),
     (gap) => (amountOf(gap) ? "certain" : "possible"),
   );
   return [
     ...perStream(unsaved, unsavedText),
     ...perStream(certain, gapText),
     ...perStream(possible, gapText),
+    ...perStream(
+      all.filter(({ isDuringSwap }) => isDuringSwap),
+      (gap) => `${swapGapText(gap)}.`,
+    ),
     ...remark,
   ];
 }

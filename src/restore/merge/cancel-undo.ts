@@ -6,11 +6,12 @@ import { holderOf } from "../../jetstream/name-holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
-import type { EventContext } from "../../system/context.ts";
+import { clockOf, type EventContext } from "../../system/context.ts";
 import { checkSendersSince } from "../job/around/check-sender.ts";
 import type { RestoreLog } from "../job/restore-log.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
+import { killedSwapGaps, swapGapText } from "../plan/plain-publishes.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { openStream } from "../swap/block-publishers.ts";
 import { withdrawSwap } from "../swap/withdraw-swap.ts";
@@ -61,5 +62,6 @@ export async function cancelUndo(
   await journal.close();
   const opened = { ...info, config: withoutAside(info.config) };
   const missed = stage && unfinished ? await checkSendersSince(context, api, opened, Date.parse(unfinished.since)) : {};
-  return { wasBegun, ...joinFindings([findings, missed]) };
+  const gaps = killedSwapGaps(opened.config, stage && unfinished?.since, clockOf(context).now());
+  return { wasBegun, ...joinFindings([findings, missed, { notes: gaps.map(swapGapText) }]) };
 }

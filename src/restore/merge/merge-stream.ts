@@ -3,6 +3,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { followsLiveMessages, verifyMerge } from "../../source/merge/merge-histories.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
+import { killedSwapGaps } from "../plan/plain-publishes.ts";
 import { refusal } from "../plan/prepare-restore.ts";
 import { withRemarkCodes } from "../plan/remarks.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
@@ -68,7 +69,13 @@ export async function mergeStream(
     : describeOpened(finished);
   const faults = [...(result.outcome.faults ?? []), ...replicas.faults];
   const outcome = withRemarkCodes({ ...result.outcome, faults }, replicas.remarks);
-  return { planned, done: { ...result, outcome, info, workers, seconds: (clock.now() - startedAt) / 1000 } };
+  const { blockedAt } = request;
+  const wasAway = blockedAt === undefined ? undefined : new Date(blockedAt).toISOString();
+  const missedPublishes = [...killedSwapGaps(info.config, wasAway, swapped.endedAt), ...swapped.missedPublishes];
+  return {
+    planned,
+    done: { ...result, outcome, info, workers, missedPublishes, seconds: (clock.now() - startedAt) / 1000 },
+  };
 }
 
 /**

@@ -9,11 +9,13 @@ import type { RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
 import { type StreamRestoreResult, toRestoreError } from "../job/restore-result.ts";
 import { withReadOnlyHint } from "../journal/safety/require-writable.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
+import { killedSwapGaps } from "../plan/plain-publishes.ts";
 import { receivingStreams } from "../plan/receiving-streams.ts";
 import { roomForSwap, smallRoomBytes } from "../plan/required-space.ts";
 import type { RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { requireRestorable } from "../swap/may-restore.ts";
 import { leftPlaceholders, temporaryOf } from "../swap/name-keeper.ts";
+import { removeSideSubject } from "../swap/store-publishes.ts";
 import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import { verifyCapacity } from "../swap/verify-capacity.ts";
@@ -129,6 +131,12 @@ export class StreamMerges implements Work {
     const completesEarlierRun = unfinished !== undefined || hasReceipts;
     const needsRecord = (resolvesLoss || completesEarlierRun) && !unfinished?.isFinishedElsewhere;
     if (unfinished) this.#job.restored.set(plan.stream, planned.merged.lastSequence);
+    if (live && unfinished?.saved.length && !unfinished.isFinishedElsewhere && !this.#job.choices.dryRun) {
+      // The earlier run was killed after it had opened the stream, perhaps while it stored the publishes it had kept.
+      await removeSideSubject(this.#job.session, plan.stream);
+      const now = clockOf(this.#job.context).now();
+      this.#job.addGaps(killedSwapGaps(live.info.config, unfinished.since, now));
+    }
     await this.#related.end(plan.stream, async () => {
       if (live && needsRecord) await this.#record(planned, live);
       else await this.#job.conclude({ plan, sources: backups, returned: 0 });

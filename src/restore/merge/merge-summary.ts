@@ -227,7 +227,5 @@ export function mergeWarnings({
     );
   }
   if (versionRules(version).copiesByDurable) warnings.push(...foreignOriginWarnings(config));
-  if (config.no_ack === true)
-    warnings.push("the stream has no_ack set, so messages published while it is being rebuilt will be lost");
   return warnings;
 }

@@ -10,7 +10,7 @@ import { fullWarnings } from "../plan/full-stream.ts";
 import { withMirrorAheadCheck } from "../plan/mirror-ahead.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
-import { keptForCopiesWarnings, queueOriginWarnings, republishedWarnings } from "../plan/receiving-streams.ts";
+import { keptForCopiesWarnings, publisherWarnings, queueOriginWarnings } from "../plan/receiving-streams.ts";
 import type { MergePlan, Refusal, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { asTight } from "../plan/share-quota.ts";
 import { uncompressedBytes } from "../plan/store-compression.ts";
@@ -208,7 +208,7 @@ function swapWarnings(
   if (outcome === "lost-with-gap")
     warnings.push("the bucket's revisions resume after a large gap, so that no revision number is reused");
   if (live) {
-    warnings.push(...republishedWarnings(live.info, streams), ...keptForCopiesWarnings(configAfterFlags, streams));
+    warnings.push(...publisherWarnings(live.info, target), ...keptForCopiesWarnings(configAfterFlags, streams));
     if (!versionRules(version).copiesByDurable) warnings.push(...queueOriginWarnings(configBeforeFlags, streams));
   }
   return [...warnings, ...facts.steps.warnings, ...plan.warnings];

@@ -10,7 +10,7 @@ import type { LiveCopy } from "./live-copies.ts";
 import { mqttGap } from "./mqtt-gap.ts";
 import { copyText, keepsCreated, planCopies } from "./plan-copies.ts";
 import { leavingWarnings, planLeaving } from "./plan-removed-messages.ts";
-import { staleReadFaults } from "./receiving-streams.ts";
+import { publisherWarnings, staleReadFaults } from "./receiving-streams.ts";
 import { type Remark, remarkText, withRemarkCodes } from "./remarks.ts";
 import type { RestorePlan, RestoreTarget } from "./restore-plan.ts";
 
@@ -68,6 +68,7 @@ export function withLiveImpact(
     ...(isMqttStream(stream) ? [] : (live.workers ?? [])),
     ...(action === "replace" && stream === MqttStream.sessions ? [mqttRestart] : []),
     ...(isReadAhead ? [restart] : []),
+    ...(action === "replace" && live.existing && !isMqttStream(stream) ? publisherWarnings(live.existing, target) : []),
     ...copies.map((copy) => copyText(copy, stream, last)),
     ...notesWithFaults({
       faults: staleReadFaults(

@@ -72,6 +72,8 @@ export interface DataGap extends OfStream {
   readonly until: string;
   /** The loss went on until the restore, which is `until`. */
   readonly endsAtRestore?: true | undefined;
+  /** The stream was blocked then. Only publishers that waited for no acknowledgement have lost messages. */
+  readonly isDuringSwap?: true | undefined;
   /** Null: unknown, and perhaps none. */
   readonly messages: number | null;
   /** If the number is unknown: so many were seen in the stream, or counted by a purge. */

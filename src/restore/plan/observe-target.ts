@@ -6,6 +6,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { askEach } from "../../jetstream/read-list.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { unlimitedAccount } from "./account-limits.ts";
+import { subjectAccessOf } from "./plain-publishes.ts";
 import type { RestoreTarget } from "./restore-plan.ts";
 
 export interface ObserveTargetOptions {
@@ -43,11 +44,14 @@ export async function observeAllowed(session: Session): Promise<RestoreTarget> {
   }
 }
 
-export function describeTargetServer(api: JetStreamApi): Pick<RestoreTarget, "version" | "clustered" | "maxPayload"> {
+export function describeTargetServer(
+  api: JetStreamApi,
+): Pick<RestoreTarget, "version" | "clustered" | "maxPayload" | "access"> {
   const { info } = api.connection;
   return {
     version: api.hostVersion,
     clustered: mayBeClustered(api),
+    access: subjectAccessOf(api),
     maxPayload: info?.max_payload ?? 1024 * 1024,
   };
 }

@@ -3,8 +3,11 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { republishOf } from "../../jetstream/republish-of.ts";
+import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { shortNameList } from "../../text/text.ts";
 import type { Fault } from "./fault.ts";
+import { plainPublishesWarnings, planPlainPublishes } from "./plain-publishes.ts";
+import type { RestoreTarget } from "./restore-plan.ts";
 import { originNames } from "./schedule.ts";
 
 /** The streams among `streams` that store what this one republishes. Pure. */
@@ -29,12 +32,19 @@ export function receivingStreams(config: StreamConfig, streams: readonly StreamI
 export const republishingInto = (stream: StreamInfo, streams: readonly StreamInfo[]): readonly StreamInfo[] =>
   streams.filter(({ config }) => config.name !== stream.config.name && republishTargets(config, [stream]).length > 0);
 
-/** For a swap. The server republishes without waiting for an acknowledgement, and never again. Pure. */
-export const republishedWarnings = (stream: StreamInfo, streams: readonly StreamInfo[]): readonly string[] =>
-  republishingInto(stream, streams).map(
-    ({ config }) =>
-      `this stream will miss messages that "${config.name}" republishes during the rebuild. Stop publishing to "${config.name}", or append the messages instead`,
-  );
+/** What a swap of a live stream means for publishers that never retry, such as the `republish` of other streams. Pure. */
+export function publisherWarnings(stream: StreamInfo, target: RestoreTarget): readonly string[] {
+  const config = withoutAside(stream.config);
+  const plan = planPlainPublishes(config, target);
+  const senders = plan.method === "lose" ? republishingInto(stream, target.streams) : [];
+  return [
+    ...plainPublishesWarnings(plan, config),
+    ...senders.map(
+      ({ config: { name } }) =>
+        `this stream will miss messages that "${name}" republishes during the rebuild. Stop publishing to "${name}", or append the messages instead`,
+    ),
+  ];
+}
 
 /** For a swap before nats-server 2.14. The old stream's consumer stays at its origin for a while, and acknowledges nothing. Pure. */
 export const queueOriginWarnings = (config: StreamConfig, streams: readonly StreamInfo[]): readonly string[] =>

@@ -13,6 +13,7 @@ import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import type { Context } from "../../system/context.ts";
 import type { Choices, IfExists } from "./choices.ts";
 import type { KeysPlan } from "./keys-plan.ts";
+import type { SubjectAccess } from "./plain-publishes.ts";
 import type { PlannedRedeliveries } from "./plan-redeliveries.ts";
 import type { TailPlan } from "./plan-tail.ts";
 import type { ResolvedTarget, StreamAddress } from "./stream-address.ts";
@@ -30,6 +31,8 @@ export interface RestoreTarget {
   readonly versionByCluster?: ReadonlyMap<string, ServerVersion> | undefined;
   /** True for a server that is in a cluster. */
   readonly clustered: boolean;
+  /** Default: the user may use all subjects. */
+  readonly access?: SubjectAccess | undefined;
   /** The clusters of the account's domain, if the system account has listed them. */
   readonly clusters?: ReadonlySet<string> | undefined;
   /** The clustered servers of the account's domain that responded to the system account. */

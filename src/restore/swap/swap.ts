@@ -5,12 +5,15 @@ import { type Context, clockOf, type EventContext } from "../../system/context.t
 import { placeFields } from "../journal/safety/saved-stream.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
 import { type Fault, type Findings, joinFindings, notesWithFaults } from "../plan/fault.ts";
+import type { DataGap } from "../plan/loss-report.ts";
+import { swapGapText } from "../plan/plain-publishes.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
 import { settleReplicas } from "../send/settle-replicas.ts";
 import type { SwapAim } from "./next-step.ts";
+import { PublishKeeper } from "./publish-keeper.ts";
 import { runSwap } from "./run-swap.ts";
 import { ServerSteps } from "./server-steps.ts";
 import { againHint, nameTaken, outdatedSwapError, withOutcome } from "./swap-errors.ts";
@@ -36,6 +39,8 @@ export interface Swapped {
   readonly notes: readonly string[];
   readonly faults: readonly Fault[];
   readonly workers: WorkerWatch | undefined;
+  /** The periods in which plain publishes may have been lost. */
+  readonly missedPublishes: readonly DataGap[];
 }
 
 /**
@@ -50,12 +55,15 @@ export class Swap {
   readonly #session: Session;
   readonly #journal: SwapJournal;
   readonly #steps: ServerSteps;
+  readonly #publishes: PublishKeeper;
 
   constructor(context: EventContext<StreamRestoreEvent>, job: SwapJob, order: SwapOrder) {
     this.#context = context;
     this.#session = job.session;
     this.#journal = job.journal;
-    this.#steps = new ServerSteps(context, job, order);
+    this.#publishes = new PublishKeeper(context, job.session, () => this.#steps);
+    // Without content, another swap restores the stream, and reports the period in between as a gap.
+    this.#steps = new ServerSteps(context, job, order, order.content && this.#publishes);
   }
 
   /** Stops after the deletion. {@link run} or a later process can resume from there. */
@@ -79,10 +87,17 @@ export class Swap {
     const end = await runSwap(this.#context, steps, aim);
     const endedAt = clockOf(this.#context).now();
     const isOpen = end === "given-up" || (end === "done" && aim === "swap");
-    const { notes = [], faults = [], workers } = isOpen ? await steps.finish() : {};
+    const kept = isOpen || end === "stopped" ? await this.#publishes.finish(isOpen) : undefined;
+    if (kept?.info) steps.info = kept.info;
+    const { faults = [], workers, ...finished } = isOpen ? await steps.finish() : {};
+    const notes = joinFindings([kept ?? {}, finished]).notes;
+    const missedPublishes = kept?.gaps ?? [];
     if (end === "given-up") {
       const rollback = allOf(since(steps.facts, "gave-up"), "restored").at(-1)?.done.outcome;
-      throw await this.#endRollback({ notes, faults: [...(rollback?.faults ?? []), ...faults] });
+      throw await this.#endRollback({
+        notes: [...notes, ...missedPublishes.map(swapGapText)],
+        faults: [...(rollback?.faults ?? []), ...faults],
+      });
     }
     if (end === "stopped") throw this.#stopError();
     const { facts, info } = steps;
@@ -94,6 +109,7 @@ export class Swap {
       notes,
       faults,
       workers,
+      missedPublishes,
       sent: allOf(since(facts, "planned"), "restored").at(-1)?.done,
       deleted: takenStreams(facts).map((taken) => ({ taken, consumers: deleted.get(taken) ?? [] })),
       blockedAt: allOf(facts, "blocked").find(({ isTight, stream }) => isTight || stream.isMirror)?.at,

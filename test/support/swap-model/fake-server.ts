@@ -66,6 +66,9 @@ export class FakeServer {
       info: { version, jetstream: true, server_name: "n1", ...(isCluster && { cluster: "east" }) },
       isClosed: () => false,
       getServer: () => "127.0.0.1:1",
+      // Nobody publishes without waiting here.
+      subscribe: () => ({ unsubscribe: () => {} }),
+      flush: async () => {},
       request: async (fullSubject: string, payload: string) => {
         const subject = fullSubject.replace("$JS.API.", "");
         const body = payload ? JSON.parse(payload) : {};

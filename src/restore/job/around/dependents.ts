@@ -32,6 +32,8 @@ export interface Dependents {
 interface Changed {
   readonly plan: RestorePlan;
   readonly blocked?: Blocked | undefined;
+  /** Empty if the swap has kept all plain publishes, which include those of `republish`. */
+  readonly missedPublishes?: readonly unknown[] | undefined;
   readonly info: StreamInfo;
   /** For an append: what each downstream stream receives, by name. */
   readonly reach?: Reach | undefined;
@@ -72,7 +74,7 @@ export async function checkDependents(
   const capacity = await readCapacity(api, info);
   const findings = [await checkConsumers(api, before, plan)];
 
-  if (wasDeleted(plan)) {
+  if (wasDeleted(plan) && changed.missedPublishes?.length !== 0) {
     const senderChecks = before.senders.map(({ config, state }) =>
       checkSender(context, api, { config, after: state.last_seq }, { restored: plan.config, blocked }),
     );

@@ -37,7 +37,7 @@ export function manyMergesLines(plans: readonly RestorePlan[]): readonly PlanLin
     ...line(
       "will be deleted and rebuilt",
       swap,
-      ` Each stream will be unavailable for about ${spanText(longestMs)} or less. Messages published without waiting for an acknowledgement will be lost during that time.`,
+      ` Each stream will be unavailable for about ${spanText(longestMs)} or less.`,
     ).map((text) => caution(text)),
     ...line(
       "will have newer messages renumbered",

@@ -125,7 +125,6 @@ const offer = `To avoid downtime, use ${Flag.append} to publish the lost message
 const swapLines = ({ refusedSeconds, waiting, consumers }: MergePlan): PlanLine[] => [
   caution("The stream and its consumers will be deleted and rebuilt."),
   caution(`Publishes will be rejected for about ${spanText(refusedSeconds * 1000)}, and consumers will wait.`),
-  caution("Messages published without waiting for an acknowledgement will be lost during that time."),
   ...runningWorkersLines(consumers),
   ...(waiting.length > 0
     ? [
