@@ -4,6 +4,7 @@
 //   --only 3,17            only these numbers
 //   --replay FILE          a saved history instead. May be repeated
 //   --build DIRECTORY      another checkout, after `npm run build` there
+//   --focus upgrade        short histories of one recovery. upgrade: in a cluster of two versions. traffic: under load
 //   --topology leaf        single, cluster or leaf
 //   --mode agent           agent or cron
 //   --routine              no accidents
@@ -19,9 +20,10 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { LocalServer } from "../../src/drill/servers/local-server.ts";
 import { expectedFailures, findExpectedFailure } from "../../test/support/simulation/expected-failures.ts";
-import type { History, Setup, Violation } from "../../test/support/simulation/history.ts";
-import { planHistory, serverVersions } from "../../test/support/simulation/plan-history.ts";
-import { type Played, type PlayOptions, playHistory } from "../../test/support/simulation/play-history.ts";
+import { type History, type Setup, serverVersions, type Violation } from "../../test/support/simulation/history.ts";
+import { planHistory } from "../../test/support/simulation/plan-history.ts";
+import { focuses, planRecovery } from "../../test/support/simulation/plan-recovery.ts";
+import { hazards, type Played, type PlayOptions, playHistory } from "../../test/support/simulation/play-history.ts";
 import { shrink } from "../../test/support/simulation/shrink.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
 import { root } from "../project-root.ts";
@@ -36,6 +38,7 @@ const { values } = parseArgs({
     only: text,
     replay: { ...text, multiple: true },
     build: text,
+    focus: text,
     topology: text,
     mode: text,
     routine: flag,
@@ -55,9 +58,15 @@ async function chooseHistories(): Promise<History[]> {
     return await Array.fromAsync(values.replay, async (file) => JSON.parse(await readFile(file, "utf8")));
   const numbers =
     values.only?.split(",").map(Number) ?? Array.from({ length: Number(values.count ?? 100) }, (_, index) => index + 1);
+  const topology = values.topology as Setup["topology"] | undefined;
+  if (values.focus !== undefined) {
+    const focus = focuses.find((name) => name === values.focus);
+    if (!focus) throw new Error(`--focus must be ${focuses.join(" or ")}`);
+    return numbers.map((number) => planRecovery(seed, number, focus, topology));
+  }
   const hasAgent = values.mode === undefined ? undefined : values.mode === "agent";
   return numbers.map((number) =>
-    planHistory(seed, number, { topology: values.topology as Setup["topology"], hasAgent, isRoutine: values.routine }),
+    planHistory(seed, number, { topology, hasAgent, isRoutine: values.routine }),
   );
 }
 
@@ -135,6 +144,8 @@ for (const expected of expectedFailures) {
   if (hits.length > 0)
     console.log(`expected in ${hits.length}, first in ${hits[0]?.history.origin}: ${expected.cause}`);
 }
+const countWith = (hazard: string): number => results.filter((played) => played.hazards.includes(hazard)).length;
+console.log(`histories with: ${hazards.map((hazard) => `${hazard} ${countWith(hazard)}`).join(", ")}`);
 const flawless = results.filter(({ violations }) => violations.length === 0).length;
 const perHour = Math.round((results.length * 3_600_000) / (Date.now() - began));
 console.log(

@@ -1,17 +1,19 @@
 import { createHash } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { awaitInterest } from "../await-interest.ts";
 import { eventually } from "../eventually.ts";
 import { JsApiError, jsRequest } from "../js-request.ts";
-import { type Outgoing, publishAll } from "../publish.ts";
+import { headerBlock, type Outgoing, publishAll } from "../publish.ts";
 import { answer, type Delivery, fetchAvailable } from "../pull.ts";
-import { settingUp } from "../stream-setup.ts";
+import { deleteMessage, settingUp } from "../stream-setup.ts";
 import {
   type Attempt,
   type ConsumerSpec,
   isCopy,
   type MessageView,
   type Place,
+  type Receipt,
   type Setup,
   type StreamSpec,
   type StreamView,
@@ -19,15 +21,21 @@ import {
   streamKey,
   type World,
 } from "./history.ts";
-import { payloadOf, readStreamView, streamNames } from "./read-streams.ts";
+import { payloadOf, plainMessage, readStreamView, streamNames } from "./read-streams.ts";
 import { type Servers, userOf } from "./servers.ts";
 
 const keyCount = 12;
 const maxStalledPulls = 100;
+const postponement = `-NAK ${JSON.stringify({ delay: 3_600e9 })}`;
+/** Enough for an election, and for a stream's subjects to reach every server. */
+const reopenMs = 15_000;
+
+const idOf = (payload: Uint8Array): number => Number.parseInt(Buffer.from(payload).toString().slice(1), 10);
 
 interface Work {
   readonly count: number;
   readonly isStuck?: boolean;
+  readonly postpones?: number;
   /** Runs before each acknowledgement. */
   readonly process?: (id: number, sequence: number) => Promise<void>;
 }
@@ -91,6 +99,55 @@ export class Application implements AsyncDisposable {
     return new Map(ids.map((id, index) => [id, messages[index]?.[0]?.subject as string]));
   }
 
+  /** Leaves unused sequences between the messages. Returns the subject of each id that stays. */
+  async publishWithGaps(stream: StreamSpec, count: number): Promise<Map<number, string>> {
+    const nc = this.#nc(stream);
+    const subjects = new Map<number, string>();
+    for (let index = 0; index < count; index++) {
+      this.#lastId += stream.kind === "kv" ? keyCount : 1;
+      const id = this.#lastId;
+      const { subject, payload } = this.#messagesOf(stream, id)[0] as Outgoing;
+      const { seq } = (await nc.request(subject, payload, { timeout: 20_000 })).json<{ seq: number }>();
+      if (stream.kind !== "kv" && index % 3 === 1) await deleteMessage(nc, stream.name, seq, false);
+      else subjects.set(id, subject);
+    }
+    return subjects;
+  }
+
+  /** Publishes without a reply subject, so the application never learns whether the message was stored. */
+  async publishPlain(stream: StreamSpec): Promise<Attempt> {
+    const id = ++this.#lastId;
+    const { subject } = this.#messagesOf(stream, id)[0] as Outgoing;
+    const headers = headerBlock([[plainMessage.header, `${id}`]]);
+    this.#nc(stream).publish(subject, payloadOf(id, plainMessage.bytes), { headers });
+    await this.#nc(stream).flush();
+    return { id, subject, isAcknowledged: false, isPlain: true };
+  }
+
+  /** Whether the stream exists, but no publish reaches it. The probe expects another stream, so it is never stored. */
+  async isClosed(stream: StreamSpec): Promise<boolean> {
+    const nc = this.#nc(stream);
+    if (isCopy(stream) || !(await streamNames(nc)).includes(stream.name)) return false;
+    const { subject } = this.#messagesOf(stream, 0)[0] as Outgoing;
+    const headers = headerBlock([["Nats-Expected-Stream", "no-such-stream"]]);
+    for (const deadline = Date.now() + reopenMs; Date.now() < deadline; await sleep(50)) {
+      const reply = await nc.request(subject, "", { timeout: 2_000, headers }).catch(() => undefined);
+      if (reply) return false;
+    }
+    return true;
+  }
+
+  /** Calls `listener` for each such advisory about one of the application's streams. */
+  async onAdvisory(event: string, listener: () => void): Promise<Disposable> {
+    const subscriptions = new DisposableStack();
+    for (const stream of this.#setup.streams) {
+      const subject = `$JS.EVENT.ADVISORY.STREAM.${event}.${stream.name}`;
+      subscriptions.adopt(this.#nc(stream).subscribe(subject, { callback: listener }), (open) => open.unsubscribe());
+      await this.#nc(stream).flush();
+    }
+    return subscriptions;
+  }
+
   /** A stream that is being restored may refuse the message, or not answer. */
   async tryPublish(stream: StreamSpec): Promise<Attempt> {
     const id = ++this.#lastId;
@@ -146,17 +203,35 @@ export class Application implements AsyncDisposable {
     return [{ subject: `${name}.${id % 2 === 0 ? "even" : "odd"}.${detail}`, payload }];
   }
 
-  /** Returns the ids that the worker has acknowledged. */
-  async work(stream: StreamSpec, consumer: string, { count, isStuck, process }: Work): Promise<number[]> {
+  /** Returns the ids that the worker has received, and what it did with them. */
+  async work(
+    stream: StreamSpec,
+    consumer: string,
+    { count, isStuck, postpones = 0, process }: Work,
+  ): Promise<Record<"received" | "finished" | "postponed", number[]>> {
     const nc = this.#nc(stream);
     const deliveries = await eventually(() => this.#fetch(stream, consumer, count));
     const finished = deliveries.slice(isStuck ? 1 : 0);
-    const idOf = ({ payload }: Delivery): number => Number.parseInt(Buffer.from(payload).toString().slice(1), 10);
+    const postponed = finished.splice(Math.max(0, finished.length - postpones));
     for (const delivery of finished) {
-      await process?.(idOf(delivery), delivery.sequence);
+      await process?.(idOf(delivery.payload), delivery.sequence);
       await answer(nc, [delivery]);
     }
-    return finished.map(idOf);
+    for (const { reply } of postponed) await nc.request(reply, postponement, { timeout: 20_000 });
+    const ids = (jobs: readonly Delivery[]): number[] => jobs.map(({ payload }) => idOf(payload));
+    return { received: ids(deliveries), finished: ids(finished), postponed: ids(postponed) };
+  }
+
+  /** One pull that waits, as those of the official clients do. A consumer that is being restored may refuse it. */
+  async tryWork(stream: StreamSpec, consumer: string): Promise<Receipt | undefined> {
+    const nc = this.#nc(stream);
+    const subject = `$JS.API.CONSUMER.MSG.NEXT.${stream.name}.${consumer}`;
+    const job = await nc
+      .request(subject, JSON.stringify({ batch: 1, expires: 200e6 }), { timeout: 2_000, noMux: true })
+      .catch(() => undefined);
+    if (!job?.reply?.startsWith("$JS.ACK.")) return undefined;
+    const confirmation = await nc.request(job.reply, "+ACK", { timeout: 2_000 }).catch(() => undefined);
+    return { id: idOf(job.data), isConfirmed: confirmation !== undefined };
   }
 
   /** On 2.10, a `last_per_subject` consumer leaves one pull unanswered for each of its first messages that is gone. */

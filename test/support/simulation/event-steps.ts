@@ -35,15 +35,23 @@ export async function playApplicationStep(installation: Installation, step: Appl
   const ledger = liveLedger(installation, step.stream);
   if (!ledger) return;
   const { spec } = ledger;
-  if (step.do === "publish") ledger.published(await application.publish(spec, step.count));
+  if (step.do === "publish")
+    ledger.published(await application[step.hasGaps ? "publishWithGaps" : "publish"](spec, step.count));
   if (step.do === "list-subjects") await application.request(spec, "INFO", { subjects_filter: ">" });
   if (step.do === "work") {
     const consumer = spec.consumers[step.pick % spec.consumers.length]?.name;
-    if (consumer && ledger.view?.consumers[consumer])
-      ledger.acknowledged(consumer, await application.work(spec, consumer, step));
+    if (consumer && ledger.view?.consumers[consumer]) {
+      const { received, finished, postponed } = await application.work(spec, consumer, step);
+      ledger.acknowledged(consumer, finished);
+      ledger.jobsOf(consumer).received(received);
+      ledger.jobsOf(consumer).postponed(postponed);
+      if (postponed.length > 0) installation.note("postponed", step.stream);
+      installation.report(ledger.judgeEarlyJobs(), step.stream);
+    }
   }
   const startsBySequence = spec.consumers.some(({ policy }) => policy === "by_start_sequence");
-  if (step.do === "work" && step.isStuck && startsBySequence && installation.parts.setup.versions.includes("2.10"))
+  const leavesPending = step.do === "work" && (step.isStuck || step.postpones);
+  if (leavesPending && startsBySequence && installation.parts.setup.versions.includes("2.10"))
     installation.note("stuck-before-start", step.stream);
   if (step.do === "work") noteFinishedJobs(installation, ledger);
   if (step.do === "tidy-bucket") await tidyBucket(installation, ledger);

@@ -99,6 +99,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     codes: ["false-claim"],
     after: ["lose-disk", "revert"],
   },
+  {
+    cause: "a swap lost plain publishes, and its result listed the period as unrecoverable",
+    codes: ["admitted-lost-publish"],
+    after: [],
+  },
 ];
 
 export const findExpectedFailure = ({ code, circumstances }: Violation): ExpectedFailure | undefined =>

@@ -1,6 +1,8 @@
 // A history is plain data, so that it can be shrunk and saved. Every step is valid in every state: one that does not
 // apply, such as a purge of a missing stream, does nothing.
 
+export const serverVersions = ["2.10", "2.11", "2.12", "2.14", "2.15"] as const;
+
 /** An account in one JetStream domain. SHOP has streams of the same names as APP, and LEAF is APP on the leaf node. */
 export type Place = "APP" | "SHOP" | "LEAF";
 
@@ -49,6 +51,8 @@ export interface Setup {
   readonly topology: "single" | "cluster" | "leaf";
   /** One for each server. With a leaf, the hub's comes first. */
   readonly versions: readonly string[];
+  /** In a cluster, the index of the only server that the contexts of Relight name. Default: they name all. */
+  readonly entry?: number;
   readonly isEncrypted?: boolean;
   /** `max_payload` is 16 KB and subjects are long, which scales a large installation's API responses down. */
   readonly hasSmallPayloads?: boolean;
@@ -62,7 +66,8 @@ export interface Setup {
 export type Step = ApplicationStep | RoutineStep | Accident | RelightStep | OperatorStep | PipelineStep;
 
 export type ApplicationStep =
-  | { readonly do: "publish"; readonly stream: string; readonly count: number }
+  /** With `hasGaps`, every third message is deleted at once. In a KV bucket, all messages overwrite one key. */
+  | { readonly do: "publish"; readonly stream: string; readonly count: number; readonly hasGaps?: boolean }
   /** A stuck worker leaves its first message unacknowledged. */
   | {
       readonly do: "work";
@@ -70,6 +75,8 @@ export type ApplicationStep =
       readonly pick: number;
       readonly count: number;
       readonly isStuck?: boolean;
+      /** So many of its last messages get a NAK with a delay of an hour. */
+      readonly postpones?: number;
     }
   | { readonly do: "list-subjects"; readonly stream: string }
   /** Deletes one key, and removes the delete markers as `nats kv compact` does. */
@@ -115,18 +122,33 @@ export type RelightStep =
   /** Verifies a repository, and restores one of its backups on a spare server. */
   | { readonly do: "audit"; readonly pick: number; readonly of: "repository" | "copy"; readonly byTime?: boolean };
 
+/** What the application does on the damaged streams while the commands of a recovery run. */
+export interface Traffic {
+  /** Publishers that wait for acknowledgements. */
+  readonly hasTraffic?: boolean;
+  /** Publishers that set no reply subject, as `nats pub` does. */
+  readonly hasPlainPublishers?: boolean;
+  readonly hasWorkers?: boolean;
+}
+
+/** The server `from` leads the meta group when a command starts, and `to` takes over in this phase of a swap. */
+export interface Election {
+  readonly from: number;
+  readonly to: number;
+  readonly phase: "block" | "deletion" | "transfer";
+}
+
 export type OperatorStep =
   /** Starts with the commands of the alarms, or with a command from the guide, and then runs what Relight prints. */
-  | {
+  | (Traffic & {
       readonly do: "recover";
       readonly via: "alarms" | "undo" | "merge" | "partial-merge" | "snapshot" | "cluster-apply" | "web";
       /** Each command has a dry run, and the plans of all interfaces are compared first. */
       readonly hasDryRun?: boolean;
-      /** Publishers continue while the commands run. */
-      readonly hasTraffic?: boolean;
+      readonly election?: Election;
       /** The workers catch up, and the operator runs the same commands again. */
       readonly isRepeated?: boolean;
-    }
+    })
   | { readonly do: "release" }
   /** Runs the commands of the warnings about expired backlogs. */
   | { readonly do: "deliver-missed" }
@@ -192,7 +214,7 @@ export interface MessageView {
   readonly id: number;
   readonly sequence: number;
   readonly subject: string;
-  /** The payload is not the one that was published. */
+  /** The payload or the header is not the one that was published. */
   readonly isCorrupt: boolean;
 }
 
@@ -210,6 +232,15 @@ export interface Attempt {
   readonly id: number;
   readonly subject: string;
   readonly isAcknowledged: boolean;
+  /** It had no reply subject. */
+  readonly isPlain?: boolean;
+}
+
+/** A job that a worker has finished during a command. */
+export interface Receipt {
+  readonly id: number;
+  /** The server has answered the acknowledgement. */
+  readonly isConfirmed: boolean;
 }
 
 /** By stream key. A stream that does not exist has no entry. */

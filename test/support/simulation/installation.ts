@@ -118,6 +118,9 @@ export class Installation {
   /** Reads the servers after a command, and checks that it has changed only what it announced. */
   async observeCommand(announcements: ReadonlyMap<string, Announcement> = new Map()): Promise<void> {
     const { application } = this.parts;
+    for (const [key, { spec }] of this.ledgers)
+      if (announcements.has(key) && (await application.isClosed(spec)))
+        this.report([{ invariant: 1, code: "stream-closed", text: "the stream accepts no publishes" }], key);
     const world = await application.readWorld(announcements.size === 0 ? this.world : undefined);
     for (const [key, ledger] of this.ledgers)
       this.report(ledger.observeCommand(world.get(key), announcements.get(key)), key);

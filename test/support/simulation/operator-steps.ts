@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { backUp, readStatus, reportFalseAlarm } from "./backup-steps.ts";
 import { comparePlans, contextFlags, listAccidents } from "./compare-interfaces.ts";
 import { playApplicationStep } from "./event-steps.ts";
@@ -8,17 +9,19 @@ import { type Announcement, idsOf, listIds, type StreamLedger } from "./oracle/s
 import { announcementsOf, printedCommands } from "./read-output.ts";
 import type { Ran } from "./relight.ts";
 import { listBackups, reportsOnlyLostPacks } from "./repository-steps.ts";
-import { whilePublishing } from "./traffic.ts";
+import { runDisturbed } from "./traffic.ts";
 import { checkUnrecoverable } from "./unrecoverable.ts";
 import { undoOnWeb } from "./web-steps.ts";
 
 type Of<Action> = Extract<OperatorStep, { readonly do: Action }>;
 type Command = readonly string[];
-type Manner = Pick<Of<"recover">, "hasDryRun" | "hasTraffic">;
+type Manner = Omit<Of<"recover">, "do" | "via" | "isRepeated">;
 
 /** Each round ends with a backup, which can show a loss that the last one did not. */
 const maxRounds = 3;
 const maxCommandsPerRound = 10;
+/** A restored consumer first looks for overdue messages within 300 ms. */
+const redeliveryMs = 400;
 
 const isRecovery = (command: Command): boolean => /^(?:undo|restore|verify|cluster apply)\b/.test(command.join(" "));
 
@@ -194,9 +197,13 @@ async function follow(installation: Installation, commands: readonly Command[], 
 export async function checkConsumers(installation: Installation): Promise<void> {
   for (const [key, ledger] of installation.ledgers) {
     // The counters of a `last_per_subject` consumer do not show what it leaves out, so only its deliveries can.
-    for (const [pick, { name, policy }] of ledger.spec.consumers.entries())
-      if (policy === "last_per_subject" && ledger.skipped(name).length > 0)
+    // No counter shows a timer either.
+    for (const [pick, { name, policy }] of ledger.spec.consumers.entries()) {
+      const { hasPostponed } = ledger.jobsOf(name);
+      if (hasPostponed) await sleep(redeliveryMs);
+      if (hasPostponed || (policy === "last_per_subject" && ledger.skipped(name).length > 0))
         await playApplicationStep(installation, { do: "work", stream: key, pick, count: 1_000 });
+    }
     installation.report(ledger.judgeSkipped(), key);
   }
 }
@@ -250,7 +257,7 @@ async function changeUntilDone(installation: Installation, command: Command, man
 export async function change(
   installation: Installation,
   command: Command,
-  { hasDryRun, hasTraffic }: Manner = {},
+  { hasDryRun, ...disturbances }: Manner = {},
 ): Promise<Ran> {
   const { relight } = installation.parts;
   const words = command.filter((word) => word !== "--dry-run" && word !== "--yes");
@@ -259,8 +266,7 @@ export async function change(
   const preview =
     hasDryRun && !isVerification && words[0] !== "cluster" ? await relight.run([...words, "--dry-run"]) : undefined;
   if (preview) await installation.observeCommand();
-  const running = relight.run(isVerification ? words : [...words, "--yes"]);
-  const ran = await (hasTraffic ? whilePublishing(installation, running) : running);
+  const ran = await runDisturbed(installation, isVerification ? words : [...words, "--yes"], disturbances);
   installation.note("recovery");
   // The state that a restore saves is no backup, but a bucket is backed up again after its keys are reverted.
   const buckets = installation.parts.setup.streams.filter(isBucket).map(streamKey);

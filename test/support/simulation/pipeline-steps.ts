@@ -79,7 +79,8 @@ async function backUpUnderLoad(
   const ran = await during(relight.run<BackupSummary>(["backup"]), async () => {
     // One of two consecutive messages passes a filter.
     input.published(await application.publish(input.spec, 2));
-    input.acknowledged(consumer, await application.work(input.spec, consumer, { count: 2, process: publishResults }));
+    const { finished } = await application.work(input.spec, consumer, { count: 2, process: publishResults });
+    input.acknowledged(consumer, finished);
   });
   if (JSON.stringify(ran.summary).includes("max_msg_size")) installation.note("too-large-for-link");
   if (ran.code !== 0 && !installation.isDisturbed) {

@@ -13,18 +13,18 @@ import {
   type Setup,
   type Step,
   type StreamSpec,
+  serverVersions,
   shortMaxAgeSeconds,
   streamKey,
 } from "./history.ts";
-
-export const serverVersions = ["2.10", "2.11", "2.12", "2.14", "2.15"] as const;
+import { withHazards } from "./plan-recovery.ts";
 
 export interface PlanOptions {
   readonly topology?: Setup["topology"] | undefined;
   readonly hasAgent?: boolean | undefined;
   /** Plans no accident. */
   readonly isRoutine?: boolean | undefined;
-  /** Plans no traffic during commands. */
+  /** Plans no traffic or election during commands, no postponed jobs and no deleted messages. */
   readonly isQuiet?: boolean | undefined;
 }
 
@@ -44,11 +44,12 @@ export function planHistory(seed: number, number: number, options: PlanOptions =
   const repeat = (step: Step): Step => (step.do === "recover" && isRepeated() ? { ...step, isRepeated: true } : step);
   const repeated = paired.map(repeat);
   const hasSeries = !options.isRoutine && dice.chance(35);
-  return {
+  const history = {
     origin: `${seed}/${number}`,
     setup,
     steps: hasSeries ? withAccidentSeries(dice, setup, repeated) : repeated,
   };
+  return isQuiet ? history : withHazards(history);
 }
 
 /**

@@ -32,25 +32,36 @@ export interface Played {
   /** The first violation that was not expected. */
   readonly failure: Violation | undefined;
   readonly playedSteps: number;
+  /** Those of {@link hazards} that have happened. A planned one does nothing if, for example, no stream is damaged. */
+  readonly hazards: readonly string[];
   readonly transcript: readonly string[];
 }
+
+export const hazards = ["restored", "election", "plain-publishers", "workers", "postponed"] as const;
 
 /** Plays a history on servers of its own, and checks the invariants after each step. Never throws. */
 export async function playHistory(history: History, options: PlayOptions): Promise<Played> {
   const transcript: string[] = [];
   let violations: Violation[] = [];
   let playedSteps = 0;
-  const findFailure = (): Violation | undefined => violations.find((violation) => !options.isExpected(violation));
+  let happened: string[] = [];
+  // A dead server is the cause of whatever else its step has found.
+  const findFailure = (): Violation | undefined =>
+    violations.find(({ code }) => code === "server-died") ??
+    violations.find((violation) => !options.isExpected(violation));
   try {
     await using opened = new AsyncDisposableStack();
     const installation = await install(opened, history, options, transcript);
     ({ violations } = installation);
+    opened.defer(() => {
+      happened = hazards.filter((hazard) => installation.has(hazard));
+    });
     for (const step of history.steps) {
       transcript.push(`${++playedSteps}. ${describeStep(step)}`);
       installation.standingLosses = closesNoLoss.includes(step.do)
         ? (installation.standingLosses ?? { ids: new Set(), judgedNotifications: 0 })
         : undefined;
-      await playStep(installation, step);
+      await playStep(installation, step).finally(() => reportDeaths(installation));
       await afterStep(installation);
       if (findFailure() || installation.isOver) break;
     }
@@ -65,7 +76,7 @@ export async function playHistory(history: History, options: PlayOptions): Promi
     const circumstances = hasRestoredOn210 && text.includes("monitor goroutine not running") ? ["stopped-monitor"] : [];
     violations.push({ invariant: 0, code: "cannot-continue", text, circumstances });
   }
-  return { history, violations, failure: findFailure(), playedSteps, transcript };
+  return { history, violations, failure: findFailure(), playedSteps, hazards: happened, transcript };
 }
 
 async function install(
@@ -141,6 +152,11 @@ function playStep(installation: Installation, step: Step): Promise<void> {
     default:
       return playAccident(installation, step);
   }
+}
+
+async function reportDeaths(installation: Installation): Promise<void> {
+  const deaths = await installation.parts.servers.findDeaths();
+  installation.report(deaths.map((text) => ({ invariant: 1, code: "server-died", text })));
 }
 
 async function afterStep(installation: Installation): Promise<void> {

@@ -40,7 +40,12 @@ interface Streams {
 export function announcementsOf({ args, code, lines }: Ran, streams: Streams): Map<string, Announcement> {
   // Its JSON has steps instead of such plans, so it gets the benefit of the doubt for all but removals.
   const unspecific: Announcement = { removesMessages: false, changesSettings: false, maxRepeats: new Map() };
-  if (args[0] === "cluster") return new Map(streams.keys.map((key) => [key, unspecific]));
+  const uncovered = streamsWithUncoveredSwap(lines);
+  if (args[0] === "cluster") {
+    const mayComeEarly = saysEarly(JSON.stringify(lines));
+    const admitsLoss = (key: string): boolean => uncovered.some((stream) => key.endsWith(`/${stream}`));
+    return new Map(streams.keys.map((key) => [key, { ...unspecific, mayComeEarly, admitsLostPublishes: admitsLoss(key) }]));
+  }
   const results = lines.flatMap((line) => [line, ...(Array.isArray(line.streams) ? line.streams : [])]);
   const announcements = new Map<string, Announcement>();
   for (const result of results) {
@@ -48,12 +53,23 @@ export function announcementsOf({ args, code, lines }: Ran, streams: Streams): M
     if (!plan || plan.action === "skip" || plan.action === "refuse") continue;
     const announcement = {
       ...announcementOf(plan, args),
+      admitsLostPublishes: uncovered.includes(plan.stream),
       ...(code === 3 && { reportedSkips: reportedSkips(result) }),
       ...(result.status === "failed" && { returning: undefined }),
     };
     announcements.set(streams.keyOf(plan.target?.account, plan.stream) ?? "", announcement);
   }
   return announcements;
+}
+
+const saysEarly = (text: string): boolean => /\bearly\b/.test(text);
+
+/** The streams for which a loss report, at any depth of the output, lists the period of a swap as unrecoverable. */
+function streamsWithUncoveredSwap(output: unknown): string[] {
+  if (typeof output !== "object" || output === null) return [];
+  const { in_no_backup: gaps } = output as { in_no_backup?: readonly { stream: string; during_swap?: boolean }[] };
+  if (gaps) return gaps.filter((gap) => gap.during_swap).map(({ stream }) => stream);
+  return Object.values(output).flatMap(streamsWithUncoveredSwap);
 }
 
 export function reportedSkips({ faults = [] }: { readonly faults?: readonly { readonly text: string }[] }) {
@@ -75,6 +91,7 @@ function announcementOf(
     removesMessages: action === "replace" || (keys !== undefined && mayDeleteKeys),
     changesSettings: changes.length > 0 || action === "replace" || args.includes("--lift-max-age"),
     returning: merge?.returning.messages ?? (action === "create" ? expected.messages : undefined),
+    mayComeEarly: warnings.some(saysEarly),
     isDelivery: args.includes("--missed"),
     maxRepeats: new Map(bounds),
   };

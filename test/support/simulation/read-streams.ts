@@ -7,6 +7,9 @@ import type { ConsumerView, MessageView, StreamView } from "./history.ts";
 /** The id, then padding that depends on it, so that a payload can be checked without a record of it. */
 export const payloadOf = (id: number, bytes: number): string => `#${id} `.padEnd(bytes, `${(id * 7919) % 1000}-`);
 
+/** A payload of this size marks a plain publish, which has its id in this header too. */
+export const plainMessage = { bytes: 32, header: "Order-Id" } as const;
+
 interface StreamInfo {
   readonly created: string;
   readonly config: Readonly<Record<string, unknown>>;
@@ -73,7 +76,9 @@ const unless =
   };
 
 async function readMessages(nc: NatsConnection, stream: string, first: number, last: number): Promise<MessageView[]> {
-  type Answer = { readonly message: { readonly seq: number; readonly subject: string; readonly data?: string } };
+  type Answer = {
+    readonly message: { readonly seq: number; readonly subject: string; readonly data?: string; readonly hdrs?: string };
+  };
   const messages: MessageView[] = [];
   for (let seq = Math.max(1, first); seq <= last;) {
     const request = jsRequest<Answer>(nc, `STREAM.MSG.GET.${stream}`, { seq, next_by_subj: ">" }, { timeout: 5_000 });
@@ -81,12 +86,14 @@ async function readMessages(nc: NatsConnection, stream: string, first: number, l
     if (!message || message.seq > last) break;
     const payload = Buffer.from(message.data ?? "", "base64").toString();
     const id = Number(/^#(\d+) /.exec(payload)?.[1]);
+    const headers = Buffer.from(message.hdrs ?? "", "base64").toString();
+    const lacksHeader = payload.length === plainMessage.bytes && !headers.includes(`${plainMessage.header}: ${id}\r`);
     if (id)
       messages.push({
         id,
         sequence: message.seq,
         subject: message.subject,
-        isCorrupt: payload !== payloadOf(id, payload.length),
+        isCorrupt: lacksHeader || payload !== payloadOf(id, payload.length),
       });
     seq = message.seq + 1;
   }

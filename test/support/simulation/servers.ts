@@ -6,8 +6,8 @@ import { LocalCluster } from "../../../src/drill/servers/local-cluster.ts";
 import { LocalServer, type LocalServerOptions } from "../../../src/drill/servers/local-server.ts";
 import { eventually } from "../eventually.ts";
 import { jsRequest } from "../js-request.ts";
-import type { Place, Setup } from "./history.ts";
-import { serverVersions } from "./plan-history.ts";
+import { type Place, type Setup, serverVersions } from "./history.ts";
+import { MetaGroup } from "./meta-group.ts";
 
 /** A user's password is its name. */
 export const userOf = (place: Place): string => (place === "SHOP" ? "shop" : "app");
@@ -22,6 +22,8 @@ export class Servers implements AsyncDisposable {
   #cluster: LocalCluster | undefined;
   #leafPort = 0;
   #lastRestarted: readonly LocalServer[] = [];
+  /** The servers that a step has stopped, and has not started again yet. */
+  #stopped: readonly LocalServer[] = [];
 
   private constructor(setup: Setup, directory: string) {
     this.#setup = setup;
@@ -73,7 +75,8 @@ export class Servers implements AsyncDisposable {
 
   /** Relight reaches every place through these. */
   get entryUrls(): string[] {
-    return this.urlsOf("APP");
+    const { entry } = this.#setup;
+    return entry === undefined ? this.urlsOf("APP") : [this.#node(entry).url];
   }
 
   /** The application connects directly to the servers that hold its streams. */
@@ -97,9 +100,11 @@ export class Servers implements AsyncDisposable {
     meanwhile: (stopped: readonly LocalServer[]) => Promise<unknown>,
   ): Promise<void> {
     const stopped = pick === "all" ? this.#nodes : [this.#node(pick)];
+    this.#stopped = stopped;
     await Promise.all(stopped.map((node) => node.terminate("SIGTERM")));
     await meanwhile(stopped);
     await Promise.all(stopped.map((node) => node.launch()));
+    this.#stopped = [];
     this.#lastRestarted = stopped;
     await this.#ready();
   }
@@ -154,6 +159,7 @@ export class Servers implements AsyncDisposable {
   async #replace(pick: number, version: string): Promise<void> {
     const index = pick % this.#nodes.length;
     const { port } = this.#node(index);
+    this.#stopped = [this.#node(index)];
     await this.#node(index).stop();
     this.#nodes[index] = await this.#startNode(index, version, port);
     this.#lastRestarted = [this.#node(index)];
@@ -165,6 +171,24 @@ export class Servers implements AsyncDisposable {
     if (this.#setup.topology !== "leaf") return;
     const nc = await connect({ servers: this.entryUrls, user: "app", pass: "app" });
     await eventually(() => jsRequest(nc, "$JS.leaf.API.INFO", undefined, { timeout: 2_000 })).finally(() => nc.close());
+  }
+
+  async connectToMetaGroup(): Promise<MetaGroup> {
+    const nc = await connect({ servers: this.urlsOf("APP"), user: "sys", pass: "sys" });
+    return new MetaGroup(this.#cluster as LocalCluster, nc);
+  }
+
+  /** Describes each server that has panicked, or has ended although no step stopped it. */
+  async findDeaths(): Promise<string[]> {
+    const deaths: string[] = [];
+    for (const node of this.#nodes) {
+      // An upgrade removes the log of the old server.
+      const log = await readFile(node.logPath, "utf8").catch(() => "");
+      const panic = /^(?:panic|fatal error): .*/m.exec(log)?.[0];
+      if (panic || (!node.running && !this.#stopped.includes(node)))
+        deaths.push(`${node.name} (${node.version}) died: ${panic ?? log.trimEnd().split("\n").at(-1)}`);
+    }
+    return deaths;
   }
 
   /** Whether a server has closed a leaf link because a message was too large. */

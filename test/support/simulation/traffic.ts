@@ -1,6 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { keepsEveryMessage } from "./history.ts";
+import { withElection } from "./election.ts";
+import { noteFinishedJobs } from "./event-steps.ts";
+import { type Election, keepsEveryMessage, type Traffic } from "./history.ts";
 import type { Installation } from "./installation.ts";
+import type { StreamLedger } from "./oracle/stream-ledger.ts";
+import type { Ran } from "./relight.ts";
+
+const plainPauseMs = 5;
+/** Workers are slower than publishers, so that a swap meets a backlog. */
+const jobMs = 15;
 
 /**
  * Repeats `turn` until the command has ended. A race can last only one round trip, so it starts without pauses. It backs off
@@ -22,15 +30,54 @@ export async function during<Result>(command: Promise<Result>, turn: () => Promi
   return await command;
 }
 
-/** Publishes to the streams that lack messages, while a command repairs them. */
-export function whilePublishing<Result>({ ledgers, parts }: Installation, command: Promise<Result>): Promise<Result> {
-  const damaged = [...ledgers.values()].filter(
+/** Runs a command of a recovery, with the traffic and the election of its step. */
+export function runDisturbed(
+  installation: Installation,
+  args: readonly string[],
+  { election, ...traffic }: Traffic & { readonly election?: Election },
+): Promise<Ran> {
+  const run = (): Promise<Ran> => withTraffic(installation, traffic, installation.parts.relight.run(args));
+  return election ? withElection(installation, election, run) : run();
+}
+
+/** Keeps the application busy on the streams that lack messages, while a command repairs them. */
+async function withTraffic(installation: Installation, traffic: Traffic, command: Promise<Ran>): Promise<Ran> {
+  const { application } = installation.parts;
+  const damaged = [...installation.ledgers.values()].filter(
     (ledger) =>
       keepsEveryMessage(ledger.spec) &&
-      ["limits", "workqueue"].includes(ledger.spec.kind) &&
+      ["limits", "workqueue", "interest"].includes(ledger.spec.kind) &&
       ledger.missing("lost").length > 0,
   );
-  return during(command, async () => {
-    for (const ledger of damaged) ledger.publishedDuringCommand(await parts.application.tryPublish(ledger.spec));
-  });
+  const publish = async (ledger: StreamLedger): Promise<void> =>
+    ledger.publishedDuringCommand(await application.tryPublish(ledger.spec));
+  const publishPlain = async (ledger: StreamLedger): Promise<void> => {
+    if (ledger.view) installation.note("plain-publishers");
+    await during(command, async () => {
+      ledger.publishedDuringCommand(await application.publishPlain(ledger.spec));
+      // Without a pause, the publishes would reach their backoff before the command reaches its swap.
+      await sleep(plainPauseMs);
+    });
+    // A connection's messages are stored in order, so this acknowledgement covers the plain publishes before it.
+    if (!(await application.isClosed(ledger.spec))) await publish(ledger);
+  };
+  const work = async (ledger: StreamLedger, consumer: string): Promise<void> => {
+    installation.note("workers");
+    noteFinishedJobs(installation, ledger);
+    await during(command, async () => {
+      const receipt = await application.tryWork(ledger.spec, consumer);
+      ledger.pulledDuringCommand(consumer, receipt);
+      await sleep(jobMs);
+    });
+    // A queue removes acknowledged messages a moment after it has answered.
+    await sleep(200);
+  };
+  // Each client has its own loop, so that one that waits for a timeout does not silence the others.
+  const clients = damaged.flatMap((ledger) => [
+    ...(traffic.hasTraffic ? [during(command, () => publish(ledger))] : []),
+    ...(traffic.hasPlainPublishers ? [publishPlain(ledger)] : []),
+    ...(traffic.hasWorkers ? ledger.spec.consumers.map(({ name }) => work(ledger, name)) : []),
+  ]);
+  await Promise.all(clients);
+  return await command;
 }

@@ -2,7 +2,7 @@ import type { Installation } from "./installation.ts";
 import { listIds } from "./oracle/stream-ledger.ts";
 import type { Ran } from "./relight.ts";
 
-type Entries = readonly { readonly stream: string; readonly count?: number }[];
+type Entries = readonly { readonly stream: string; readonly count?: number; readonly during_swap?: boolean }[];
 
 /** Invariant 4: a command that restores a stream must not report "Unrecoverable: none" if unsaved messages were lost. */
 export function checkUnrecoverable(
@@ -19,7 +19,8 @@ export function checkUnrecoverable(
     const lost = ledger.takeUnsavedLosses();
     // A mirror may have them, also those that the filter of a partial merge leaves out.
     if (JSON.stringify(summary).includes('"fromCopies":[{') && args.includes("--subject")) continue;
-    if (lost.length === 0 || report.in_no_backup.some(({ stream }) => stream === ledger.spec.name)) continue;
+    const isListed = report.in_no_backup.some((entry) => entry.stream === ledger.spec.name && !entry.during_swap);
+    if (lost.length === 0 || isListed) continue;
     const text = `the report lists nothing as unrecoverable, but no backup has ${listIds(lost)} lost messages`;
     installation.report([{ invariant: 4, code: "unrecoverable-unreported", text }], key);
   }

@@ -38,6 +38,7 @@ it("the oracle imports nothing of the project but itself and the description of 
     "../history.ts",
     "./alarms.ts",
     "./backlog-ledger.ts",
+    "./job-ledger.ts",
     "./stream-ledger.ts",
   ]);
 });

@@ -3,11 +3,13 @@ import {
   expiresQuickly,
   isCopy,
   isQueue,
+  type Receipt,
   type StreamSpec,
   type StreamView,
   startSequence,
 } from "../history.ts";
 import { BacklogLedger } from "./backlog-ledger.ts";
+import { JobLedger } from "./job-ledger.ts";
 
 /** What is wrong, before the simulation adds the circumstances. */
 export interface Finding {
@@ -25,6 +27,10 @@ export interface Announcement {
   readonly returning?: number | undefined;
   /** It delivers an expired backlog. */
   readonly isDelivery?: boolean;
+  /** The plan says that delayed messages will come early. */
+  readonly mayComeEarly?: boolean;
+  /** The result lists the period of the swap as unrecoverable. */
+  readonly admitsLostPublishes?: boolean;
   /** By consumer: how many messages it may receive again. */
   readonly maxRepeats: ReadonlyMap<string, number>;
   /** By consumer: the first and last sequence that it skips, according to a command that exited with code 3. */
@@ -73,6 +79,8 @@ export class StreamLedger {
   #backedUpConfig: string | undefined;
   /** The publishes during the current command. */
   #attempts: Attempt[] = [];
+  #hasWorkers = false;
+  readonly #jobs = new Map<string, JobLedger>();
   #declaredConfig: string | undefined;
 
   constructor(spec: StreamSpec) {
@@ -107,12 +115,30 @@ export class StreamLedger {
   publishedDuringCommand(attempt: Attempt): void {
     this.#subjects.set(attempt.id, attempt.subject);
     this.#attempts.push(attempt);
-    if (!attempt.isAcknowledged) return;
+    if (!attempt.isAcknowledged && !attempt.isPlain) return;
     for (const { name, policy, isFiltered } of this.spec.consumers) {
       const mayLeaveOut = policy === "last_per_subject" || policy === "by_start_sequence";
       const isMatch = !isFiltered || attempt.subject.includes(".even.");
       if (this.view?.consumers[name] && isMatch && !mayLeaveOut) setOf(this.#owed, name).add(attempt.id);
     }
+  }
+
+  jobsOf(consumer: string): JobLedger {
+    return this.#jobs.getOrInsertComputed(consumer, () => new JobLedger(consumer));
+  }
+
+  /** A pull without a receipt may still have moved the consumer. */
+  pulledDuringCommand(consumer: string, receipt: Receipt | undefined): void {
+    this.#hasWorkers = true;
+    if (receipt) this.jobsOf(consumer).addReceipt(receipt);
+  }
+
+  judgeEarlyJobs(): Finding[] {
+    return [...this.#jobs].flatMap(([name, jobs]): Finding[] => {
+      const early = jobs.takeEarly();
+      const text = `${name} gets postponed jobs early: ${listIds(early)}`;
+      return early.length > 0 ? [{ invariant: 1, code: "early-job", text }] : [];
+    });
   }
 
   acknowledged(consumer: string, ids: readonly number[]): void {
@@ -125,6 +151,7 @@ export class StreamLedger {
 
   backedUp(): void {
     this.isReplacedSinceBackup = false;
+    if (this.view) for (const jobs of this.#jobs.values()) jobs.backedUp();
     this.#backedUpConfig = this.view?.config ?? this.#backedUpConfig;
     for (const id of idsOf(this.view)) this.#backedUp.add(id);
     // A restart removes an in-memory consumer, and a backup without it has no position to restore.
@@ -189,6 +216,7 @@ export class StreamLedger {
     }
     // An old disk returns messages that were removed on purpose. Only the next backup protects them again.
     for (const id of without(idsOf(view), [...idsOf(this.view), ...this.#absent.keys()])) this.#backedUp.delete(id);
+    for (const jobs of this.#jobs.values()) jobs.observe(view);
     this.#declaredConfig ??= view?.config;
     this.#accept(view);
   }
@@ -223,6 +251,7 @@ export class StreamLedger {
   observeCommand(view: StreamView | undefined, announcement: Announcement | undefined): Finding[] {
     const findings = [...this.#judgeMessages(view, announcement), ...this.#judgeSettings(view, announcement)];
     if (announcement) findings.push(...this.#judgeConsumers(view, announcement));
+    findings.push(...this.#settleJobs(view, announcement));
     if (announcement?.removesMessages) this.excuse();
     this.isReplacedSinceBackup ||= announcement?.removesMessages === true;
     if (announcement && view) this.excuse((id) => this.#unneeded.has(id));
@@ -235,9 +264,36 @@ export class StreamLedger {
       this.#appendedAfter.set(id, lastRank + (index + 1) * 1e-6);
     }
     this.#attempts = [];
+    this.#hasWorkers = false;
     if (announcement) this.backlogs.observe(this.view, view, true);
     this.#accept(view);
     return findings;
+  }
+
+  #settleJobs(view: StreamView | undefined, announcement: Announcement | undefined): Finding[] {
+    // A replacement returns to the backup's positions, which may lie before a postponement.
+    const mayComeEarly = Boolean(announcement?.mayComeEarly || announcement?.removesMessages);
+    for (const [name, jobs] of this.#jobs) {
+      const finished = jobs.observeCommand(this.view, view, mayComeEarly);
+      this.acknowledged(name, finished);
+      // The plan could not count the jobs that were finished after it, and the next plan has not caused their repeat.
+      const backlog = view?.consumers[name]?.backlog ?? [];
+      for (const id of finished) if (backlog.includes(id)) setOf(this.#queuedRepeats, name).add(id);
+    }
+    return this.judgeEarlyJobs();
+  }
+
+  /** `present`: the stream's ids after the command. */
+  *#judgePublishes(present: readonly number[], announcement: Announcement | undefined): Generator<Finding> {
+    const findAbsent = (attempts: readonly Attempt[]): number[] =>
+      without(attempts.map(({ id }) => id), present).filter((id) => !this.#isConsumed(id));
+    const dropped = findAbsent(this.#attempts.filter(({ isAcknowledged }) => isAcknowledged));
+    if (dropped.length > 0)
+      yield { invariant: 1, code: "lost-publish", text: `acknowledged publishes are missing: ${listIds(dropped)}` };
+    // Nothing can store the messages for a stream that does not exist.
+    const unstored = this.view ? findAbsent(this.#attempts.filter(({ isPlain }) => isPlain)) : [];
+    const code = announcement?.admitsLostPublishes ? "admitted-lost-publish" : "lost-plain-publish";
+    if (unstored.length > 0) yield { invariant: 1, code, text: `plain publishes are missing: ${listIds(unstored)}` };
   }
 
   *#judgeMessages(view: StreamView | undefined, announcement: Announcement | undefined): Generator<Finding> {
@@ -258,12 +314,7 @@ export class StreamLedger {
         text: `live messages were removed: ${listIds(removed)}`,
       };
     if (isCopy(spec)) return;
-    const dropped = without(
-      this.#attempts.flatMap(({ id, isAcknowledged }) => (isAcknowledged ? id : [])),
-      after,
-    );
-    if (dropped.length > 0)
-      yield { invariant: 1, code: "lost-publish", text: `acknowledged publishes are missing: ${listIds(dropped)}` };
+    yield* this.#judgePublishes(after, announcement);
     const added = without(after, [...before, ...this.#attempts.map(({ id }) => id)]);
     if (added.length > 0 && !announcement)
       yield { invariant: 1, code: "unplanned-change", text: `messages appeared without a plan: ${listIds(added)}` };
@@ -285,11 +336,18 @@ export class StreamLedger {
    */
   #isConsumed(id: number): boolean {
     const consumers = Object.entries(this.view?.consumers ?? {});
-    if (!isQueue(this.spec) || consumers.length === 0) return false;
-    const hasAcknowledged = (name: string): boolean => setOf(this.#acknowledged, name).has(id);
+    if (!isQueue(this.spec)) return false;
+    const isJustFinished = (name: string): boolean => this.jobsOf(name).receivedDuringCommand.includes(id);
+    // The command has restored the consumers, and the oracle cannot tell what an interest stream then needed.
+    if (consumers.length === 0)
+      return this.spec.kind === "interest"
+        ? this.#attempts.some((attempt) => attempt.id === id)
+        : this.spec.consumers.some(({ name }) => isJustFinished(name));
+    const hasAcknowledged = (name: string): boolean =>
+      setOf(this.#acknowledged, name).has(id) || this.jobsOf(name).unconfirmed.has(id) || isJustFinished(name);
     const isNeeded = consumers.some(
       ([name, { backlog, inFlight }]) =>
-        backlog.includes(id) ||
+        (backlog.includes(id) && !isJustFinished(name)) ||
         (!hasAcknowledged(name) &&
           ((inFlight.includes(id) && !this.#isBeforeStart(name, id)) || setOf(this.#owed, name).has(id))),
     );
@@ -322,7 +380,10 @@ export class StreamLedger {
     const removed = Object.keys(before?.consumers ?? {}).filter((name) => !view.consumers[name]);
     if (removed.length > 0 && !announcement?.removesMessages)
       yield { invariant: 1, code: "removed-consumer", text: `consumers were deleted: ${removed.join(", ")}` };
-    if (announcement || expiresQuickly(this.spec) || this.#attempts.length > 0) return;
+    // The application sets no `max_expires`. A swap uses it to refuse pulls.
+    const held = Object.entries(view.consumers).filter(([, { config }]) => config.includes('"max_expires"'));
+    for (const [name] of held) yield { invariant: 1, code: "stream-closed", text: `${name} still refuses pulls` };
+    if (announcement || expiresQuickly(this.spec) || this.#attempts.length > 0 || this.#hasWorkers) return;
     // After a restore, each replica reports its own creation time, and a busy cluster can elect another leader.
     const fingerprint = (of: StreamView | undefined): string =>
       JSON.stringify([this.spec.isReplicated || of?.created, of?.lastSequence, of?.consumers], ownFields);
@@ -353,7 +414,7 @@ export class StreamLedger {
       }
       // A repeat counts against the plan that has caused it, also if an accident has interrupted it since.
       const queued = setOf(this.#queuedRepeats, name);
-      const added = without(backlog, [...earlierBacklog, ...queued]);
+      const added = without([...backlog, ...this.jobsOf(name).receivedDuringCommand], [...earlierBacklog, ...queued]);
       const repeats = added.filter((id) => setOf(this.#acknowledged, name).has(id));
       const bound = maxRepeats.get(name) ?? Number.POSITIVE_INFINITY;
       // A plan can also announce the repeats that a rollback has caused.
@@ -372,7 +433,8 @@ export class StreamLedger {
   skipped(name: string): number[] {
     const consumer = this.view?.consumers[name];
     if (!consumer) return [];
-    const reachable = [...consumer.backlog, ...consumer.inFlight, ...setOf(this.#acknowledged, name)];
+    const finished = [...setOf(this.#acknowledged, name), ...this.jobsOf(name).unconfirmed];
+    const reachable = [...consumer.backlog, ...consumer.inFlight, ...finished];
     const present = new Set(idsOf(this.view));
     return without(this.#owed.get(name) ?? [], reachable).filter((id) => present.has(id));
   }
