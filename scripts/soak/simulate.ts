@@ -65,9 +65,7 @@ async function chooseHistories(): Promise<History[]> {
     return numbers.map((number) => planRecovery(seed, number, focus, topology));
   }
   const hasAgent = values.mode === undefined ? undefined : values.mode === "agent";
-  return numbers.map((number) =>
-    planHistory(seed, number, { topology, hasAgent, isRoutine: values.routine }),
-  );
+  return numbers.map((number) => planHistory(seed, number, { topology, hasAgent, isRoutine: values.routine }));
 }
 
 const describeSetup = ({ topology, versions, hasAgent }: Setup): string =>

@@ -35,7 +35,9 @@ export class MetaGroup implements AsyncDisposable {
     type Report = { readonly meta_cluster?: { readonly leader?: string } };
     return eventually(async () => {
       const running = this.#cluster.servers.filter((server) => server.running);
-      const reports = running.map(async ({ monitorUrl }) => (await (await fetch(`${monitorUrl}/jsz`)).json()) as Report);
+      const reports = running.map(
+        async ({ monitorUrl }) => (await (await fetch(`${monitorUrl}/jsz`)).json()) as Report,
+      );
       const [leader, ...others] = (await Promise.all(reports)).map((report) => report.meta_cluster?.leader);
       assert.ok(leader && others.every((other) => other === leader), "the meta group has no leader");
       return leader;

@@ -44,9 +44,17 @@ export function planRecovery(seed: number, number: number, focus: Focus, topolog
   const start: Step = { do: "start-application" };
   // New values of all keys would leave nothing to restore.
   const continues = spec.kind !== "kv" && dice.chance(85);
+  // `cluster apply` leaves a purge to `undo`.
+  const ways = [
+    "alarms",
+    "undo",
+    "undo",
+    "merge",
+    ...(isCluster && !isPurge ? (["cluster-apply"] as const) : []),
+  ] as const;
   const recovery: Step = {
     do: "recover",
-    via: dice.pick(["alarms", "undo", "undo", "merge", ...(isCluster ? (["cluster-apply"] as const) : [])] as const),
+    via: dice.pick(ways),
     ...((!isUpgrade || dice.chance(30)) && planTraffic(dice)),
     ...(isCluster && dice.chance(isUpgrade ? 60 : 30) && { election: planElection(dice) }),
   };
@@ -106,7 +114,12 @@ function planTraffic(dice: Dice): Traffic {
 
 /** The third server is the one whose version can differ. */
 function planElection(dice: Dice): Election {
-  const [from, to] = dice.pick([[0, 2], [0, 2], [2, 0], [0, 1]] as const);
+  const [from, to] = dice.pick([
+    [0, 2],
+    [0, 2],
+    [2, 0],
+    [0, 1],
+  ] as const);
   return { from, to, phase: dice.pick(["block", "block", "deletion", "transfer"] as const) };
 }
 

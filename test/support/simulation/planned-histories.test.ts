@@ -4,6 +4,7 @@ import { isLong } from "../tested-versions.ts";
 import { assertHistoryPasses } from "./assert-history-passes.ts";
 import { expiresQuickly, type History, isCopy } from "./history.ts";
 import { planHistory } from "./plan-history.ts";
+import { planRecovery } from "./plan-recovery.ts";
 import { shrink } from "./shrink.ts";
 
 const plannedCount = isLong ? 24 : 3;
@@ -24,6 +25,16 @@ it("a seed always plans the same histories, of 20 to 100 steps", () => {
   assert.deepEqual(planHistory(1, 7, quiet), planned[6]);
   assert.notDeepEqual(planHistory(2, 7, quiet).steps, planned[6]?.steps);
   assert.ok(planned.every(({ steps }) => steps.length >= 20 && steps.length <= 100));
+});
+
+it("a focused history ends with a recovery, in a cluster of two versions or with publishers", () => {
+  for (let number = 1; number <= 50; number++) {
+    const upgrade = planRecovery(1, number, "upgrade");
+    assert.deepEqual([upgrade.setup.topology, new Set(upgrade.setup.versions).size], ["cluster", 2]);
+    assert.equal(upgrade.steps.at(-1)?.do, "recover");
+    const last = planRecovery(1, number, "traffic").steps.at(-1);
+    assert.ok(last?.do === "recover" && (last.hasTraffic || last.hasPlainPublishers));
+  }
 });
 
 it("shrinking leaves only the steps that a failure needs", async () => {

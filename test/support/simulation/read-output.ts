@@ -44,7 +44,9 @@ export function announcementsOf({ args, code, lines }: Ran, streams: Streams): M
   if (args[0] === "cluster") {
     const mayComeEarly = saysEarly(JSON.stringify(lines));
     const admitsLoss = (key: string): boolean => uncovered.some((stream) => key.endsWith(`/${stream}`));
-    return new Map(streams.keys.map((key) => [key, { ...unspecific, mayComeEarly, admitsLostPublishes: admitsLoss(key) }]));
+    return new Map(
+      streams.keys.map((key) => [key, { ...unspecific, mayComeEarly, admitsLostPublishes: admitsLoss(key) }]),
+    );
   }
   const results = lines.flatMap((line) => [line, ...(Array.isArray(line.streams) ? line.streams : [])]);
   const announcements = new Map<string, Announcement>();

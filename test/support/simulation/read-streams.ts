@@ -77,7 +77,12 @@ const unless =
 
 async function readMessages(nc: NatsConnection, stream: string, first: number, last: number): Promise<MessageView[]> {
   type Answer = {
-    readonly message: { readonly seq: number; readonly subject: string; readonly data?: string; readonly hdrs?: string };
+    readonly message: {
+      readonly seq: number;
+      readonly subject: string;
+      readonly data?: string;
+      readonly hdrs?: string;
+    };
   };
   const messages: MessageView[] = [];
   for (let seq = Math.max(1, first); seq <= last;) {

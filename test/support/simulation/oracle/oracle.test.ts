@@ -66,6 +66,41 @@ describe("the ledger of a stream", () => {
     });
   }
 
+  const codesOf = (findings: readonly { code: string }[]): string[] => findings.map(({ code }) => code);
+
+  it("requires each plain publish to an existing stream once, in any order", () => {
+    const judge = (ledger: StreamLedger, ids: readonly number[], announcement = merge): string[] => {
+      for (const id of [5, 6])
+        ledger.publishedDuringCommand({ id, subject: "s", isAcknowledged: false, isPlain: true });
+      return codesOf(ledger.observeCommand(view(ids, ids.slice(1)), announcement));
+    };
+    assert.deepEqual(judge(afterPurge(), [1, 2, 3, 4, 6, 5]), []);
+    assert.deepEqual(judge(afterPurge(), [1, 2, 3, 4, 5, 6, 5]), ["stored-twice"]);
+    assert.deepEqual(judge(afterPurge(), [1, 2, 3, 4, 6]), ["lost-plain-publish"]);
+    const admitting = { ...merge, admitsLostPublishes: true };
+    assert.deepEqual(judge(afterPurge(), [1, 2, 3, 4, 6], admitting), ["admitted-lost-publish"]);
+    const deleted = afterPurge();
+    deleted.observe(undefined, true);
+    assert.deepEqual(judge(deleted, [1, 2, 3, 6]), []);
+  });
+
+  it("lets a postponed job come early only after a warning", () => {
+    const judge = (announcement: Announcement): string[] => {
+      const ledger = afterPurge();
+      ledger.jobsOf("c1").postponed([4]);
+      ledger.pulledDuringCommand("c1", { id: 4, isConfirmed: true });
+      return codesOf(ledger.observeCommand(view([1, 2, 3, 4], [2, 3]), announcement));
+    };
+    assert.deepEqual(judge(merge), ["early-job"]);
+    assert.deepEqual(judge({ ...merge, mayComeEarly: true }), []);
+  });
+
+  it("counts a repeat that a worker has received during the command", () => {
+    const ledger = afterPurge();
+    ledger.pulledDuringCommand("c1", { id: 1, isConfirmed: true });
+    assert.deepEqual(codesOf(ledger.observeCommand(view([1, 2, 3, 4], [2, 3, 4]), merge)), ["too-many-repeats"]);
+  });
+
   it("misses only the messages of an interest stream that a consumer needs, unless the stream is gone", () => {
     const lostAfter = (result: StreamView | undefined): number[] => {
       const ledger = new StreamLedger({ ...spec, kind: "interest" });

@@ -124,7 +124,9 @@ export class StreamLedger {
   }
 
   jobsOf(consumer: string): JobLedger {
-    return this.#jobs.getOrInsertComputed(consumer, () => new JobLedger(consumer));
+    const jobs = this.#jobs.get(consumer) ?? new JobLedger(consumer);
+    this.#jobs.set(consumer, jobs);
+    return jobs;
   }
 
   /** A pull without a receipt may still have moved the consumer. */
@@ -273,6 +275,7 @@ export class StreamLedger {
   #settleJobs(view: StreamView | undefined, announcement: Announcement | undefined): Finding[] {
     // A replacement returns to the backup's positions, which may lie before a postponement.
     const mayComeEarly = Boolean(announcement?.mayComeEarly || announcement?.removesMessages);
+    const received = [...this.#jobs.values()].flatMap((jobs) => jobs.receivedDuringCommand);
     for (const [name, jobs] of this.#jobs) {
       const finished = jobs.observeCommand(this.view, view, mayComeEarly);
       this.acknowledged(name, finished);
@@ -280,13 +283,23 @@ export class StreamLedger {
       const backlog = view?.consumers[name]?.backlog ?? [];
       for (const id of finished) if (backlog.includes(id)) setOf(this.#queuedRepeats, name).add(id);
     }
+    // A queue's restored job can be finished and removed before the oracle has seen it.
+    const isAwaited = (id: number): boolean =>
+      [...this.#awaited].some(
+        ([name, ids]) =>
+          ids.has(id) && !setOf(this.#acknowledged, name).has(id) && !this.jobsOf(name).unconfirmed.has(id),
+      );
+    if (isQueue(this.spec)) this.excuse((id) => received.includes(id) && !isAwaited(id));
     return this.judgeEarlyJobs();
   }
 
   /** `present`: the stream's ids after the command. */
   *#judgePublishes(present: readonly number[], announcement: Announcement | undefined): Generator<Finding> {
     const findAbsent = (attempts: readonly Attempt[]): number[] =>
-      without(attempts.map(({ id }) => id), present).filter((id) => !this.#isConsumed(id));
+      without(
+        attempts.map(({ id }) => id),
+        present,
+      ).filter((id) => !this.#isConsumed(id));
     const dropped = findAbsent(this.#attempts.filter(({ isAcknowledged }) => isAcknowledged));
     if (dropped.length > 0)
       yield { invariant: 1, code: "lost-publish", text: `acknowledged publishes are missing: ${listIds(dropped)}` };
