@@ -2,8 +2,11 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { headers, RequestError } from "@nats-io/nats-core";
+import { freePorts } from "../../src/drill/servers/free-ports.ts";
+import { LocalServer } from "../../src/drill/servers/local-server.ts";
 import { exampleUser } from "../support/documented-permissions.ts";
 import { eventually } from "../support/eventually.ts";
+import { openTestSession } from "../support/open-test-session.ts";
 import { createConsumer, purgeStream } from "../support/stream-setup.ts";
 import { widens } from "../support/tested-versions.ts";
 import { UndoStage } from "../support/undo-stage.ts";
@@ -223,3 +226,35 @@ for (const [version, size, options] of [
     }
   });
 }
+
+it("SW-07: a stream in another domain gets the plain publishes only if its subjects cross the link", async () => {
+  const [port] = await freePorts(1);
+  await using hub = await LocalServer.start({
+    version: "2.15",
+    domain: "hub",
+    config: `leafnodes { listen: "127.0.0.1:${port}" }`,
+  });
+  const remote = `{ url: "nats://127.0.0.1:${port}", deny_imports: ["APART.>"], deny_exports: ["APART.>"] }`;
+  await using stage = await UndoStage.start({
+    version: "2.15",
+    domain: "edge",
+    config: `leafnodes { remotes: [${remote}] }`,
+  });
+  await using atHub = await openTestSession(hub.url);
+  const { connection } = atHub.api;
+  await eventually(() => connection.request("$JS.edge.API.INFO"));
+  const viaHub = ["--server", hub.url, "--js-domain", "edge"];
+  const undoViaHub = async (stream: string) => {
+    await stage.create(stream);
+    await stage.publish(`${stream}.old`, "old", 20);
+    await stage.expect(0, "backup", stream, ...viaHub);
+    await purgeStream(stage.nc, stream);
+    return await whilePublishing(stage, stream, stage.expect(0, ...undo(stream), ...viaHub));
+  };
+  await assertStoredOnce(stage, "SHARED", (await undoViaHub("SHARED")).sent);
+
+  const foreign = setInterval(() => connection.publish("APART.live", "of the hub"), 5);
+  const { said } = await undoViaHub("APART").finally(() => clearInterval(foreign));
+  assert.ok(!(await stage.texts("APART")).includes("of the hub"));
+  assert.match(said, /Unrecoverable:\n.*while the stream was blocked/s);
+});

@@ -13,7 +13,10 @@ import type { StreamFacts } from "./stream-info.ts";
 import { createStream } from "./stream-setup.ts";
 
 export interface StageChoices
-  extends Pick<LocalServerOptions, "maxFileStore" | "storeDirectory" | "accounts" | "noAuthUser"> {
+  extends Pick<
+    LocalServerOptions,
+    "maxFileStore" | "storeDirectory" | "accounts" | "noAuthUser" | "domain" | "config"
+  > {
   readonly version: string;
   readonly size?: 1 | 3;
 }

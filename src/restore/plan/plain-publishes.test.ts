@@ -26,7 +26,7 @@ it("SW-08: a plan says where subscribers will receive plain publishes twice", ()
 });
 
 it("SW-08: a plan says why plain publishes will be lost", () => {
-  assert.match(plan({}, { isRemote: true }), /^lose: .* another JetStream domain/);
+  assert.match(plan({}, { isRemote: true }), /^store: .* may be lost, .* another JetStream domain/);
   assert.match(plan({ storage: "memory" }, {}, "2.9.25"), /^lose: .* older than 2.10/);
   for (const subscribe of [{ allow: ["_INBOX.>"] }, { allow: ["s.*"] }, { deny: ["s.secret"] }])
     assert.match(plan({}, { permissions: { subscribe } }), /^lose: .* may not subscribe to "s.>"/);

@@ -28,10 +28,11 @@ export function subjectAccessOf({ connection, prefix }: JetStreamApi): SubjectAc
 export type PlainPublishes =
   /** The stream takes no publishes. */
   | { readonly method: "none" }
-  /** They are stored through a private subject, so that no subscriber receives them again. */
-  | { readonly method: "store" }
-  /** They are published to their own subjects again. */
-  | { readonly method: "republish" }
+  /**
+   * `store`: through a private subject, so that no subscriber receives them again. `republish`: to their own subjects.
+   * With `isRemote`, only if the stream's traffic shows that its subjects reach this connection.
+   */
+  | { readonly method: "store" | "republish"; readonly isRemote: boolean }
   | { readonly method: "lose"; readonly reason: string };
 
 const unrestricted: SubjectAccess = { isRemote: false, permissions: undefined };
@@ -44,19 +45,19 @@ export function planPlainPublishes(
   const { subjects = [] } = config;
   if (!takesPublishes(config)) return { method: "none" };
   const lose = (reason: string): PlainPublishes => ({ method: "lose", reason });
-  if (access.isRemote) return lose("Relight is connected to another JetStream domain or account");
   const hasTransforms = versionRules(version).restoresClosed;
   // That restore publishes the old messages to the same subjects.
   if (!hasTransforms && config.storage === "memory") return lose("the server is older than 2.10");
+  const { isRemote } = access;
   const { publish, subscribe } = access.permissions ?? {};
   const unheard = subjects.find((subject) => !isWhollyAllowed(subject, subscribe));
   if (unheard !== undefined) return lose(`this user may not subscribe to "${unheard}"`);
   // The private subject needs the stream's only subject transform. Each replica applies that by itself, so one that
   // lags behind the update would store other subjects than its leader.
   const hasPrivateSubject = hasTransforms && !config.subject_transform && (config.num_replicas ?? 1) === 1;
-  if (hasPrivateSubject && isAllowed(sideSubjects, publish)) return { method: "store" };
+  if (hasPrivateSubject && isAllowed(sideSubjects, publish)) return { method: "store", isRemote };
   const denied = subjects.find((subject) => !isAllowed(subject, publish));
-  return denied === undefined ? { method: "republish" } : lose(`this user may not publish to "${denied}"`);
+  return denied === undefined ? { method: "republish", isRemote } : lose(`this user may not publish to "${denied}"`);
 }
 
 /** A server accepts a wildcard subscription that overlaps a deny rule, and silently filters the messages. */
@@ -69,10 +70,14 @@ function isWhollyAllowed(subject: string, rule: SubjectRule | null | undefined):
 export function plainPublishesWarnings(plan: PlainPublishes, config: StreamConfig): readonly string[] {
   const messages = "messages published without waiting for an acknowledgement during the rebuild";
   if (plan.method === "lose") return [`${messages} will be lost, because ${plan.reason}`];
-  if (plan.method !== "republish") return [];
+  if (plan.method === "none") return [];
+  const remote = `${messages} may be lost, because ${remoteReason}. To keep them, connect to the stream's own servers`;
   const requests = config.no_ack ? ". Requests will not be repeated, so the stream will lack them" : "";
-  return [`${messages} will be republished afterwards, so core NATS subscribers will receive them twice${requests}`];
+  const twice = `${messages} will be republished afterwards, so core NATS subscribers will receive them twice${requests}`;
+  return [...(plan.isRemote ? [remote] : []), ...(plan.method === "republish" ? [twice] : [])];
 }
+
+export const remoteReason = "Relight is connected to another JetStream domain or account";
 
 /** A period in which a blocked stream may have lost plain publishes. The times are in ms since 1970. Pure. */
 export const swapGap = (stream: string, from: number, until: number): DataGap => ({

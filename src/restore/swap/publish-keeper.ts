@@ -1,15 +1,16 @@
+import { ignoring } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { findMessage } from "../../jetstream/capture/find-message.ts";
-import { mayGetMessages } from "../../jetstream/link-limit.ts";
+import { averageMessageBytes } from "../../jetstream/capture/answer-budget.ts";
+import type { CaptureSink } from "../../jetstream/capture/capture-sink.ts";
+import { captureStream } from "../../jetstream/capture/capture-stream.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
-import { readAhead } from "../../system/in-parallel.ts";
 import { pause, until } from "../../system/until.ts";
 import { countText } from "../../text/text.ts";
 import type { DataGap } from "../plan/loss-report.ts";
-import { planPlainPublishes, subjectAccessOf, swapGap } from "../plan/plain-publishes.ts";
+import { planPlainPublishes, remoteReason, subjectAccessOf, swapGap } from "../plan/plain-publishes.ts";
 import { fetchLeaderInfo } from "./leader-info.ts";
 import { hasDistinctMessages, missedPublishes, publishIdentity, type StoredPeriod } from "./missed-publishes.ts";
 import { PublishListener } from "./publish-listener.ts";
@@ -31,6 +32,8 @@ export interface KeptPublishes {
 const interestMs = { usual: 20, busyCluster: 250 };
 /** How often to look for a moment without traffic. */
 const maxLooks = 20;
+/** How long to wait for a message of a stream in another domain. */
+const sharedTrafficMs = 2_000;
 
 /**
  * Keeps the plain publishes that a blocked stream would lose: it listens from before the block until the stream is open
@@ -67,19 +70,40 @@ export class PublishKeeper implements BlockListener {
     if (plan.method === "none") return;
     this.#config = config;
     if (plan.method === "lose") this.#failure = new Error(plan.reason);
-    else await this.#attempt(() => this.#listen(config, info));
+    else await this.#attempt(() => this.#listen(config, info, plan.isRemote));
     this.#startedAt = clockOf(this.#context).now();
+    if (this.#failure === undefined) return;
+    await this.#attempt(async () => this.#listener?.[Symbol.asyncDispose]());
+    this.#listener = undefined;
   }
 
-  async #listen(config: StreamConfig, earlier: StreamInfo): Promise<void> {
+  async #listen(config: StreamConfig, earlier: StreamInfo, isRemote: boolean): Promise<void> {
     const listener = new PublishListener(this.#session.api, clockOf(this.#context), config);
     this.#listener = listener;
+    if (isRemote) await this.#requireSharedSubjects(listener, earlier);
     const { info, isQuiet } = await this.#lookWhenQuiet(listener, earlier);
     this.#cursor = info;
     // A stream that a killed run has left blocked has stored none of what was heard.
     if (holderOf(info).stage) return;
     if (isQuiet) await listener.forget();
     this.#blockedFrom = listener.spool.length;
+  }
+
+  /**
+   * A leaf link can keep the subjects of two domains apart, and the stream must not get the other one's messages. So
+   * this throws unless the stream stores a message that was heard here. It does not wait for an idle stream.
+   */
+  async #requireSharedSubjects(listener: PublishListener, earlier: StreamInfo): Promise<void> {
+    const hasHeardLast = async (): Promise<boolean> => {
+      const info = await this.#look();
+      const after = Math.max(earlier.state.last_seq, info.state.last_seq - 10);
+      const { identities } = await this.#readStored(info, after);
+      const heard = (await Array.fromAsync(listener.spool.blocks())).flat();
+      return heard.some(({ identity }) => identities.includes(identity));
+    };
+    const idleMs = Date.parse(earlier.ts ?? "") - Date.parse(earlier.state.last_ts);
+    const patience = { withinMs: idleMs < sharedTrafficMs ? sharedTrafficMs : 0, everyMs: 20 };
+    if (!(await until(this.#context, patience, hasHeardLast))) throw new Error(remoteReason);
   }
 
   afterBlock(): void {
@@ -110,8 +134,7 @@ export class PublishKeeper implements BlockListener {
     const listener = this.#listener;
     const gap = swapGap(config.name, this.#startedAt as number, clockOf(this.#context).now());
     const kept = listener && isOpen ? await this.#attempt(() => this.#store(listener, gap)) : undefined;
-    listener?.close();
-    await this.#attempt(async () => listener?.spool[Symbol.asyncDispose]());
+    await this.#attempt(async () => listener?.[Symbol.asyncDispose]());
     const failure = this.#failure ?? listener?.interruption;
     if (kept && failure === undefined) return kept;
     if (this.#wasNeverBlocked) return { notes: [], gaps: [] };
@@ -211,18 +234,25 @@ export class PublishKeeper implements BlockListener {
   }
 
   async #readStored(info: StreamInfo, after: number): Promise<Omit<StoredPeriod, "heardBy">> {
-    const { api } = this.#session;
     const { first_seq, last_seq } = info.state;
-    const from = Math.max(after + 1, first_seq);
-    const readable = mayGetMessages(api, info) ? Math.max(0, last_seq - from + 1) : 0;
-    const sequences = Array.from({ length: readable }, (_, index) => from + index);
     const identities: string[] = [];
-    for await (const message of readAhead(sequences, 64, (seq) => findMessage(api, info, { seq }))) {
-      if (!message?.payload) continue;
-      const { subject = "", payload } = message;
-      const headers = Buffer.from(message.headers, "latin1");
-      identities.push(publishIdentity(this.#config as StreamConfig, { subject, headers, payload }));
-    }
+    const take: CaptureSink["take"] = (_sequence, _time, subject, headers, payload) => {
+      const publish = { subject: Buffer.from(subject).toString(), headers, payload };
+      identities.push(publishIdentity(this.#config as StreamConfig, publish));
+    };
+    const { api } = this.#session;
+    const messages = Math.min(info.state.messages, last_seq - after);
+    const bytes = messages * averageMessageBytes(info);
+    const rest = { ...info, state: { ...info.state, first_seq: Math.max(after + 1, first_seq), messages, bytes } };
+    const options = {
+      sink: { take, room: async () => {} },
+      inboxPrefix: api.inboxPrefix,
+      exact: true,
+      sparesConsumer: true,
+    };
+    // Messages that may be too large for a leaf link are only counted.
+    if (last_seq > after)
+      await captureStream(api, rest, { ...this.#context, ...options }).catch(ignoring("SNAPSHOT_UNSUPPORTED"));
     // Sources use up sequences too, so there a missing one proves no publish.
     return { identities, removed: info.config.sources?.length ? 0 : Math.max(0, last_seq - after - identities.length) };
   }

@@ -20,7 +20,7 @@ const refusalDelayMs = 100;
  * wait for an acknowledgement would wait for their timeout. A `no_ack` stream never answers: its requests are meant for
  * a service, and are spooled like plain publishes.
  */
-export class PublishListener {
+export class PublishListener implements AsyncDisposable {
   spool = new PublishSpool();
   /** How many of the spooled publishes are plain. */
   plainCount = 0;
@@ -82,6 +82,11 @@ export class PublishListener {
   close(): void {
     this.stopRefusing();
     if (!this.#api.connection.isClosed()) for (const subscription of this.#subscriptions) subscription.unsubscribe();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close();
+    await this.spool[Symbol.asyncDispose]();
   }
 
   #receive(message: Msg): void {
