@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { TestClock } from "../../test/support/test-clock.ts";
 import { JetStreamApi } from "./jetstream-api.ts";
 import { isAtLeast } from "./server-version.ts";
-import { mayIgnoreRestoredConsumers, versionRules } from "./version-rules.ts";
+import { mayStraddle215, versionRules, whyNoMirrorPromotion } from "./version-rules.ts";
 import type { Wire } from "./wire/wire.ts";
 
 const hub = { version: "2.15.1", jetstream: true, server_name: "hub", domain: "hub" };
@@ -82,7 +82,7 @@ describe("in a cluster", () => {
     const mayIgnore = async (connected: string, other: string): Promise<boolean> => {
       const { api, streamOn } = scriptedApi({ ...member, version: connected });
       await streamOn("n2", other);
-      return mayIgnoreRestoredConsumers(api.hostVersion);
+      return mayStraddle215(api.hostVersion);
     };
     const results = [
       await mayIgnore("2.14.6", "2.15.1"),
@@ -90,6 +90,28 @@ describe("in a cluster", () => {
       await mayIgnore("2.15.1", "2.15.3"),
     ];
     assert.deepEqual(results, [true, false, false]);
+  });
+
+  it("a replica on a server of unknown version rules out what could crash it, until that server is known", async () => {
+    const { api, streamOn } = scriptedApi(member);
+    const replicas = ["n2", "n3"].map((name) => ({ name, current: true, active: 1 }));
+    const verdicts = (): boolean[] => [
+      versionRules(api.hostVersion).resetsConsumers,
+      whyNoMirrorPromotion(api.hostVersion, 3) === undefined,
+      !mayStraddle215(api.hostVersion),
+    ];
+    await streamOn("n2", "2.15.1");
+    api.recordSurvey(["n1", "n2", "n4"], [{ cluster: { name: "east", leader: "n1", replicas } }]);
+    assert.deepEqual(verdicts(), [false, false, false]);
+    await streamOn("n3", "2.15.1");
+    assert.deepEqual(verdicts(), [true, true, true]);
+  });
+
+  it("a replicated mirror needs as many surveyed servers as replicas, even if no stream names the others", () => {
+    const { api } = scriptedApi(member);
+    api.recordSurvey(["n1", "n2"], []);
+    assert.match(whyNoMirrorPromotion(api.hostVersion, 3) ?? "", /did not report its version/);
+    assert.equal(whyNoMirrorPromotion(api.hostVersion, 1), undefined);
   });
 
   it("an older cluster of a supercluster does not count for the streams of another", async () => {

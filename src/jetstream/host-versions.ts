@@ -68,6 +68,21 @@ const evidenceLifetimeMs = 3_600_000;
 /** Collects the versions of the servers behind one JetStream API. */
 export class HostVersions {
   readonly #byServer = new Map<string, HostEvidence & { readonly atMs: number }>();
+  /** The servers that answered the last survey. Undefined before the first one. */
+  #surveyed: ReadonlySet<string> | undefined;
+  /** The servers that were seen to hold a replica since then, with their clusters. */
+  readonly #replicaHosts = new Map<string, string | undefined>();
+
+  /** From now on, a replica on a server without evidence counts as the worst case. */
+  recordSurvey(servers: Iterable<string>, streams: readonly Pick<StreamInfo, "cluster">[]): void {
+    this.#surveyed = new Set(servers);
+    this.#replicaHosts.clear();
+    for (const stream of streams) this.recordReplicas(stream);
+  }
+
+  recordReplicas({ cluster }: Pick<StreamInfo, "cluster">): void {
+    for (const { name } of cluster?.replicas ?? []) this.#replicaHosts.set(name, cluster?.name);
+  }
 
   /** `server`: its name, or "" for the unnamed server that answers for the account. */
   record(server: string, evidence: HostEvidence, nowMs: number): void {
@@ -95,6 +110,13 @@ export class HostVersions {
     const hosts = connected.isHost ? [connected, ...others] : others;
     const members = hosts.filter((host) => cluster !== undefined && host.cluster === cluster);
     const versions = (members.length > 0 ? members : hosts).map(({ version }) => version);
-    return combineVersions(versions) ?? withPlainArchives(connected.version);
+    const version = combineVersions(versions) ?? withPlainArchives(connected.version);
+    if (!this.#surveyed) return version;
+    const isRelevant = (other: string | undefined): boolean => cluster === undefined || other === cluster;
+    const surveyedMembers = [...this.#surveyed].filter((name) => isRelevant(this.#byServer.get(name)?.cluster)).length;
+    const hasUnknownMembers = [...this.#replicaHosts].some(
+      ([name, itsCluster]) => isRelevant(itsCluster) && name !== connected.name && !this.has(name),
+    );
+    return { ...version, surveyedMembers, ...(hasUnknownMembers && { hasUnknownMembers }) };
   }
 }

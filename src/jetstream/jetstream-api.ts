@@ -138,6 +138,11 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     this.#hosts.record(server, evidence, clockOf(this.#context).monotonic());
   }
 
+  /** `servers` have answered a ping, and `streams` are those of the account. */
+  recordSurvey(servers: Iterable<string>, streams: readonly Pick<StreamInfo, "cluster">[]): void {
+    this.#hosts.recordSurvey(servers, streams);
+  }
+
   #recordResponder(subject: string, response: object): void {
     const isStreamInfo = subject.startsWith("STREAM.INFO.") && "config" in response;
     if (!isStreamInfo && subject !== "INFO") return;
@@ -149,6 +154,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
       ? versionInStreamInfo(response as StreamInfo)
       : versionInAccountInfo(response as AccountInfo);
     this.recordHost(cluster?.leader ?? "", { version, cluster: cluster?.name });
+    this.#hosts.recordReplicas(response as Partial<StreamInfo>);
   }
 
   /** Where the streams of this API live. Behind a leaf node or in another domain, the connected server does not say. */

@@ -11,6 +11,10 @@ export interface ServerVersion {
   readonly alternatives?: readonly ServerVersion[];
   /** The version is a guess, so only the archive format that every server accepts may be sent. */
   readonly plainArchives?: true;
+  /** How many servers answered the last survey. Undefined without a survey, as on a standalone server. */
+  readonly surveyedMembers?: number;
+  /** A stream has a replica on a server that has not shown its version, so that server may run any. */
+  readonly hasUnknownMembers?: true;
 }
 
 /** Pure. */

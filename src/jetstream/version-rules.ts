@@ -82,7 +82,11 @@ export interface VersionRules {
    * publishes once it leads.
    */
   readonly promotesMirrors: boolean;
-  /** A request can set a consumer to a sequence (2.14). */
+  /** The leader of a replicated mirror logs a gap in the sequences as one range (2.15). */
+  readonly logsGapRanges: boolean;
+  /** A replica applies such a range (2.14). An older one panics, and again at each restart. */
+  readonly appliesGapRanges: boolean;
+  /** A request can set a consumer to a sequence (2.14). An older replica of that consumer panics. */
   readonly resetsConsumers: boolean;
   /** An update can change a consumer's `mem_storage`, and keeps its position (up to 2.14.3). */
   readonly updatesConsumerStorage: boolean;
@@ -130,6 +134,7 @@ export interface VersionRules {
 /** Rules that name something a server can do. Every other boolean rule names a behaviour that Relight must allow for. */
 const capabilities: ReadonlySet<string> = new Set<keyof VersionRules>([
   "acceptsCompressedBlocks",
+  "appliesGapRanges",
   "clampsStartSequence",
   "copiesByDurable",
   "endStatus",
@@ -192,7 +197,9 @@ function rulesOfRelease(version: ServerVersion): VersionRules {
     repeatsSourceRequests: !isAtLeast(version, 2, 11, 11),
     resetsCreationTime: !isAtLeast(version, 2, 14),
     promotesMirrors: isAtLeast(version, 2, 12),
-    resetsConsumers: isAtLeast(version, 2, 14),
+    logsGapRanges: v2,
+    appliesGapRanges: isAtLeast(version, 2, 14),
+    resetsConsumers: isAtLeast(version, 2, 14) && !version.hasUnknownMembers,
     clampsStartSequence: !isAtLeast(version, 2, 11) && !(is210 && version.patch >= 19 && version.patch <= 21),
     updatesConsumerStorage: !isAtLeast(version, 2, 14, 4),
     replicasSkipSuperseded: !isAtLeast(version, 2, 12, 8),
@@ -222,9 +229,24 @@ export const hasSnapshots = (version: ServerVersion, { storage }: StreamConfig):
   storage !== "memory" || versionRules(version).memorySnapshots;
 
 /**
- * Whether a cluster can lose every consumer of a restored stream. A server from 2.15 on asks the meta leader to assign
- * them, with a request that an older meta leader ignores. Another transfer may fail in the same way. Pure.
+ * Whether servers before 2.15 may be in one cluster with newer ones. The two kinds do not cooperate: under a 2.15 meta
+ * leader an older server never adds replicas, and an older meta leader ignores the consumers that 2.15 restores. Pure.
  */
-export function mayIgnoreRestoredConsumers(version: ServerVersion): boolean {
+export function mayStraddle215(version: ServerVersion): boolean {
+  if (version.hasUnknownMembers) return true;
   return !isAtLeast(version, 2, 15) && (version.alternatives ?? []).some((other) => isAtLeast(other, 2, 15));
+}
+
+/**
+ * Why a mirror with so many replicas cannot be filled and then become an ordinary stream; undefined if it can. A wrong
+ * guess would crash a server, so every server that may get a replica must have shown its version. Pure.
+ */
+export function whyNoMirrorPromotion(version: ServerVersion, replicas = 1): string | undefined {
+  const { promotesMirrors, logsGapRanges, appliesGapRanges } = versionRules(version);
+  const hasOldServer = `the cluster still has a nats-server ${version.text}`;
+  if (!promotesMirrors) return hasOldServer;
+  if (replicas <= 1) return undefined;
+  if (logsGapRanges && !appliesGapRanges) return hasOldServer;
+  const areAllKnown = !version.hasUnknownMembers && (version.surveyedMembers ?? replicas) >= replicas;
+  return areAllKnown ? undefined : "a server of the cluster is offline or did not report its version";
 }

@@ -42,6 +42,7 @@ export function fakeAccountSession(fake: FakeAccount = {}): Session {
     hostVersion: parseServerVersion(version),
     hostVersionIn: () => parseServerVersion(version),
     knowsHost: () => true,
+    recordSurvey: () => {},
     // On a closed connection, stream locks only work within the process.
     connection: { info, getServer: () => `${server}.invalid:4222`, isClosed: () => true, ...fake.connection },
     accountInfo: async () => unlimitedAccount,

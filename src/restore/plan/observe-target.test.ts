@@ -21,7 +21,8 @@ describe("the state of the account to restore to", () => {
         return { config: { name: subject.at(-1) } };
       },
       knowsHost: () => true,
-      connection: { info: { cluster: "C" } },
+      recordSurvey: () => {},
+      connection: { info: { cluster: "C" }, requestMany: async () => [] },
     };
     const { streams, missing, clustered } = await observeTarget({ api } as unknown as Session, { oneByOne: true });
     assert.deepEqual(

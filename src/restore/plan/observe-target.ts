@@ -1,5 +1,5 @@
 import { isRelightError } from "../../errors.ts";
-import { surveyDomain, surveyLeaderVersions } from "../../jetstream/accounts/survey-versions.ts";
+import { surveyMembers } from "../../jetstream/accounts/survey-versions.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { mayBeClustered } from "../../jetstream/clustering.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -25,7 +25,7 @@ export async function observeTarget(
   const { api } = session;
   const listing = oneByOne ? askOneByOne(api) : api.streams();
   const [account, { streams, missing }] = await Promise.all([api.accountInfo(), listing]);
-  const [hosts] = await Promise.all([surveyDomain(session, account.domain), surveyLeaderVersions(api, streams)]);
+  const hosts = await surveyMembers(session, account.domain, streams);
   const clusters = new Set(streams.flatMap(({ cluster }) => cluster?.name ?? []));
   const versionByCluster = new Map(Array.from(clusters, (cluster) => [cluster, api.hostVersionIn(cluster)]));
   return { ...describeTargetServer(api), versionByCluster, hosts, account, streams, missing };
@@ -40,6 +40,7 @@ export async function observeAllowed(session: Session): Promise<RestoreTarget> {
     return await observeTarget(session);
   } catch (error) {
     if (!isRelightError(error, "PERMISSION_DENIED")) throw error;
+    await surveyMembers(session, undefined, []);
     return { ...describeTargetServer(session.api), account: unlimitedAccount, streams: [], missing: [] };
   }
 }

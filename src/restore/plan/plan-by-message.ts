@@ -2,7 +2,7 @@ import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
-import { versionRules } from "../../jetstream/version-rules.ts";
+import { versionRules, whyNoMirrorPromotion } from "../../jetstream/version-rules.ts";
 import { limitRefusals, limitsFor, withStreamUsage } from "./account-limits.ts";
 import { formatConsumerNames } from "./consumer-names.ts";
 import { chooseRecreationMethod, consumersNeedingRepublish, floorOf } from "./consumer-positions.ts";
@@ -27,11 +27,11 @@ export function messageRoute(
   if (config.storage !== "memory" || facts.format !== "v2" || versionRules(target.version).memorySnapshots)
     return undefined;
   if (!unpublishable && consumersNeedingRepublish(facts, config, target.version).length > 0) return "by-message";
-  return mayMirror(facts, target) && hasRoomForFiles(facts, config, target) ? "through-mirror" : "by-message";
+  return mayMirror(facts, config, target) && hasRoomForFiles(facts, config, target) ? "through-mirror" : "by-message";
 }
 
-const mayMirror = (facts: ArchiveFacts, { version }: RestoreTarget): boolean =>
-  versionRules(version).promotesMirrors && facts.messages > 0;
+const mayMirror = (facts: ArchiveFacts, config: StreamConfig, { version }: RestoreTarget): boolean =>
+  whyNoMirrorPromotion(version, config.num_replicas) === undefined && facts.messages > 0;
 
 /** Whether the account has room for the temporary file stream beside the restored one. */
 function hasRoomForFiles(facts: ArchiveFacts, config: StreamConfig, target: RestoreTarget): boolean {
@@ -114,13 +114,16 @@ export function messageWarnings(
         "new timestamps. Headers that the server acts on may be removed",
     );
     const needRepublish = consumersNeedingRepublish(facts, config, target.version);
-    if (mayMirror(facts, target) && needRepublish.length > 0) {
+    if (mayMirror(facts, config, target) && needRepublish.length > 0) {
       warnings.push(
         `only republishing preserves both the position and the deliver policy of ${formatConsumerNames(needRepublish)}. ` +
           `To preserve timestamps too, pass ${Flag.storage} file or restore to nats-server 2.15 or newer`,
       );
-    } else if (mayMirror(facts, target)) {
+    } else if (mayMirror(facts, config, target)) {
       warnings.push("to preserve timestamps, raise the account's limits to allow one more file stream");
+    } else if (versionRules(target.version).promotesMirrors) {
+      const obstacle = whyNoMirrorPromotion(target.version, config.num_replicas);
+      warnings.push(`timestamps cannot be preserved while ${obstacle}`);
     }
     if (!isAtLeast(target.version, 2, 10)) {
       warnings.push("messages are published to the stream's own subjects, so subscribers will receive them again");

@@ -100,6 +100,19 @@ const checkMemory: RefusalCheck = (one) => {
   ];
 };
 
+/** A restored mirror catches up with its origin, and the first gap that it meets would crash the older replicas. */
+const checkMirrorReplicas: RefusalCheck = ({ config, rules, target, outcome }) => {
+  const isReplicatedMirror = Boolean(config.mirror) && (config.num_replicas ?? 1) > 1;
+  if (!isReplicatedMirror || outcome === "skip" || !rules.logsGapRanges || rules.appliesGapRanges) return [];
+  return [
+    {
+      code: "mixed-versions",
+      text: `a replicated mirror can crash nats-server ${target.version.text} in a cluster that also has 2.15`,
+      hint: `Upgrade every server to 2.14 or newer, or restore it as a new stream with ${Flag.replicas} 1.`,
+    },
+  ];
+};
+
 const checkSequences: RefusalCheck = (one) => {
   const restart = oneByOne(one) ? undefined : sequencesRestart(one.source.facts, one.target);
   return restart ? [restart] : [];
@@ -254,6 +267,7 @@ export const restoreChecks: PlanChecks<RestoreCase> = {
     checkName,
     ({ source, target, options }) => sourceRefusals(options.config ?? source.config, target.version),
     checkMemory,
+    checkMirrorReplicas,
     checkSequences,
     checkConfig,
     (one) => placement(one).refusals,

@@ -70,6 +70,12 @@ export const skippedFault = (stream: string, { name, config, first, last, resume
   hint: recoverSkippedHint(stream, name, config, first),
 });
 
+/** Pure. */
+export const lostConsumerFault = (stream: string, name: string): Fault => ({
+  text: `consumer "${name}" could not be recreated`,
+  hint: `Restore it from a backup: ${shellCommand`relight undo ${stream} --consumer ${name}`}`,
+});
+
 /** A second consumer leaves the application's own one as it is declared, and works on every server. Pure. */
 export function recoverSkippedHint(stream: string, name: string, config: ConsumerConfig, first: number): string {
   const typed = filtersOf(config).flatMap((filter) => ["--filter", filter]);

@@ -2,7 +2,6 @@ import { RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { mayIgnoreRestoredConsumers } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { configToSend, lateConsumers, setInterestRetention } from "../plan/interest-last.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
@@ -15,17 +14,19 @@ import { remarkText, withRemarkCodes } from "../plan/remarks.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { isSentAsV1 } from "../plan/sent-format.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
-import { confirmJumps, skippedFault } from "./consumer-faults.ts";
+import { assignIgnoredConsumers } from "./assign-consumers.ts";
+import { confirmJumps, lostConsumerFault, skippedFault } from "./consumer-faults.ts";
 import { type BlockEnds, encryptBlocks } from "./encrypt-blocks.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
 import { recreateConsumers } from "./publish/recreate-consumers.ts";
 import {
+  type ConsumerRepair,
   proveAfterLostAnswer,
   proveRestored,
   type ReadBack,
-  type RecreateConsumers,
   settleConfig,
+  withoutConsumers,
 } from "./read-back.ts";
 import { removeHalfMade } from "./remove-half-made.ts";
 import { resetToFloors, restoreMemoryStorage } from "./repair-consumers.ts";
@@ -38,6 +39,11 @@ export interface ExecuteOptions extends SendBackupOptions, Context {
   readonly scalesUp?: boolean;
   /** Skips the transfer, which an interrupted run has completed. The backup must be verified. */
   readonly isSent?: boolean;
+  /**
+   * A merge that lacks consumers normally fails, so that its swap sends it again. `required` recreates them instead, and
+   * `best-effort` also accepts the stream if that fails.
+   */
+  readonly consumerRepair?: "required" | "best-effort" | undefined;
 }
 
 /** The backup is verified while it is sent, which updates the plan. Cleanup needs that update even if sending throws. */
@@ -163,6 +169,7 @@ async function transfer(session: Session, attempt: RestoreAttempt, options: Exec
   const { prepared } = attempt;
   const restoredAt = clockOf(options).now();
 
+  const recreated = await assignIgnoredConsumers(uncancelled(options), api, prepared, sentConfig);
   // Scaling up applies all of `interimConfig`, so it also removes the pin.
   if (isScaledDown) await scaleUp(session, prepared, interimConfig, uncancelled(options));
   else if (isPinned) await retryUntilFound(api, () => api.updateStream(interimConfig), uncancelled(options));
@@ -179,17 +186,20 @@ async function transfer(session: Session, attempt: RestoreAttempt, options: Exec
   // A read-back from before the updates above has a temporary configuration, and does not cover new replicas.
   const hasMemoryConsumers = prepared.facts.consumers.some(({ config }) => config.mem_storage === true);
   const reusableResult = isScaledDown || isPinned || hasMemoryConsumers ? undefined : earlyResult;
-  let { result, repairNotes } = await verifyAndRepair(session, prepared, { interimConfig, reusableResult }, options);
+  let result = await verifyAndRepair(session, prepared, { interimConfig, reusableResult, recreated }, options);
   const blockEnds = async (): Promise<BlockEnds> =>
     options.isSent ? await findSentBlocks(session, prepared, sentConfig, options) : (attempt.blockEnds ?? []);
   const plaintext = await encryptBlocks(api, result.info, blockEnds);
   if (hasPostponedSettings) {
     await retryUntilFound(api, () => setInterestRetention(session, prepared, options), options);
-    result = await proveRestored(session, prepared, options);
+    const lost = result.outcome.consumers.flatMap(({ name, outcome }) => (outcome === "missing" ? name : []));
+    const { info, outcome } = await proveRestored(session, withoutConsumers(prepared, lost), options);
+    const faults = [...(outcome.faults ?? []), ...lost.map((name) => lostConsumerFault(info.config.name, name))];
+    result = { info, outcome: lost.length > 0 ? { ...outcome, faults } : outcome };
   }
   if (plaintext)
     result = { ...result, outcome: { ...result.outcome, faults: [...(result.outcome.faults ?? []), plaintext] } };
-  return withExpiryNotes(withNotes(result, repairNotes), prepared, restoredAt);
+  return withExpiryNotes(withRecreated(result, recreated), prepared, restoredAt);
 }
 
 /**
@@ -221,7 +231,7 @@ async function sendOrRecover(
 }
 
 /**
- * Verifies the stream, and repairs the consumers that the server has dropped.
+ * Verifies the stream, and repairs the consumers that the server has dropped. Adds their names to `recreated`.
  *
  * Half a minute after its start, a clustered server deletes consumers that are not assigned yet. They are then missing,
  * or the cluster recreates them without a position. Source: nats-server `server/jetstream_cluster.go`
@@ -230,32 +240,47 @@ async function sendOrRecover(
 async function verifyAndRepair(
   session: Session,
   prepared: PreparedRestore,
-  {
-    interimConfig,
-    reusableResult,
-  }: { readonly interimConfig: StreamConfig; readonly reusableResult: ReadBack | undefined },
+  { interimConfig, reusableResult, recreated }: Verification,
   options: ExecuteOptions,
-): Promise<{ readonly result: ReadBack; readonly repairNotes: readonly string[] }> {
-  // Where another transfer would lose the consumers again, a merge and its rollback must repair them too.
-  const mayRestoreAgain = prepared.plan.action === "merge" && !mayIgnoreRestoredConsumers(session.api.hostVersion);
-  const isReplicatedQueue = interimConfig.retention === "workqueue" && (interimConfig.num_replicas ?? 1) > 1;
-  // A merge or a resumed transfer is only verified. A mismatch throws, and the calling swap can then restore again.
-  if (mayRestoreAgain && isReplicatedQueue)
-    return { result: await proveWorkQueue(options, session, prepared), repairNotes: [] };
-  if (mayRestoreAgain || options.isSent) {
-    return { result: reusableResult ?? (await proveRestored(session, prepared, options)), repairNotes: [] };
-  }
-
-  const repairNotes: string[] = [];
-  const recreate: RecreateConsumers = async (names) => {
-    repairNotes.push(...names.map((name) => `consumer "${name}" was missing after the restore and was recreated`));
-    const consumers = prepared.facts.consumers.filter(({ name }) => names.includes(name));
-    await recreateConsumers(options, session.api, interimConfig, { ...prepared.facts, consumers });
+): Promise<ReadBack> {
+  const repair: ConsumerRepair = {
+    isBestEffort: options.consumerRepair === "best-effort",
+    recreate: async (names) => {
+      for (const name of names) recreated.add(name);
+      const consumers = prepared.facts.consumers.filter(({ name }) => names.includes(name));
+      await recreateConsumers(options, session.api, interimConfig, { ...prepared.facts, consumers });
+    },
   };
-  const result = reusableResult ?? (await proveRestored(session, prepared, options, recreate));
+  const isMerge = prepared.plan.action === "merge";
+  const isReplicatedQueue = interimConfig.retention === "workqueue" && (interimConfig.num_replicas ?? 1) > 1;
+  // A mismatch of a merge or a resumed transfer throws. The calling swap then restores again, which keeps exact positions.
+  const swapRepair = options.consumerRepair && repair;
+  if (isMerge && isReplicatedQueue) return await proveWorkQueue(options, session, prepared, swapRepair);
+  if (isMerge || options.isSent) return reusableResult ?? (await proveRestored(session, prepared, options, swapRepair));
+
+  const result = reusableResult ?? (await proveRestored(session, prepared, options, repair));
   const { unstarted: withoutPosition = [] } = result.outcome;
-  const hasReset = await resetToFloors(session.api, prepared, ({ name }) => withoutPosition.includes(name));
-  return { result: hasReset ? await proveRestored(session, prepared, options) : result, repairNotes };
+  const needsReset = (name: string): boolean => withoutPosition.includes(name) && !recreated.has(name);
+  const hasReset = await resetToFloors(session.api, prepared, ({ name }) => needsReset(name));
+  return hasReset ? await proveRestored(session, prepared, options) : result;
+}
+
+interface Verification {
+  readonly interimConfig: StreamConfig;
+  readonly reusableResult: ReadBack | undefined;
+  readonly recreated: Set<string>;
+}
+
+/** A consumer that this run has recreated counts its deliveries from 0, which is no sign of another client. Pure. */
+function withRecreated(
+  { info, outcome: { overtaken, ...outcome } }: ReadBack,
+  recreated: ReadonlySet<string>,
+): ReadBack {
+  const byOthers = overtaken?.filter((name) => !recreated.has(name)) ?? [];
+  const notes = outcome.consumers
+    .filter((consumer) => recreated.has(consumer.name) && consumer.outcome !== "missing")
+    .map(({ name }) => `consumer "${name}" was missing after the restore and was recreated`);
+  return withNotes({ info, outcome: { ...outcome, ...(byOthers.length > 0 && { overtaken: byOthers }) } }, notes);
 }
 
 /** Restores by publishing the messages, or through a mirror. */

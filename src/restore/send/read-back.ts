@@ -10,13 +10,13 @@ import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { largestPossible, maxPayloadOf } from "../../jetstream/link-limit.ts";
 import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { mayIgnoreRestoredConsumers } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { type Patience, until } from "../../system/until.ts";
 import { countText } from "../../text/text.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { awaitConsumers } from "./await-consumers.ts";
+import { lostConsumerFault } from "./consumer-faults.ts";
 import { type RestoreOutcome, verifyRestored } from "./verify-restored.ts";
 
 export interface ReadBack {
@@ -24,27 +24,44 @@ export interface ReadBack {
   readonly outcome: RestoreOutcome;
 }
 
-export type RecreateConsumers = (names: readonly string[]) => Promise<void>;
+export interface ConsumerRepair {
+  readonly recreate: (names: readonly string[]) => Promise<void>;
+  /** A consumer that is still missing afterwards is a fault of the result, instead of an error. */
+  readonly isBestEffort?: boolean | undefined;
+}
 
 /**
  * Compares the restored stream with the archive: counts, consumers, and a sample of messages. If only consumers are
- * missing, `recreate` gets their names once. Throws RESTORE_MISMATCH.
+ * missing, `repair` gets their names once. Throws RESTORE_MISMATCH.
  */
 export async function proveRestored(
   session: Session,
   prepared: PreparedRestore,
   context: Context = {},
-  recreate?: RecreateConsumers,
+  repair?: ConsumerRepair,
 ): Promise<ReadBack> {
   const result = await retryUntilFound(session.api, () => readBack(uncancelled(context), session, prepared), context);
   const { mismatches, consumers } = result.outcome;
   if (mismatches.length === 0) return result;
   const missing = consumers.flatMap(({ name, outcome }) => (outcome === "missing" ? name : []));
   const hasOtherMismatches = missing.length < mismatches.length;
-  if (!recreate || hasOtherMismatches) throw mismatch(prepared.plan.stream, result.outcome);
+  if (!repair || hasOtherMismatches) throw mismatch(prepared.plan.stream, result.outcome);
   // The second comparison reports any consumer that could not be recreated.
-  await recreate(missing).catch(ignoring());
-  return await proveRestored(session, prepared, context);
+  await repair.recreate(missing).catch(ignoring());
+  if (!repair.isBestEffort) return await proveRestored(session, prepared, context);
+  const existing = (await session.api.consumerNames(prepared.plan.stream).catch(ignoring())) ?? [];
+  const lost = missing.filter((name) => !existing.includes(name));
+  const { info, outcome } = await proveRestored(session, withoutConsumers(prepared, lost), context);
+  const faults = [...(outcome.faults ?? []), ...lost.map((name) => lostConsumerFault(info.config.name, name))];
+  const lostOutcomes = consumers.filter(({ name }) => lost.includes(name));
+  return { info, outcome: { ...outcome, faults, consumers: [...outcome.consumers, ...lostOutcomes] } };
+}
+
+/** The same restore, whose read-back does not expect these consumers. Pure. */
+export function withoutConsumers(prepared: PreparedRestore, names: readonly string[]): PreparedRestore {
+  const { plan } = prepared;
+  const consumers = plan.expected.consumers.filter((name) => !names.includes(name));
+  return { ...prepared, plan: { ...plan, expected: { ...plan.expected, consumers } } };
 }
 
 /** A cluster assigns consumers and deletes expired messages shortly after it has answered. */
@@ -84,7 +101,6 @@ async function pollUntilMatching(
   const assignmentDeadline = clock.monotonic() + assignMs;
   const awaitsAssignment = ({ info, outcome }: ReadBack): boolean =>
     Boolean(info.cluster?.name) &&
-    !mayIgnoreRestoredConsumers(api.hostVersion) &&
     clock.monotonic() < assignmentDeadline &&
     outcome.consumers.some((consumer) => consumer.outcome === "missing");
   const isFinal = (result: ReadBack): boolean => {

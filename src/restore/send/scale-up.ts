@@ -10,7 +10,7 @@ import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
-import { mayIgnoreRestoredConsumers, versionRules } from "../../jetstream/version-rules.ts";
+import { mayStraddle215, versionRules } from "../../jetstream/version-rules.ts";
 import { type Context, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { nameList } from "../../text/text.ts";
@@ -39,8 +39,8 @@ export function withOneReplica(
   if (removesAcknowledged(config)) return config;
   // Adding the replicas could stop a mirror or a source.
   if (versionRules(version).scaleUpStopsCopies && configuredOrigins(config).length > 0) return config;
-  // The cluster scales only consumers that it has assigned, so it would wait for them in vain.
-  if (mayIgnoreRestoredConsumers(version)) return config;
+  // The stream might stay at one replica.
+  if (mayStraddle215(version)) return config;
   const single = { ...config, num_replicas: 1 };
   if (account.tiers && limitRefusals(single, facts, account, undefined).length > 0) return config;
   // After a kill, something must tell that the stream is incomplete.

@@ -92,7 +92,7 @@ describe("the verification of a restored stream", () => {
       const calls: unknown[] = [];
       const prepared = await planWith([archived("a"), archived("b")]);
       await assert.rejects(
-        proveRestored(server.session, prepared, server.context, async (names) => void calls.push(names)),
+        proveRestored(server.session, prepared, server.context, { recreate: async (names) => void calls.push(names) }),
         { code: "RESTORE_MISMATCH" },
       );
       assert.deepEqual(calls, expected);
@@ -285,7 +285,7 @@ it("takes a consumer for half-started only if the receiving server has never sta
 
 it("resets only the chosen durable consumers, to the first unacknowledged message", async () => {
   const resets: unknown[] = [];
-  const server = new FakeServer().on("CONSUMER.RESET.", (body) => resets.push(body));
+  const server = new FakeServer().put(restored).on("CONSUMER.RESET.", (body) => resets.push(body));
   const ineligible = [
     archived("ephemeral", { durable_name: "" }),
     archived("new", { deliver_policy: "new" }),
@@ -300,5 +300,13 @@ it("resets only the chosen durable consumers, to the first unacknowledged messag
     await planWith([archived("other"), ...ineligible, chosen]),
     ({ name }) => name !== "other",
   );
-  assert.deepEqual([server.log, resets], [["CONSUMER.RESET.S.c"], [{ seq: 5 }]]);
+  assert.deepEqual([server.log, resets], [["STREAM.INFO.S", "CONSUMER.RESET.S.c"], [{ seq: 5 }]]);
+});
+
+it("sends no reset to a consumer that may have a replica before 2.14, which would crash", async () => {
+  const cluster = { name: "east", leader: "n1", replicas: [{ name: "unknown", current: true, active: 1 }] };
+  const server = new FakeServer().put({ ...restored, cluster });
+  server.api.hostVersionIn = () => ({ ...server.api.serverVersion, hasUnknownMembers: true });
+  await resetToFloors(server.api, await planWith([archived("c")]), () => true);
+  assert.deepEqual(server.log, ["STREAM.INFO.S"]);
 });

@@ -14,6 +14,7 @@ import { RelightError } from "../../errors.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
+import { systemClock } from "../../system/clock.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { mayBeFormatError } from "./swap-errors.ts";
 
@@ -87,6 +88,54 @@ for (const { actual, isInMemory, what } of [
     assert.equal((await session.api.streamInfo("S")).state.messages, 205);
     assert.equal((await fetchMessages(nc, "S", "worker", 1))[0]?.sequence, 11);
     assert.ok(!events.includes("notice"), "the rollback needed a second transfer");
+  });
+}
+
+for (const canRecreate of [true, false]) {
+  const outcome = canRecreate ? "recreates it" : "reopens the stream without it if it cannot be recreated";
+  it(`SW-03: a rollback whose consumer the server drops ${outcome}`, async (test) => {
+    await using story = await RepositoryStory.start("2.14", { encrypted: false });
+    const { nc, session } = story.server;
+    await createStream(nc, { name: "S", subjects: ["S.>"] });
+    await createConsumer(nc, "S", { durable_name: "worker" });
+    await story.publish("S", 20);
+    await story.backUp();
+    await answer(nc, await fetchMessages(nc, "S", "worker", 10));
+
+    const cancellation = new AbortController();
+    const onEvent = ({ kind }: StreamRestoreEvent): void => void (kind === "sending" && cancellation.abort());
+    const { request } = JetStreamApi.prototype;
+    let isRecreated = false;
+    test.mock.method(
+      JetStreamApi.prototype,
+      "request",
+      async function (this: JetStreamApi, ...call: Parameters<typeof request>) {
+        const [subject] = call;
+        if (cancellation.signal.aborted && subject.startsWith("CONSUMER.CREATE.")) {
+          if (!canRecreate) throw new RelightError("API_ERROR", "refused");
+          isRecreated = true;
+        }
+        if (cancellation.signal.aborted && subject === "CONSUMER.LIST.S" && !isRecreated)
+          await nc.request("$JS.API.CONSUMER.DELETE.S.worker");
+        return await request.apply(this, call);
+      },
+    );
+    const clock = { ...systemClock, sleep: (ms: number) => systemClock.sleep(Math.min(ms, 5)) };
+    const options = {
+      ifExists: "replace",
+      safetySnapshot: true,
+      repository: story.repository,
+      onEvent,
+      clock,
+    } as const;
+    await assert.rejects(
+      story.restore({}, { ...options, signal: cancellation.signal }),
+      canRecreate ? /rolled back/ : /rolled back.*"worker" could not be recreated/,
+    );
+
+    await story.publish("S", 1);
+    assert.equal((await session.api.streamInfo("S")).state.messages, 21);
+    if (canRecreate) assert.equal((await fetchMessages(nc, "S", "worker", 1))[0]?.sequence, 11);
   });
 }
 

@@ -27,6 +27,7 @@ import type { SwapSteps } from "./run-swap.ts";
 import { toStreamMark } from "./stream-mark.ts";
 import {
   canChangeSubjects,
+  chooseConsumerRepair,
   classifyStalePlan,
   isSwapCancellable,
   mayStartWithOneReplica,
@@ -188,6 +189,7 @@ export class ServerSteps implements SwapSteps {
       ...(isRollback && { onEvent: undefined, restored: this.#content.originals ?? sending?.restored }),
       beforeRequest: isStreamed ? freeName : undefined,
       scalesUp: mayStartWithOneReplica(this.facts),
+      consumerRepair: chooseConsumerRepair(this.facts),
     });
     const done = await transfer.catch((error: unknown) => {
       if (isOptimised(prepared) && mayBeFormatError(error)) this.#formatError = error;

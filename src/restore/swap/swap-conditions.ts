@@ -1,7 +1,8 @@
 import { replicaLag } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import type { ExecuteOptions } from "../send/execute-restore.ts";
 import { classifySwapState, type LiveStream } from "./next-step.ts";
-import { allOf, findPlannedFact, hasDeleted, hasGivenUp, since } from "./swap-facts.ts";
+import { allOf, findPlannedFact, hasDeleted, hasGivenUp, type SwapFact, since } from "./swap-facts.ts";
 import { type ServerFact, takenStreams } from "./swap-job.ts";
 import type { Change } from "./swap-order.ts";
 
@@ -26,6 +27,18 @@ export function mayStartWithOneReplica(facts: readonly ServerFact[]): boolean {
   const hasFailed = allOf(facts, "setback").some(({ cause }) => cause === "no-scale");
   if (!isMerge || hasFailed) return false;
   return !live || replicaLag(live, []).text === undefined;
+}
+
+/**
+ * A rollback is the last chance to reopen the stream, so it recreates missing consumers. After a failure it even opens
+ * the stream without them.
+ */
+export function chooseConsumerRepair(facts: readonly SwapFact[]): ExecuteOptions["consumerRepair"] {
+  if (!hasGivenUp(facts)) return undefined;
+  const hasFailed = allOf(since(facts, "gave-up"), "setback").some(
+    ({ cause }) => cause === "failure" || cause === "format",
+  );
+  return hasFailed ? "best-effort" : "required";
 }
 
 export function classifyStalePlan(facts: readonly ServerFact[], live: LiveStream | undefined): Change {

@@ -106,7 +106,9 @@ describe("resolveTargets", () => {
   /** A server of the cluster east, which also reaches west. */
   function east(streams: FakeAccount["streams"] = [], probed: string[] = []): FakeAccount {
     const requestMany = async (_: string, request: string) => {
-      probed.push(JSON.parse(request).cluster);
+      const { cluster } = JSON.parse(request);
+      if (!cluster) return [];
+      probed.push(cluster);
       return [{ string: () => JSON.stringify({ server: { cluster: "west" } }) }];
     };
     return { streams, info: { cluster: "east" }, connection: { requestMany } };

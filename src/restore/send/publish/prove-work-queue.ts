@@ -4,14 +4,19 @@ import { versionRules } from "../../../jetstream/version-rules.ts";
 import type { Context } from "../../../system/context.ts";
 import type { PreparedRestore } from "../../plan/prepare-restore.ts";
 import { findHalfStarted } from "../find-half-started.ts";
-import { proveRestored, type ReadBack } from "../read-back.ts";
+import { type ConsumerRepair, proveRestored, type ReadBack } from "../read-back.ts";
 import { overtakenNotes, recreateConsumers } from "./recreate-consumers.ts";
 
 /**
  * Verifies a replicated work queue like `proveRestored`, and recreates the consumers that another client created during
  * the transfer. That loses nothing, because a work queue holds only unacknowledged messages.
  */
-export async function proveWorkQueue(context: Context, session: Session, prepared: PreparedRestore): Promise<ReadBack> {
+export async function proveWorkQueue(
+  context: Context,
+  session: Session,
+  prepared: PreparedRestore,
+  repair?: ConsumerRepair,
+): Promise<ReadBack> {
   const { api } = session;
   const { plan, facts } = prepared;
   // That race has two outcomes. A half-started consumer never starts on the server that received the archive. An
@@ -28,7 +33,7 @@ export async function proveWorkQueue(context: Context, session: Session, prepare
   const {
     info,
     outcome: { overtaken = [], ...outcome },
-  } = await proveRestored(session, { ...prepared, facts: { ...facts, consumers } }, context);
+  } = await proveRestored(session, { ...prepared, facts: { ...facts, consumers } }, context, repair);
   const toRecreate = facts.consumers.filter(({ name }) => halfStarted.includes(name) || overtaken.includes(name));
   for (const consumer of toRecreate) {
     await api.request(`CONSUMER.DELETE.${plan.stream}.${consumer.name}`).catch(ignoring("API_ERROR", "TIMEOUT"));

@@ -2,14 +2,13 @@ import { nuid } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import type { EntryBatch } from "../../../formats/archive/archive-sink.ts";
 import { type Message, messagesOf } from "../../../formats/message-batches.ts";
-import { surveyFollowerVersions } from "../../../jetstream/accounts/survey-versions.ts";
 import { ApiErrorCode } from "../../../jetstream/api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { interimNames } from "../../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import { timings } from "../../../jetstream/timings.ts";
-import { versionRules } from "../../../jetstream/version-rules.ts";
+import { whyNoMirrorPromotion } from "../../../jetstream/version-rules.ts";
 import { readEdited } from "../../../source/read-edited.ts";
 import { type Context, type EventContext, uncancelled } from "../../../system/context.ts";
 import { until } from "../../../system/until.ts";
@@ -86,8 +85,8 @@ const capacityErrorCodes: ReadonlySet<unknown> = new Set([
 ]);
 
 /**
- * If the server has no capacity for the copy, or one of its replicas is too old, nothing is left of it, and the caller
- * must publish the messages.
+ * If the server has no capacity for the copy, or the versions of the servers rule it out, nothing is left of it, and the
+ * caller must publish the messages.
  */
 async function tryMirrorCopy(
   context: EventContext<StreamRestoreEvent>,
@@ -95,7 +94,21 @@ async function tryMirrorCopy(
   prepared: PreparedRestore,
   id: string,
 ): Promise<{ readonly isCopied: boolean; readonly notes: readonly string[] }> {
+  const { api } = session;
   const { plan, facts, source, edit, content } = prepared;
+  const config = inHomeCluster(prepared, plan.config);
+  const fallBack = (reason: string) => {
+    if (!content.unpublishable)
+      return { isCopied: false, notes: [`messages were republished with new timestamps because ${reason}`] };
+    throw new RelightError("RESTORE_FAILED", `failed to restore "${plan.stream}": ${reason}`, {
+      context: { stream: plan.stream },
+      hint: "Finish the upgrade of the cluster, then rerun the command.",
+    });
+  };
+  // Responses since the plan may have shown another server. The first gap that the mirror copies could crash it.
+  const obstacle = whyNoMirrorPromotion(api.hostVersionIn(config.placement?.cluster), config.num_replicas);
+  if (obstacle) return fallBack(obstacle);
+
   const droppedHeaders = new RemovedHeaders();
   const refusal = await copyByMirror(context, session, {
     source,
@@ -105,7 +118,7 @@ async function tryMirrorCopy(
         for (const { headers } of messagesOf(batch)) droppedHeaders.add(leftOutByMirrors(headers));
       },
     },
-    config: inHomeCluster(prepared, plan.config),
+    config,
     id,
     messages: facts.messages,
     lastSequence: facts.lastSequence,
@@ -116,30 +129,14 @@ async function tryMirrorCopy(
     if (content.unpublishable) throw error;
     return error;
   });
-  const reason = refusal
-    ? `there was no capacity for a temporary file stream (${refusal.message})`
-    : await describeOldReplica(context, session.api, plan.config.name);
-  if (!reason) return { isCopied: true, notes: droppedHeaders.notes() };
-  if (content.unpublishable)
-    throw new RelightError("RESTORE_FAILED", `failed to restore "${plan.stream}": ${reason}`, {
-      context: { stream: plan.stream },
-      hint: "Finish the upgrade of the cluster, then rerun the command.",
-    });
-  if (!refusal) await removeInterim(session, plan.config.name, id);
-  return { isCopied: false, notes: [`messages were republished with new timestamps because ${reason}`] };
-}
+  if (refusal) return fallBack(`there was no capacity for a temporary file stream (${refusal.message})`);
 
-/** Without the system account, a plan knows only the versions of servers that lead a stream. */
-async function describeOldReplica(context: Context, api: JetStreamApi, stream: string): Promise<string | undefined> {
-  const mirror = await api.streamInfo(stream);
-  const { name: cluster, replicas } = mirror.cluster ?? {};
-  if (replicas?.some(({ name }) => name !== api.info?.server_name && !api.knowsHost(name))) {
-    // A follower that lags is not made the leader.
-    await awaitPublishedReplicas(context, api, stream);
-    await surveyFollowerVersions(context, api, mirror);
-  }
-  const version = api.hostVersionIn(cluster);
-  return versionRules(version).promotesMirrors ? undefined : `the cluster still has a nats-server ${version.text}`;
+  // A single replica may be on a server that only now has shown its version.
+  const { cluster } = await api.streamInfo(config.name);
+  const oldServer = whyNoMirrorPromotion(api.hostVersionIn(cluster?.name));
+  if (!oldServer) return { isCopied: true, notes: droppedHeaders.notes() };
+  await removeInterim(session, config.name, id);
+  return fallBack(oldServer);
 }
 
 /** Copies of the messages, a part at a time. */

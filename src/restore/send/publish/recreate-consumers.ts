@@ -1,5 +1,5 @@
 import { createInbox, nuid } from "@nats-io/nats-core";
-import { ignoring, isRelightError } from "../../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { ArchiveFacts, ConsumerFacts } from "../../../formats/directory/archive-facts.ts";
 import { adaptConsumer, withFields } from "../../../jetstream/adapt-consumer.ts";
 import { gotNoAnswer } from "../../../jetstream/api-error.ts";
@@ -9,6 +9,7 @@ import { held } from "../../../jetstream/held-consumer.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { ServerVersion } from "../../../jetstream/server-version.ts";
 import { timings } from "../../../jetstream/timings.ts";
+import { versionRules } from "../../../jetstream/version-rules.ts";
 import type { Context } from "../../../system/context.ts";
 import { retry } from "../../../system/until.ts";
 import { formatConsumerNames } from "../../plan/consumer-names.ts";
@@ -237,7 +238,7 @@ function closedToClients(own: ConsumerConfig, stream: StreamConfig, inboxPrefix:
   return { ...config, ...threshold, deliver_subject: createInbox(inboxPrefix) };
 }
 
-/** Resets a consumer to its ack floor. Throws API errors. */
+/** Resets a consumer to its ack floor. Throws API errors, and RESTORE_FAILED if a replica might crash. */
 export async function resetConsumerTo(
   context: Context,
   api: JetStreamApi,
@@ -245,6 +246,12 @@ export async function resetConsumerTo(
   consumer: ConsumerFacts,
   { firstSequence }: Pick<StreamBounds, "firstSequence">,
 ): Promise<void> {
+  // The plan could not know where the cluster would place the replicas.
+  const { cluster } = await retry(context, timings.twoElections, () => api.streamInfo(stream), gotNoAnswer);
+  if (cluster?.replicas?.length && !versionRules(api.hostVersionIn(cluster.name)).resetsConsumers) {
+    const message = `cannot reset consumer "${consumer.name}": a replica may be on a nats-server before 2.14`;
+    throw new RelightError("RESTORE_FAILED", message, { context: { stream } });
+  }
   // A `by_start_time` consumer starts at an existing message, and the server refuses any earlier sequence.
   const seq = Math.max(floorOf(consumer) + 1, firstSequence);
   const reset = (): Promise<unknown> =>
