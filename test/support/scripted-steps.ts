@@ -47,7 +47,7 @@ export class ScriptedConnection {
   #handle(fullSubject: string, payload: string): unknown {
     const subject = fullSubject.replace("$JS.API.", "");
     const body = payload === "" ? undefined : JSON.parse(payload);
-    if (!/\b(INFO|LIST|NAMES|GET)\b/.test(subject)) this.writes.push([subject, body]);
+    if (!/\b(INFO|LIST|NAMES|GET|STATZ)\b/.test(subject)) this.writes.push([subject, body]);
     return Object.entries(this.handlers).find(([prefix]) => subject.startsWith(prefix))?.[1](body);
   }
 }
