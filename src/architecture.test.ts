@@ -14,7 +14,7 @@ const order: Readonly<Record<string, string>> = {
   "": "cli results web agent library drill cluster maintenance account extract restore backup source archive repository jetstream formats system time hints text",
   agent: "notifications http configuration",
   archive: "edit read salvage check",
-  backup: "follow import site repository loss account stream",
+  backup: "follow import site repository loss account stream reader",
   cli: "correction completion commands setup options output",
   cluster: "status watch advice change apply doctor verify plan diagnose observe ledger state",
   "cluster/apply": "steps",

@@ -1,4 +1,4 @@
-import { endingAt, readFromSequence } from "../backup/repository/read-messages.ts";
+import { endingAt, readFromSequence } from "../backup/reader/read-messages.ts";
 import { isRelightError } from "../errors.ts";
 import type { Outline } from "../formats/compare-outlines.ts";
 import type { ConsumerInfo, StreamInfo } from "../jetstream/api-types.ts";

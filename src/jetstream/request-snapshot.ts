@@ -7,11 +7,6 @@ import { type Snapshot, type SnapshotOptions, snapshotStream } from "./snapshot.
 import { isReplicatedQueue, snapshotDesyncsQueue } from "./snapshot-hazards.ts";
 import type { Wire } from "./wire/wire.ts";
 
-export interface SnapshotRequest extends SnapshotOptions {
-  /** For commands whose result is the server's own archive. They have no other way, and warn about the risk. */
-  readonly mayDesyncQueue?: boolean | undefined;
-}
-
 /**
  * The only way in which Relight requests a snapshot, so that no fallback can take one that makes the replicas of a queue
  * diverge. Throws SNAPSHOT_UNSUPPORTED with `context.desyncsQueue` for that, and what {@link snapshotStream} throws.
@@ -20,10 +15,10 @@ export async function requestSnapshot(
   { api, apiOptions }: Session,
   connection: Wire,
   info: Pick<StreamInfo, "config" | "state" | "cluster">,
-  { mayDesyncQueue, ...options }: SnapshotRequest,
+  options: SnapshotOptions,
 ): Promise<Snapshot> {
   const stream = info.config.name;
-  if (!mayDesyncQueue && (await wouldDesyncQueue(api, info))) {
+  if (await wouldDesyncQueue(api, info)) {
     const message = `a snapshot on nats-server ${api.hostVersion.text} could make the replicas of "${stream}" diverge`;
     throw new RelightError("SNAPSHOT_UNSUPPORTED", message, { context: { stream, desyncsQueue: true } });
   }

@@ -13,6 +13,8 @@ import type { BackupSource } from "./backup-source.ts";
 import { PieceQueue } from "./piece-queue.ts";
 import { drain, type ReadEditedOptions, readEdited } from "./read-edited.ts";
 
+export type EncodableSource = Pick<BackupSource, "consumers" | "location" | "read">;
+
 export interface EncodeOptions
   extends Context,
     Omit<EditTarget, "compress">,
@@ -38,7 +40,7 @@ export interface EncodeOptions
  * Yields a source as an archive, while it is read. Whenever this waits, the pieces so far end with a whole S2 chunk.
  * Throws what the source throws, and then never yields the end of the archive.
  */
-export async function* encodeArchive(source: BackupSource, options: EncodeOptions): AsyncGenerator<Uint8Array> {
+export async function* encodeArchive(source: EncodableSource, options: EncodeOptions): AsyncGenerator<Uint8Array> {
   const pieces = new PieceQueue(options.inUse ?? 1);
   const writing = { compress: options.compress, write: (bytes: Uint8Array) => pieces.write(bytes) };
   const editConsumers = (consumers: readonly ArchivedConsumer[]): readonly ArchivedConsumer[] =>
@@ -87,5 +89,5 @@ export async function* encodeArchive(source: BackupSource, options: EncodeOption
   yield* pieces.take();
 }
 
-export const changedMeanwhile = ({ location }: BackupSource): RelightError =>
+export const changedMeanwhile = ({ location }: Pick<BackupSource, "location">): RelightError =>
   new RelightError("ARCHIVE_DAMAGED", `the messages in ${location} changed between reads`);

@@ -39,7 +39,7 @@ export function borrowKernels(): { readonly kernels: Kernels } & Disposable {
 
 /** Reads a source through an edit, and yields after each part. Throws what the source throws. */
 export async function* readEdited(
-  source: BackupSource,
+  source: Pick<BackupSource, "consumers" | "read">,
   options: ReadEditedOptions,
 ): AsyncGenerator<void, EditedStream> {
   const { cut: { select, subjectRules } = {}, signal, onRead } = options;

@@ -16,7 +16,7 @@ import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { SpoolFile } from "../../system/files/spool-file.ts";
 import { StagedDirectory, writeDurably } from "../../system/files/staged-directory.ts";
 import { missingConsumers } from "../stream/listed-consumers.ts";
-import { takeProvenArchive } from "../stream/take-proven-archive.ts";
+import { takeConsistentArchive } from "../stream/take-consistent-archive.ts";
 import type { AccountBackupOptions } from "./backup-account.ts";
 import { keepVanished } from "./keep-vanished.ts";
 import { noStreams } from "./no-streams.ts";
@@ -174,13 +174,12 @@ async function backupData(
   const name = `.${stream}.s2`;
   const snapshot = join(path, name);
   try {
-    const { received, before: taken } = await takeProvenArchive(
+    const { received, before: taken } = await takeConsistentArchive(
       session,
       {
         stream,
         path,
         fileName: () => name,
-        mayDesyncQueue: true,
         check,
         signal,
       },

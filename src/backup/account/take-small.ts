@@ -9,7 +9,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
 import { currentDate } from "../../system/context.ts";
 import { needsCapture } from "../stream/capture-archive.ts";
-import { evaluateBackup } from "../stream/evaluate-backup.ts";
+import { evaluateBackup, findPartialWrites } from "../stream/evaluate-backup.ts";
 import { lacksConsumers, listedConsumers } from "../stream/listed-consumers.ts";
 import type { ReceiveOptions } from "../stream/receive-archive.ts";
 import type { Taken } from "../stream/take-proven-archive.ts";
@@ -42,7 +42,7 @@ export function isSmall(session: Session, info: StreamInfo): boolean {
 /**
  * Receives the backup of a small stream into memory and verifies it, on a shared connection: opening a connection and a
  * file for each would take most of the time. Undefined if anything unusual happens, so that the caller uses
- * `takeProvenArchive`.
+ * `backupStream`.
  *
  * `listed`: the stream from the list of the account.
  */
@@ -59,7 +59,7 @@ export async function takeSmall(
   const none = !listed.cluster && listed.state.consumer_count === 0;
   const consumers = await listedConsumers({ api }, { stream, consumers: options.consumers !== false && !none });
   if (consumers.missing.length > 0) return undefined;
-  const snapshot = await requestSnapshot(session, connection, listed, { ...options, mayDesyncQueue: true });
+  const snapshot = await requestSnapshot(session, connection, listed, options);
   const { config, state } = snapshot;
   options.onEvent?.({ kind: "started", stream, messages: state.messages, bytes: state.bytes });
   const chunks: Uint8Array[] = [];
@@ -79,6 +79,7 @@ export async function takeSmall(
   const report = inspector.end();
   const verdict = evaluateBackup({ before: listed, after, state, report });
   if (!verdict.complete || after === undefined || lacksConsumers(report, consumers)) return undefined;
+  if (findPartialWrites({ after, state, report })) return undefined;
   options.onEvent?.({
     kind: "progress",
     stream,

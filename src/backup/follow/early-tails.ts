@@ -6,7 +6,7 @@ import { holderOf } from "../../jetstream/name-holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { Clock } from "../../system/clock.ts";
-import type { MessageSink } from "../repository/read-messages.ts";
+import type { MessageSink } from "../reader/read-messages.ts";
 import { EntryStore } from "./entry-store.ts";
 import { allowsTail, Tail } from "./tail.ts";
 

@@ -10,7 +10,7 @@ import type { Clock } from "../../system/clock.ts";
 import { clockOf } from "../../system/context.ts";
 import { endsWithin } from "../../system/ends-within.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import { hasGaps } from "../repository/live-messages.ts";
+import { hasGaps } from "../reader/live-messages.ts";
 import { AccountSize, type Size, streamUsageBytes } from "./account-size.ts";
 import { AccountStanding } from "./account-standing.ts";
 import { hearAdvisories } from "./advisories.ts";

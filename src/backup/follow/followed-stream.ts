@@ -14,7 +14,7 @@ import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Clock } from "../../system/clock.ts";
 import { clockOf, type EndlessContext } from "../../system/context.ts";
 import { newestTime } from "../../time/newest-time.ts";
-import { hasGaps } from "../repository/live-messages.ts";
+import { hasGaps } from "../reader/live-messages.ts";
 import type { AckWatermark } from "./ack-watermark.ts";
 import { askLeader } from "./ask-leader.ts";
 import { ConsumerPositions } from "./consumer-positions.ts";

@@ -6,8 +6,8 @@ import type { Session } from "../../jetstream/session.ts";
 import type { ChainEnd, SeenState } from "../../repository/log/change.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Clock } from "../../system/clock.ts";
+import { hasGaps, listedState, messagesThere, type SeenStream } from "../reader/live-messages.ts";
 import { findLoss } from "../repository/find-loss.ts";
-import { hasGaps, listedState, messagesThere, type SeenStream } from "../repository/live-messages.ts";
 import type { CutMessages } from "./message-buffer.ts";
 
 /** A stream, with its messages if the leader has told them. */

@@ -7,7 +7,7 @@ import { hashMessage, type KeyedHash, lastMarks, marked } from "../../repository
 import { OutlineBuilder } from "../../repository/snapshots/segment-outline.ts";
 import { firstRowAfter, SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { MessageMark, StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { placeInBatch } from "../repository/unfinished-writes.ts";
+import { placeInBatch } from "../reader/unfinished-writes.ts";
 import { EntryStore } from "./entry-store.ts";
 
 /** All streams share it. */

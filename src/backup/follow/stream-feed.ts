@@ -6,7 +6,7 @@ import { consumersBlockLimits } from "../../jetstream/capture/own-consumers.ts";
 import { maxInFlight } from "../../jetstream/capture/read-by-message-get.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { clockOf, type EndlessContext } from "../../system/context.ts";
-import { type MessageSink, readFromSequence } from "../repository/read-messages.ts";
+import { type MessageSink, readFromSequence } from "../reader/read-messages.ts";
 import { Backlog } from "./backlog.ts";
 import { isRefusedChange, isSameLimits, needsConsumer } from "./consumer-limits.ts";
 import type { EarlyTail } from "./early-tails.ts";

@@ -11,7 +11,7 @@ import { readByConsumer } from "../../jetstream/capture/read-by-consumer.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
 import { type Context, clockOf } from "../../system/context.ts";
-import type { MessageSink } from "../repository/read-messages.ts";
+import type { MessageSink } from "../reader/read-messages.ts";
 import { fewBytes, gatherMs, shareWire } from "./shared-wire.ts";
 
 /** All tails pass single messages through one batcher. */

@@ -17,9 +17,9 @@ import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { type ExpectedStream, evaluateStream, expectEnds, type JudgedStream } from "../../source/evaluate-stream.ts";
 import { timeText } from "../../text/text.ts";
 import type { CurrentStream } from "../loss/stream-change.ts";
+import { endingAt, readFromSequence } from "../reader/read-messages.ts";
 import type { LastBackup } from "./check-backup.ts";
 import { findLoss, type Loss } from "./find-loss.ts";
-import { endingAt, readFromSequence } from "./read-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** What the server says about the restores since a stream's last backup. */

@@ -12,7 +12,7 @@ import { isOutOfReach } from "../../repository/snapshots/latest-entries.ts";
 import { type CutSegment, SegmentCutter } from "../../repository/snapshots/segment-cutter.ts";
 import { firstRowAfter, onlySequences, rowsOf, SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { endingAt, readFromSequence } from "./read-messages.ts";
+import { endingAt, readFromSequence } from "../reader/read-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** What the leader has under some sequences of a backup. */

@@ -4,8 +4,8 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedStream } from "../../jetstream/compared-config.ts";
 import type { StoredConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { listedState, type SeenStream, seeStream } from "../reader/live-messages.ts";
 import { stateDisagrees } from "./disagreement.ts";
-import { listedState, type SeenStream, seeStream } from "./live-messages.ts";
 import { isSameJson } from "./same-json.ts";
 import type { StoreContext } from "./store-context.ts";
 

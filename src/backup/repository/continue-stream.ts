@@ -11,8 +11,8 @@ import { marked as endMarkCount, hashMessage, type KeyedHash } from "../../repos
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
 import { hasResetCreation, hasSameCreation, mayHaveResetCreation } from "../loss/creation-time.ts";
+import { endingAt, readFromSequence } from "../reader/read-messages.ts";
 import { readCreationEvidence } from "./read-creation-evidence.ts";
-import { endingAt, readFromSequence } from "./read-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** Where to continue a stream that was stored before. */

@@ -7,11 +7,11 @@ import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entri
 import type { Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
+import { exactState, seeStream } from "../reader/live-messages.ts";
 import type { CountContext } from "./classify-keys.ts";
 import { compareEnd, otherStream } from "./continue-stream.ts";
 import { findLossOfMessages, type Loss } from "./find-loss.ts";
 import { checkFollowedKeys, type FollowedKeys } from "./followed-keys.ts";
-import { exactState, seeStream } from "./live-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type Storing, storeFollowedState } from "./store-followed-state.ts";
 

@@ -12,6 +12,7 @@ import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { timestamp } from "../../system/timestamp.ts";
 import { possibleLoadFailures } from "../loss/possible-load-failures.ts";
+import { exactState } from "../reader/live-messages.ts";
 import {
   type AccountStreams,
   accountStreams,
@@ -27,7 +28,6 @@ import { otherStream } from "./continue-stream.ts";
 import { type AccountObservation, ExpectedDeletions } from "./expected-deletions.ts";
 import type { Loss } from "./find-loss.ts";
 import { readIntact } from "./intact-record.ts";
-import { exactState } from "./live-messages.ts";
 import { type FailedAccount, missingStreamFailures, type NamedSession, vanishedSince } from "./named-accounts.ts";
 import { readConsumers } from "./read-consumers.ts";
 import { RestoreWatch } from "./restore-watch.ts";

@@ -14,9 +14,9 @@ import { watchedStore } from "../../../test/support/watched-store.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { systemClock } from "../../system/clock.ts";
+import { type ExactState, listedState, seeStream } from "../reader/live-messages.ts";
+import { readBlocks, suitsBlocks } from "../reader/read-blocks.ts";
 import { backupToRepository } from "./backup-to-repository.ts";
-import { type ExactState, listedState, seeStream } from "./live-messages.ts";
-import { readBlocks, suitsBlocks } from "./read-blocks.ts";
 
 for (const version of testedVersions(["2.10"], "2.11", "2.12", "2.14")) {
   describe(`the blocks of a large stream on ${version}`, () => {

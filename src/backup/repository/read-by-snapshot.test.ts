@@ -10,7 +10,7 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { SpoolFile } from "../../system/files/spool-file.ts";
-import { readerOf } from "./archive-reading.ts";
+import { readerOf } from "../reader/archive-reading.ts";
 import { readBySnapshot } from "./read-by-snapshot.ts";
 
 /** Records which messages arrived. */

@@ -1,7 +1,5 @@
 import { join } from "node:path";
 import { archiveName } from "../../formats/directory/backup-json.ts";
-import { withLimits } from "../../formats/edit/with-limits.ts";
-import { Kernels } from "../../formats/kernels/kernels.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -9,10 +7,10 @@ import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { Context } from "../../system/context.ts";
 import { scratchDirectory } from "../../system/files/scratch-directory.ts";
+import { type ArchiveFile, ArchiveReading, withinLimits } from "../reader/archive-reading.ts";
+import { hasGaps, messagesThere } from "../reader/live-messages.ts";
+import type { MessageSink } from "../reader/read-messages.ts";
 import { takeProvenArchive } from "../stream/take-proven-archive.ts";
-import { type ArchiveFile, ArchiveReading, readerOf } from "./archive-reading.ts";
-import { hasGaps, messagesThere } from "./live-messages.ts";
-import type { MessageSink } from "./read-messages.ts";
 
 export interface SnapshotReading<Sink> extends Context {
   /** Opens a sink for each attempt: it gets the whole stream. */
@@ -54,11 +52,7 @@ export async function readBySnapshot<Sink extends MessageSink & { readonly taken
   const { received } = await takeProvenArchive(session, options, info);
   const archive = { path: join(path, received.fileName), cipher };
   const { bytes, report } = received.checked;
-  const { live, lastSequence } = withLimits(report, {
-    read: readerOf(archive),
-    kernels: () => Kernels.create(),
-    known: { messages: received.state.messages, first: received.state.first_seq },
-  });
+  const { live, lastSequence } = withinLimits(archive, report, received.state);
   // If the estimate has filtered out live messages, read the file again with the exact sequences.
   if (live.ranges.difference(sink.taken).count > 0) {
     const secondPass = startReading(archive, live.ranges);

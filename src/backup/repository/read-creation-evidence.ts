@@ -4,7 +4,7 @@ import { findStreamServer } from "../../jetstream/stream-server.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { currentDate } from "../../system/context.ts";
 import { mayHaveResetCreation, type StreamEvidence } from "../loss/creation-time.ts";
-import { exactState } from "./live-messages.ts";
+import { exactState } from "../reader/live-messages.ts";
 
 /**
  * Reads the input of `hasResetCreation`. Sends no request unless restarts can explain the creation time. Throws if a

@@ -8,7 +8,7 @@ import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import { SegmentSieve } from "../../repository/snapshots/segment-sieve.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
-import { seeStream } from "./live-messages.ts";
+import { seeStream } from "../reader/live-messages.ts";
 import { needsOwnPacks, planRepack, type RepackContext, type StreamMove } from "./plan-repack.ts";
 import type { RepackTurn } from "./repack-turn.ts";
 import type { StoreContext } from "./store-context.ts";

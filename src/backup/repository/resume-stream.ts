@@ -4,8 +4,8 @@
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { hasSameCreation } from "../loss/creation-time.ts";
+import type { SeenStream } from "../reader/live-messages.ts";
 import { compareEnd } from "./continue-stream.ts";
-import type { SeenStream } from "./live-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type NewMessages, type StoredMessages, storeNewMessages } from "./store-messages.ts";
 import { isSegmentReusable } from "./stream-sink.ts";

@@ -2,18 +2,17 @@
 // back to a server snapshot. `live` is the set of sequences that the stream has, and `sink.taken` the set that is
 // stored. `through` is the last sequence that a backup covers.
 
-import { isRelightError, RelightError } from "../../errors.ts";
-import { sequenceDifference } from "../../formats/compare-outlines.ts";
+import { isRelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { chooseMethods } from "../../jetstream/capture/choose-method.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { snapshotDesyncsQueue } from "../../jetstream/snapshot-hazards.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { exactState, readExactly, refuseUndelivered, type SeenStream, undelivered } from "../reader/live-messages.ts";
+import { type ReadStream, readTrailingWrites } from "../reader/read-trailing-writes.ts";
 import { ContinuityCheck, compareEnd, continuationOf, fromTheStart, otherStream } from "./continue-stream.ts";
-import { exactState, readExactly, type SeenStream, undelivered } from "./live-messages.ts";
 import { readBySnapshot } from "./read-by-snapshot.ts";
-import { type ReadStream, readTrailingWrites } from "./read-trailing-writes.ts";
 import type { StoreContext } from "./store-context.ts";
 import { StreamSink } from "./stream-sink.ts";
 
@@ -140,7 +139,7 @@ export async function readIntoSegments(
   context: StoreContext,
   startState: SeenStream,
   request: ReadRequest,
-): Promise<ReadStream> {
+): Promise<ReadStream<StreamSink>> {
   if (!prefersSnapshot(context, startState.info, request.from)) {
     const result = await unlessTooLarge(readBySequence(context, startState, request));
     if (result) return result;
@@ -152,7 +151,7 @@ async function readFromSnapshot(
   context: StoreContext,
   startState: SeenStream,
   request: ReadRequest,
-): Promise<ReadStream> {
+): Promise<ReadStream<StreamSink>> {
   const { session, signal, scratch, now } = context;
   const { info } = startState;
   const takenAt = now();
@@ -162,12 +161,8 @@ async function readFromSnapshot(
   const ts = info.ts && new Date(Date.parse(info.ts) + elapsedMs).toISOString();
   const snapshot = { info: { ...info, ...(ts && { ts }) }, takenAt, live, sink, through: lastSequence };
   const result = await readTrailingWrites(context, snapshot, { hasMissed: true });
-  const withheld = await undelivered(context, info, { arrived: live, through: lastSequence });
-  if (withheld === undefined || withheld.count === 0) return result;
-  const [sequencesText] = sequenceDifference(withheld, "missing");
-  const stream = info.config.name;
-  const message = `the leader of "${stream}" reports messages that it did not deliver; ${sequencesText}`;
-  throw new RelightError("SNAPSHOT_INCOMPLETE", message, { context: { stream } });
+  await refuseUndelivered(context, info, { arrived: live, through: lastSequence });
+  return result;
 }
 
 /** Returns undefined if the result would lack messages. */
@@ -175,7 +170,7 @@ async function readBySequence(
   context: StoreContext,
   startState: SeenStream,
   { from, lastBackup, openSink }: ReadRequest,
-): Promise<ReadStream | undefined> {
+): Promise<ReadStream<StreamSink> | undefined> {
   const { session, signal, now } = context;
   const sink = openSink();
   // A busy queue never matches one of its states, and normally falls back to a snapshot. Where that would harm it, one

@@ -5,12 +5,12 @@ import { overwritesMessages, removesAcknowledged, storedBytes } from "../../jets
 import { marked as endMarkCount } from "../../repository/snapshots/keyed-hash.ts";
 import { firstRowAfter, rowsOf } from "../../repository/snapshots/segment-reader.ts";
 import type { MessageMark, Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { MessageSink } from "../reader/read-messages.ts";
+import { UnfinishedWrites } from "../reader/unfinished-writes.ts";
 import { bytesAbove } from "./bytes-above.ts";
 import type { Continuation, ContinuityCheck } from "./continue-stream.ts";
-import type { MessageSink } from "./read-messages.ts";
 import { SegmentStore } from "./segment-store.ts";
 import type { StoreContext } from "./store-context.ts";
-import { UnfinishedWrites } from "./unfinished-writes.ts";
 
 export interface SinkOptions {
   readonly plan: Continuation;

@@ -10,9 +10,11 @@ import { currentDate } from "../../system/context.ts";
 import { writeDurably } from "../../system/files/staged-directory.ts";
 import { whileConnecting } from "./backup-events.ts";
 import { type BackupDescription, describeBackup, restoreOrigins } from "./describe-backup.ts";
-import { type TakeOptions, takeProvenArchive } from "./take-proven-archive.ts";
+import { takeConsistentArchive } from "./take-consistent-archive.ts";
+import type { TakeOptions } from "./take-proven-archive.ts";
 
-export interface StreamBackupOptions extends Omit<TakeOptions, "connection" | "path" | "fileName"> {
+export interface StreamBackupOptions
+  extends Omit<TakeOptions, "connection" | "path" | "fileName" | "readMeanwhile" | "captureReason"> {
   readonly directory: string;
   /** Replace an existing backup in `directory`, once the new one is verified. */
   readonly force?: boolean | undefined;
@@ -29,8 +31,7 @@ export interface StreamBackupResult extends Omit<BackupDescription, "backupJson"
 /**
  * Backs up one stream into a directory that `nats stream restore` accepts, and verifies it: decodes the whole archive
  * while it arrives, checks every checksum, and compares its sequences with those of the stream. The directory appears
- * only if all of this succeeds. Servers before 2.15 cannot make a snapshot of a stream in memory, so it is read message
- * by message.
+ * only if all of this succeeds. See {@link takeConsistentArchive} for the streams that need more than a server snapshot.
  *
  * Leaves nothing behind when it throws. Throws STREAM_NOT_FOUND, STREAM_OFFLINE, SNAPSHOT_UNSUPPORTED, SNAPSHOT_FAILED,
  * SNAPSHOT_STALLED, SNAPSHOT_INCOMPLETE, SOURCE_CHANGED, ARCHIVE_DAMAGED, BACKUP_EXISTS, FILE_SYSTEM, CONNECTION_LOST,
@@ -44,9 +45,9 @@ export async function backupStream(session: Session, options: StreamBackupOption
   const before = await whileConnecting(connection, () => session.api.streamInfo(stream));
   refuseLargeSequences(before);
   await using staged = await whileConnecting(connection, () => stageBackup(options.directory, options.force));
-  const taken = await takeProvenArchive(
+  const taken = await takeConsistentArchive(
     session,
-    { ...options, connection, path: staged.path, fileName: archiveName, mayDesyncQueue: true },
+    { ...options, connection, path: staged.path, fileName: archiveName },
     before,
   );
 

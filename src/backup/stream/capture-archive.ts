@@ -106,6 +106,7 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
       config: withoutServersMetadata(info.config),
       state,
       checked,
+      isCaptured: true,
       notes: captureNotes(captured, { began, ended: currentDate(options) }, consumerInfos, why),
       checks: captured.methods.includes("consumer") ? ["no gaps in delivery sequence numbers"] : [],
     };
@@ -127,8 +128,8 @@ function captureNotes(
   const seconds = ((ended.getTime() - began.getTime()) / 1000).toFixed(1);
   const notes = [
     `messages were read individually ${why} (method: ${captured.methods.join(", ") || "none"}). Messages ` +
-      `published after ${timeText(began.toISOString())} are not included. Deletes and acks during the ${seconds} s ` +
-      "of the backup may be missing",
+      `published after ${timeText(began.toISOString())}, and deletes and acks during the ${seconds} s of the backup, ` +
+      "may be missing",
     ...rolledBackNotes(consumerInfos),
   ];
   if (captured.interruptions.length > 0) {
@@ -140,7 +141,7 @@ function captureNotes(
 }
 
 /** Writes captured messages as a v2 archive into a file. */
-class CaptureWriter implements CaptureSink {
+export class CaptureWriter implements CaptureSink {
   readonly #archive: ArchiveFileWriter;
   readonly #batcher: EntryBatcher;
 

@@ -66,12 +66,6 @@ function restoreNotes(config: StreamConfig, names: readonly string[]): readonly 
 /** Notes about surprising effects or limits of a snapshot on this server version. */
 export function serverNotes(config: StreamConfig, rules: VersionRules): readonly string[] {
   const notes: string[] = [];
-  if (rules.snapshotBlocksDeletes && (config.num_replicas ?? 1) > 1 && config.retention !== "limits") {
-    notes.push(
-      "this nats-server version rejects acks and deletes on the leader during a snapshot. Replicas of work-queue " +
-        "and interest streams can diverge as a result. Upgrade to 2.11.12, 2.12.3 or newer",
-    );
-  }
   const limits = [config.max_bytes, config.max_msgs, config.max_age, config.max_msgs_per_subject];
   // -1 and 0 mean no limit.
   if (rules.limitsWaitForSnapshot && limits.some((limit) => Number(limit ?? 0) > 0)) {

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { ArchiveReport } from "../../formats/archive/archive-inspector.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
-import { evaluateBackup } from "./evaluate-backup.ts";
+import { evaluateBackup, findPartialWrites } from "./evaluate-backup.ts";
 
 function info(messages: number, first: number, last: number, created = "2026-01-01T00:00:00Z"): StreamInfo {
   const state: StreamState = {
@@ -46,17 +46,32 @@ function report(runs: readonly (readonly [number, number])[], last: number): Arc
   };
 }
 
-describe("a backup is complete", () => {
-  it("but has a note, if a key was overwritten before the server copied it", () => {
-    const notesOf = (limits: object): string => {
-      const before = { ...info(100, 1, 100), config: { name: "S", ...limits } };
-      const evidence = { before, after: info(100, 1, 101), state: before.state, report: report([[1, 99]], 100) };
-      return evaluateBackup(evidence).notes.join();
-    };
-    assert.match(notesOf({ max_msgs_per_subject: 1 }), /^keys or objects may be missing \(1 message removed/);
-    assert.equal(notesOf({}), "");
+describe("a complete archive needs later messages", () => {
+  const bucket = { max_msgs_per_subject: 1 };
+  const find = (limits: object, lastSequenceAfter: number, archive: ArchiveReport) => {
+    const after = { ...info(100, 1, lastSequenceAfter), config: { name: "S", ...limits } };
+    return findPartialWrites({ after, state: info(100, 1, 100).state, report: archive });
+  };
+
+  it("if a key was overwritten before the server copied it", () => {
+    assert.deepEqual(find(bucket, 101, report([[2, 100]], 100)), { hasMissed: true });
+    assert.deepEqual(find({ allow_rollup_hdrs: true }, 101, report([[2, 100]], 100)), { hasMissed: true });
+    assert.deepEqual(find(bucket, 101, report([[2, 100]], 101)), { hasMissed: true }, "only the index has the value");
+    assert.deepEqual(find(bucket, 101, { ...report([[1, 100]], 100), index: "none" }), { hasMissed: true });
   });
 
+  it("if it can end inside an atomic batch", () => {
+    assert.deepEqual(find({ allow_atomic: true }, 101, report([[1, 100]], 100)), { hasMissed: false });
+  });
+
+  it("but not if it has every message from its start, or reaches the end of the stream", () => {
+    assert.equal(find(bucket, 101, report([[1, 100]], 100)), undefined);
+    assert.equal(find(bucket, 101, report([[2, 101]], 101)), undefined);
+    assert.equal(find({}, 101, report([[2, 100]], 100)), undefined);
+  });
+});
+
+describe("a backup is complete", () => {
   it("if it has exactly the messages of a stream that does not change", () => {
     const still = info(95, 1, 100);
     const whole = report(

@@ -74,18 +74,37 @@ export function evaluateBackup(evidence: BackupEvidence): BackupVerdict {
       `the archive contains ${countText(upToStart - state.messages, "more message")} than the server reported at the start of the backup`,
     );
   }
-  if (upToStart < state.messages && arrived > 0 && overwritesMessages(before.config)) {
-    notes.push(
-      `keys or objects may be missing (${countText(state.messages - upToStart, "message")} removed during the snapshot); ` +
-        "use relight backup, which also reads the updated values",
-    );
-  }
   if (report.lastSequence < lastAtStart) {
     problems.push(`the archive ends at sequence ${report.lastSequence}, but the stream ends at ${lastAtStart}`);
   }
   const beyond = report.live.messages - upToStart;
   if (beyond > 0) notes.push(`includes ${countText(beyond, "message")} published during the backup`);
   return { complete: problems.length === 0, problems, notes, required, found };
+}
+
+/**
+ * The sequence up to which an archive has every message that was not removed. The index of a v1 archive is written
+ * last, so `report.lastSequence` can count later messages that the archive lacks. Pure.
+ */
+export const coveredSequence = ({ state, report }: Pick<BackupEvidence, "state" | "report">): number =>
+  Math.max(state.last_seq, report.live.lastSequence);
+
+/**
+ * Finds out whether a complete archive may need messages from beyond its end. Undefined if not. Pure.
+ *
+ * A key that is overwritten before the server has copied it is in no part of the snapshot: the old value is gone, and
+ * the new one comes after the end. That sets `hasMissed`. The end can also be inside an atomic batch.
+ */
+export function findPartialWrites(
+  evidence: Pick<BackupEvidence, "state" | "report"> & { readonly after: StreamInfo },
+): { readonly hasMissed: boolean } | undefined {
+  const { after, state, report } = evidence;
+  if (after.state.last_seq <= coveredSequence(evidence)) return undefined;
+  // Without an index, overwritten messages look live, and can make up for missing ones.
+  const isCountExact = report.format === "v2" || report.index !== "none";
+  const hasAllOfStart = isCountExact && report.live.ranges.countUpTo(state.last_seq) === state.messages;
+  const hasMissed = overwritesMessages(after.config) && !hasAllOfStart;
+  return hasMissed || after.config.allow_atomic === true ? { hasMissed } : undefined;
 }
 
 const maxGaps = 5;

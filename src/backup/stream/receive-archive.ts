@@ -5,8 +5,9 @@ import { ArchiveCheck, type CheckedArchive, type RunningCheck } from "../../arch
 import { RelightError } from "../../errors.ts";
 import { ConsumerInserter } from "../../formats/archive/consumer-inserter.ts";
 import type { ConsumerInfo, StreamConfig, StreamInfo, StreamState } from "../../jetstream/api-types.ts";
-import { requestSnapshot, type SnapshotRequest } from "../../jetstream/request-snapshot.ts";
+import { requestSnapshot } from "../../jetstream/request-snapshot.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { SnapshotOptions } from "../../jetstream/snapshot.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
@@ -15,10 +16,10 @@ import { SpoolFile } from "../../system/files/spool-file.ts";
 import type { StreamBackupEvent } from "./backup-events.ts";
 
 export interface ReceiveOptions
-  extends Pick<SnapshotRequest, "check" | "chunkSize" | "windowSize" | "mayDesyncQueue">,
+  extends Pick<SnapshotOptions, "check" | "chunkSize" | "windowSize">,
     EventContext<StreamBackupEvent> {
   /** The connection to use. It is closed at the end. Default: a new one. */
-  readonly connection?: Promise<Wire>;
+  readonly connection?: Promise<Wire> | undefined;
   readonly stream: string;
   /** The directory to write into. */
   readonly path: string;
@@ -41,6 +42,8 @@ export interface ReceivedArchive {
   readonly config: StreamConfig;
   readonly state: StreamState;
   readonly checked: CheckedArchive;
+  /** Set if the messages were read one by one, and not from a server snapshot. */
+  readonly isCaptured?: true;
   /** Notes about how the archive was made. */
   readonly notes?: readonly string[];
   /** Checks that passed while it was made. */
@@ -68,7 +71,6 @@ export async function receiveArchive(
     // Start the check now: it takes a moment, and so does the server's answer.
     check = options.readMeanwhile?.(file) ?? ArchiveCheck.start(partial, { streamName: stream });
     const snapshot = await requestSnapshot(session, connection, info, {
-      mayDesyncQueue: options.mayDesyncQueue,
       reuseMemory: true,
       consumers: (options.consumers ?? true) && options.listedConsumers === undefined,
       check: options.check,

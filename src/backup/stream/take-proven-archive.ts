@@ -25,6 +25,8 @@ export interface TakeOptions extends Omit<ReceiveOptions, "expectedBytes"> {
    * that the stream's leader knows, and a note says so. Default: fail with STREAM_OFFLINE.
    */
   readonly unlistedConsumers?: boolean;
+  /** Read message by message instead of asking for a snapshot. The reason, as the end of a sentence. */
+  readonly captureReason?: string | undefined;
   /** How long to wait for a server that restarts during the backup, in milliseconds. Default 30,000. */
   readonly comingBackMs?: number | undefined;
 }
@@ -65,7 +67,7 @@ interface AttemptPlan {
   /** How many earlier attempts have stalled. */
   readonly stalls: number;
   /** Why the server makes no snapshot. If set, the stream is read message by message. */
-  readonly captureReason?: string;
+  readonly captureReason?: string | undefined;
   /** Archive the consumers from the API's list instead of the snapshot's. Default: `receive` decides. */
   readonly insertListed?: boolean;
 }
@@ -80,7 +82,7 @@ type Download = Pick<Taken, "consumers" | "received">;
 export async function takeProvenArchive(session: Session, options: TakeOptions, firstInfo: StreamInfo): Promise<Taken> {
   const clock = clockOf(options);
   const maxAttempts = Math.max(1, options.attempts ?? 4);
-  let plan: AttemptPlan = { attempt: 1, before: firstInfo, stalls: 0 };
+  let plan: AttemptPlan = { attempt: 1, before: firstInfo, stalls: 0, captureReason: options.captureReason };
   let unusedConnection = options.connection;
   let busyDeadline: number | undefined;
   for (;;) {

@@ -1,8 +1,8 @@
 import { tmpdir } from "node:os";
+import { messagesThere } from "../../backup/reader/live-messages.ts";
 import { compareSegments, SegmentComparer } from "../../backup/repository/compare-segments.ts";
 import { ContinuityCheck, compareEnd, otherStream } from "../../backup/repository/continue-stream.ts";
 import { lackingIn } from "../../backup/repository/disagreement.ts";
-import { messagesThere } from "../../backup/repository/live-messages.ts";
 import { readBySnapshot } from "../../backup/repository/read-by-snapshot.ts";
 import { isRelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";

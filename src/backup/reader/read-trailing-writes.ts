@@ -2,6 +2,7 @@ import { isRelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { readBySubject } from "../../jetstream/capture/read-by-subject.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
@@ -9,19 +10,28 @@ import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { clockOf } from "../../system/context.ts";
 import { pause } from "../../system/until.ts";
 import { shortNameList } from "../../text/text.ts";
-import { type ExactState, seeStream } from "./live-messages.ts";
+import { type ExactState, type ReadContext, seeStream } from "./live-messages.ts";
 import { type MessageSink, readFromSequence } from "./read-messages.ts";
-import type { StoreContext } from "./store-context.ts";
-import type { StreamSink } from "./stream-sink.ts";
-import { placeInBatch } from "./unfinished-writes.ts";
+import { placeInBatch, type UnfinishedWrites } from "./unfinished-writes.ts";
+
+/** A sink that knows what it has received. */
+export interface TrackingSink extends MessageSink {
+  readonly taken: SequenceRanges;
+  /** Must see every message that the sink receives. */
+  readonly writes: UnfinishedWrites;
+  /** Called before the first message beyond the planned end. */
+  cut?(): void;
+}
 
 /**
  * A stream whose messages were read into `sink`, up to the sequence `through`. If reading went past the planned end,
  * `exactThrough` is that end. `sink.taken` has the stored sequences, and `sink.writes.last` describes the last message:
  * `isOpen` means that it is in an atomic batch whose commit has not arrived.
  */
-export interface ReadStream extends ExactState, Pick<StreamRecord, "through" | "exactThrough"> {
-  readonly sink: StreamSink;
+export interface ReadStream<Sink extends TrackingSink = TrackingSink>
+  extends ExactState,
+    Pick<StreamRecord, "through" | "exactThrough"> {
+  readonly sink: Sink;
   /** What the result may lack, because the publishers were faster than the link. */
   readonly incomplete?: string | undefined;
 }
@@ -41,18 +51,18 @@ const overtimeMs = 2_000;
  *
  * `hasMissed`: messages may have been overwritten before they were read.
  */
-export async function readTrailingWrites(
-  context: StoreContext,
-  stream: ReadStream,
+export async function readTrailingWrites<Sink extends TrackingSink>(
+  context: ReadContext,
+  stream: ReadStream<Sink>,
   { hasMissed }: { readonly hasMissed: boolean },
-): Promise<ReadStream> {
+): Promise<ReadStream<Sink>> {
   const { sink, through: plannedEndSequence, info } = stream;
   const { objects } = sink.writes;
   const lacksValues = hasMissed && overwritesMessages(info.config);
   const endsInsideBatch = sink.writes.last.isOpen && sink.writes.last.sequence >= plannedEndSequence;
   if (!lacksValues && !endsInsideBatch) return stream;
 
-  sink.cut();
+  sink.cut?.();
   const { incomplete } = (await unlessTooLarge(finishWrites(context, stream, { lacksValues }))) ?? {
     incomplete: "messages published during the backup may be missing (possibly too large for the leaf node connection)",
   };
@@ -64,7 +74,7 @@ export async function readTrailingWrites(
 
 /** The atomic batch comes last, because reading the new values may stop inside another one. */
 async function finishWrites(
-  context: StoreContext,
+  context: ReadContext,
   stream: ReadStream,
   { lacksValues }: { readonly lacksValues: boolean },
 ): Promise<Pick<ReadStream, "incomplete">> {
@@ -79,7 +89,7 @@ async function finishWrites(
  * caught up, in which case it has the replacement of every message that it missed.
  */
 async function readPass(
-  context: StoreContext,
+  context: ReadContext,
   { sink, through: plannedEndSequence, info: { config } }: ReadStream,
   stoppingSink?: MessageSink & { readonly isDone: boolean },
 ): Promise<boolean> {
@@ -106,7 +116,7 @@ async function readPass(
 }
 
 /** Gets a value of every key. Returns a warning if that fails. */
-async function readKeys(context: StoreContext, stream: ReadStream): Promise<string | undefined> {
+async function readKeys(context: ReadContext, stream: ReadStream): Promise<string | undefined> {
   const { session, signal } = context;
   const { sink, info, through: plannedEndSequence } = stream;
   // The sink adds each subject that arrives from here on.
@@ -134,7 +144,7 @@ async function readKeys(context: StoreContext, stream: ReadStream): Promise<stri
 }
 
 /** Gets a whole version of every object. Returns a warning if that fails. */
-async function readObjects(context: StoreContext, stream: ReadStream): Promise<string | undefined> {
+async function readObjects(context: ReadContext, stream: ReadStream): Promise<string | undefined> {
   const { sink, info, through: plannedEndSequence } = stream;
   let names: readonly string[] = [];
   for (let pass = 0; pass < maxObjectPasses; pass++) {
@@ -147,7 +157,7 @@ async function readObjects(context: StoreContext, stream: ReadStream): Promise<s
 }
 
 /** Reads up to the commit of an atomic batch. Returns a warning if that fails. */
-async function finishAtomicBatch(context: StoreContext, stream: ReadStream): Promise<string | undefined> {
+async function finishAtomicBatch(context: ReadContext, stream: ReadStream): Promise<string | undefined> {
   const { sink, info, through: plannedEndSequence } = stream;
   const overwrites = overwritesMessages(info.config);
   const isPartial = (): boolean => {
@@ -171,13 +181,13 @@ async function finishAtomicBatch(context: StoreContext, stream: ReadStream): Pro
 }
 
 /** `position` counts from 1 within an atomic batch, so that many messages of the batch must have arrived. */
-function lastBatchHasGap({ writes, taken }: StreamSink): boolean {
+function lastBatchHasGap({ writes, taken }: TrackingSink): boolean {
   const { sequence, position } = writes.last;
   return taken.above(sequence - position).count < position;
 }
 
 /** Passes messages on up to the next commit. If keys of the batch were overwritten meanwhile, it passes on all. */
-function upToCommit(sink: StreamSink, overwrites: boolean): MessageSink & { readonly isDone: boolean } {
+function upToCommit(sink: TrackingSink, overwrites: boolean): MessageSink & { readonly isDone: boolean } {
   const { sequence } = sink.writes.last;
   let hasGap = overwrites && lastBatchHasGap(sink);
   let expectedSequence = sequence + 1;

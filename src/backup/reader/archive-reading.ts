@@ -2,10 +2,15 @@ import { open } from "node:fs/promises";
 import type { CheckedArchive, RunningCheck } from "../../archive/check/archive-check.ts";
 import { readFrom } from "../../archive/format-of.ts";
 import { RelightError } from "../../errors.ts";
-import { ArchiveInspector } from "../../formats/archive/archive-inspector.ts";
+import { ArchiveInspector, type ArchiveReport } from "../../formats/archive/archive-inspector.ts";
 import type { EntryBatch, ReadArchive } from "../../formats/archive/archive-sink.ts";
+import { LiveReader } from "../../formats/archive/live-reader.ts";
+import { moveRow } from "../../formats/edit/move-row.ts";
+import { withLimits } from "../../formats/edit/with-limits.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamState } from "../../jetstream/api-types.ts";
+import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import type { SpoolFile } from "../../system/files/spool-file.ts";
 import { freeMemory } from "../../system/free-memory.ts";
 import type { MessageSink } from "./read-messages.ts";
@@ -13,6 +18,55 @@ import type { MessageSink } from "./read-messages.ts";
 const pieceBytes = 512 * 1024;
 
 export type ArchiveFile = Pick<SpoolFile, "path" | "cipher">;
+
+/** The report of a snapshot, without the messages that the stream's limits had deleted. `state`: at its start. */
+export const withinLimits = (file: ArchiveFile, report: ArchiveReport, state: StreamState): ArchiveReport =>
+  withLimits(report, {
+    read: readerOf(file),
+    kernels: () => Kernels.create(),
+    known: { messages: state.messages, first: state.first_seq },
+  });
+
+/** Yields a complete file, decrypted. Each piece is valid until the next one is requested. Throws FILE_SYSTEM. */
+export async function* readPieces({ path, cipher }: ArchiveFile): AsyncGenerator<Uint8Array> {
+  const failure = fileSystemFailure(`cannot read ${path}`);
+  await using file = await open(path).catch(failure);
+  const buffer = new Uint8Array(pieceBytes);
+  for (let position = 0; ;) {
+    const { bytesRead } = await file.read(buffer, 0, pieceBytes, position).catch(failure);
+    if (bytesRead === 0) return;
+    const decrypted = cipher?.apply(buffer.subarray(0, bytesRead), position);
+    position += bytesRead;
+    yield decrypted ?? buffer.subarray(0, bytesRead);
+    if (decrypted) freeMemory(decrypted);
+  }
+}
+
+/** Passes the `selected` messages of a complete archive to `take`, and yields after each part. Throws ARCHIVE_DAMAGED. */
+export async function* readSelected(
+  file: ArchiveFile,
+  selected: SequenceRanges,
+  take: (batch: EntryBatch) => void,
+  kernels = Kernels.create(),
+): AsyncGenerator<void> {
+  if (selected.count === 0) return;
+  const range = selected.cursor();
+  let hasRange = range.next();
+  // The reader itself selects only in a v1 archive.
+  const messages = (batch: EntryBatch): void => {
+    let count = 0;
+    for (let row = 0; row < batch.count; row++) {
+      const sequence = batch.rows.sequence[row] as number;
+      while (hasRange && range.last < sequence) hasRange = range.next();
+      if (hasRange && sequence >= range.first) moveRow(batch.rows, row, count++);
+    }
+    if (count > 0) take({ ...batch, count });
+  };
+  const reader = new LiveReader({ live: selected }, { messages }, kernels);
+  for await (const piece of readPieces(file)) yield* reader.pushInSteps(piece);
+  reader.end();
+  yield;
+}
 
 /** Reads a complete file in one go. */
 export function readerOf({ path, cipher }: ArchiveFile): ReadArchive {
