@@ -1,5 +1,6 @@
 /** Directory backups of streams that change while they are read. */
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -24,8 +25,7 @@ import { backupStream } from "./backup-stream.ts";
 const tool = "relight test";
 const names = Array.from({ length: 200 }, (_, index) => `name${index}`);
 
-/** Random text, which does not compress. */
-const randomValue = (bytes: number): string => crypto.getRandomValues(new Uint8Array(bytes / 2)).toHex();
+const randomValue = (bytes: number): string => randomBytes(bytes / 2).toString("hex");
 
 /** Runs `work` while `write` is called again and again. */
 async function whileWriting<Result>(write: () => Promise<unknown>, work: () => Promise<Result>): Promise<Result> {
@@ -49,28 +49,34 @@ async function replaceFromBackup(session: Session, stream: string, directory: st
   assert.equal(result?.status, "restored", JSON.stringify(result));
 }
 
-/** A slow link with a small window makes the server wait, so that keys are overwritten before it copies them. */
+/** The server reads some megabytes ahead. With more than that, a small window makes it wait while keys are overwritten. */
 const smallWindow = { chunkSize: 8 * 1024, windowSize: 16 * 1024 };
 
 async function fillBucket(story: StoryServer, valueBytes: number, settings = {}) {
   const bucket = await RawBucket.create(story.nc, "B", settings);
-  const overwriteAll = (): Promise<void> =>
-    bucket.putAll(Object.fromEntries(names.map((name) => [name, randomValue(valueBytes)])));
-  await overwriteAll();
-  return { bucket, overwriteAll };
+  await bucket.putAll(Object.fromEntries(names.map((name) => [name, randomValue(valueBytes)])));
+  // The gap in which a key can be missed may be a millisecond long, so the writes must not wait for each other.
+  const overwrite = async (): Promise<void> => {
+    for (let round = 0; round < 50; round++) {
+      for (const name of names.slice(-20)) story.nc.publish(bucket.prefix + name, "new");
+    }
+    await bucket.put("name199", "new");
+  };
+  return { bucket, overwrite };
 }
 
-for (const [version, archiveName] of [
-  ["2.10", "stream.tar.s2"],
-  ["2.15", "stream.arc.s2"],
+// 2.10 misses keys only while it sends its last block, so that has to be large: all values fit into one.
+for (const [version, archiveName, valueBytes] of [
+  ["2.10", "stream.tar.s2", 17_000],
+  ["2.15", "stream.arc.s2", 40_000],
 ] as const) {
   describe(`a directory backup on nats-server ${version}`, () => {
     it("has one value of every key of a busy bucket, and its consumers, in the server's format", async () => {
       await using story = await StoryServer.start(version);
-      const { bucket, overwriteAll } = await fillBucket(story, 4_000);
+      const { bucket, overwrite } = await fillBucket(story, valueBytes);
       await createConsumer(story.nc, bucket.stream, { durable_name: "watcher" });
       const directory = story.path("backup");
-      const { manifest } = await whileWriting(overwriteAll, () =>
+      const { manifest } = await whileWriting(overwrite, () =>
         backupStream(story.session, { stream: bucket.stream, directory, tool, ...smallWindow }),
       );
 
@@ -92,10 +98,11 @@ describe("a directory backup", () => {
     await using story = await StoryServer.start("2.15");
     const store = await RawObjectStore.create(story.nc, "files");
     const objects = names.slice(0, 40);
-    const putAll = (): Promise<unknown> =>
-      Promise.all(objects.map((name) => store.put(name, randomValue(40_000), { chunkBytes: 20_000 })));
+    const put = (some: readonly string[]): Promise<unknown> =>
+      Promise.all(some.map((name) => store.put(name, randomValue(200_000), { chunkBytes: 100_000 })));
     const directory = story.path("backup");
-    await whileWriting(putAll, () =>
+    await put(objects);
+    await whileWriting(() => put(objects.slice(-3)), () =>
       backupStream(story.session, { stream: store.stream, directory, tool, ...smallWindow }),
     );
     await replaceFromBackup(story.session, store.stream, directory);
@@ -104,21 +111,24 @@ describe("a directory backup", () => {
 
   it("of an account has every key of a small bucket", async () => {
     await using story = await StoryServer.start("2.15");
-    const { overwriteAll } = await fillBucket(story, 1_000);
-    const { results } = await whileWriting(overwriteAll, () =>
-      backupAccount(story.session, { directory: story.path("backup"), tool, ...smallWindow }),
-    );
-    assert.ok(results[0]?.status === "backed-up", JSON.stringify(results));
-    assert.equal(results[0].result.manifest.content.messages, names.length);
+    const { overwrite } = await fillBucket(story, 100);
+    const { session } = await story.through();
+    await whileWriting(overwrite, async () => {
+      for (let run = 0; run < 6; run++) {
+        const { results } = await backupAccount(session, { directory: story.path(`backup${run}`), tool });
+        assert.ok(results[0]?.status === "backed-up", JSON.stringify(results));
+        assert.equal(results[0].result.manifest.content.messages, names.length);
+      }
+    });
   });
 
   it("has every key of a busy bucket in memory, of which the server makes no snapshot", async () => {
     await using story = await StoryServer.start("2.10");
     // Without a free consumer slot, the messages are requested one by one, which is slow enough to miss some.
-    const { bucket, overwriteAll } = await fillBucket(story, 100, { storage: "memory", max_consumers: 1 });
+    const { bucket, overwrite } = await fillBucket(story, 100, { storage: "memory", max_consumers: 1 });
     await createConsumer(story.nc, bucket.stream, { durable_name: "watcher" });
     const { session } = await story.through({ delayMs: 15 });
-    const { manifest } = await whileWriting(overwriteAll, () =>
+    const { manifest } = await whileWriting(overwrite, () =>
       backupStream(session, { stream: bucket.stream, directory: story.path("backup"), tool }),
     );
     assert.equal(manifest.content.messages, names.length);
@@ -126,7 +136,7 @@ describe("a directory backup", () => {
 
   it("fails and leaves nothing if it cannot get the overwritten keys", async (test) => {
     await using story = await StoryServer.start("2.15");
-    const { bucket, overwriteAll } = await fillBucket(story, 4_000);
+    const { bucket, overwrite } = await fillBucket(story, 40_000);
     const { session } = await story.through();
     // As behind a leaf connection that carries snapshots, but not single messages of this size.
     const request = session.api.request.bind(session.api);
@@ -137,7 +147,7 @@ describe("a directory backup", () => {
     );
     const backUp = (): Promise<unknown> =>
       backupStream(session, { stream: bucket.stream, directory: story.path("backup"), tool, ...smallWindow });
-    await assert.rejects(whileWriting(overwriteAll, backUp), {
+    await assert.rejects(whileWriting(overwrite, backUp), {
       code: "SNAPSHOT_INCOMPLETE",
       message: /may be missing/,
     });
