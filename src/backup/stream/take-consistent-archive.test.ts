@@ -102,8 +102,9 @@ describe("a directory backup", () => {
       Promise.all(some.map((name) => store.put(name, randomValue(200_000), { chunkBytes: 100_000 })));
     const directory = story.path("backup");
     await put(objects);
-    await whileWriting(() => put(objects.slice(-3)), () =>
-      backupStream(story.session, { stream: store.stream, directory, tool, ...smallWindow }),
+    await whileWriting(
+      () => put(objects.slice(-3)),
+      () => backupStream(story.session, { stream: store.stream, directory, tool, ...smallWindow }),
     );
     await replaceFromBackup(story.session, store.stream, directory);
     assert.deepEqual(Object.keys(await store.contents()).sort(), objects.toSorted());

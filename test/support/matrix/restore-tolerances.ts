@@ -26,6 +26,12 @@ const staysCompressedAsV2 = ({ info: { config, state } }: StreamContents, { from
   config.compression === "s2" &&
   state.bytes > 2 * 1024 * 1024;
 
+/** On these versions a snapshot could make the replicas of a queue diverge, and only a snapshot has pending messages. */
+function isReadWithoutSnapshot({ info: { config } }: StreamContents, { from }: RestorePair): boolean {
+  const blocksAcks = !versionAtLeast(from, from.startsWith("2.12.") ? "2.12.3" : "2.11.12");
+  return blocksAcks && config.retention !== "limits" && Number(config.num_replicas) > 1;
+}
+
 /** Lists all permitted differences between a stream and its copy on another server. */
 export function restoreTolerances(before: StreamContents, pair: RestorePair): Tolerances {
   const { from, to, clustered = false, encrypted = false, relaunched = false } = pair;
@@ -44,7 +50,7 @@ export function restoreTolerances(before: StreamContents, pair: RestorePair): To
     // so.
     missingConsumers: ({ config }) =>
       !v2 && (config.mem_storage === true || (clustered && config.durable_name === undefined)),
-    rolledBackToAckFloor: v2 && clustered,
+    rolledBackToAckFloor: (v2 && clustered) || isReadWithoutSnapshot(before, pair),
     // Clusters give a restored stream a new creation time. Other servers keep the old one in memory, but some write the
     // time of the restore to the stream's file, which is visible after a restart. Versions before 2.14 do so when they
     // change the configuration, and all versions when they encrypt it.
