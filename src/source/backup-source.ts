@@ -63,6 +63,8 @@ export interface BackupDescription {
   readonly inexact: readonly ConsumerOutcome[];
   /** By consumer, the last stream sequence that it had received when the backup read it, if the backup records that. */
   readonly lastDelivered?: ReadonlyMap<string, number> | undefined;
+  /** The consumers that had pending messages whose redelivery times and delivery counts the backup lacks. */
+  readonly lostTimers?: readonly string[] | undefined;
   /** Set if the operator chose where the restore starts. The other fields then describe only the messages from there on. */
   readonly tail?: Tail | undefined;
   /** Set if the backup is an archive that a server may get unchanged. */

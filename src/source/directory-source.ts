@@ -50,6 +50,7 @@ export class DirectorySource implements BackupSource {
     const declared = config && (manifest ? withUnarchived(manifest.content, manifest) : factsOfHead(stored));
     const facts = declared ?? (await verify({ signal })).facts;
     if (!config) throw noConfiguration(stored);
+    const withTimers = new Set(facts.consumers.filter(({ state }) => state?.pending).map(({ name }) => name));
     return {
       config,
       facts,
@@ -60,6 +61,9 @@ export class DirectorySource implements BackupSource {
       warnings: [],
       inexact: [],
       lastDelivered: new Map(manifest?.consumers.map(({ name, delivered }) => [name, delivered.stream_seq])),
+      lostTimers: manifest?.consumers
+        .filter(({ name, num_ack_pending }) => num_ack_pending > 0 && !withTimers.has(name))
+        .map(({ name }) => name),
       archive: { path: stored.archive, unarchived: unarchivedConsumers(manifest).map(({ name }) => name), verify },
     };
   }

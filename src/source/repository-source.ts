@@ -144,6 +144,7 @@ export class RepositorySource implements BackupSource {
       tail,
       warnings: restoreWarnings(this.state, reader),
       lastDelivered: new Map(record.consumers.map(({ name, delivered }) => [name, delivered.stream_seq])),
+      lostTimers: redelivering.map(({ name }) => name),
       inexact: [...consumersOfMoment(this.state, reader), ...redelivering, ...consumersAhead(reader)],
     };
   }

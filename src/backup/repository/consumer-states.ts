@@ -9,40 +9,62 @@ import { encodeConsumerState } from "../../formats/filestore/consumer-state.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { requestSnapshot } from "../../jetstream/request-snapshot.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { snapshotDesyncsQueue } from "../../jetstream/snapshot-hazards.ts";
+import { snapshotDesyncsQueue, snapshotDisturbsDeletes } from "../../jetstream/snapshot-hazards.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import { storedState } from "../../repository/snapshots/carried-state.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { needsCapture } from "../stream/capture-archive.ts";
-import { isWorthRefreshing, refreshIntervalMs } from "./state-budget.ts";
+import { isWorthRefreshing, maxStreamBytes, refreshIntervalMs } from "./state-budget.ts";
 
 /** A snapshot of such a stream costs no more than reading its new messages. */
 const smallBytes = 4 * 1024 * 1024;
-/** Up to this size a snapshot is worth it, if acknowledged messages would be delivered again without it. */
+/** Up to this size a snapshot is worth it, if messages would be delivered again or early without it. */
 const mediumBytes = 64 * 1024 * 1024;
 
 type ArchivedState = NonNullable<ArchivedConsumer["state"]>;
 type StateContext = Context & { readonly session: Session };
 
 /**
- * Adds each consumer's unacknowledged messages, if that is worth a server snapshot. Without them, a restored consumer
- * resumes from an older exact state (`carriedState`), or from its acknowledgement floor. `hasMoved`: the consumers
- * differ from those of the last backup.
+ * Adds each consumer's unacknowledged messages and their timers, if that is worth a server snapshot. Without them, a
+ * restored consumer resumes from an older exact state (`carriedState`), or from its acknowledgement floor. `hasMoved`:
+ * the consumers differ from those of the last backup.
  */
 export async function readConsumerStates(
-  context: StateContext,
+  context: StateContext & { readonly isSafety?: boolean | undefined },
   info: StreamInfo,
   consumers: readonly StoredConsumer[],
   hasMoved: boolean,
 ): Promise<readonly StoredConsumer[]> {
+  const { session, isSafety } = context;
+  const now = clockOf(context).now();
   const inexact = consumers.filter(lacksExactState);
-  if (inexact.length === 0 || !snapshotHasStates(context.session, info, info.cluster?.name)) return consumers;
-  if (snapshotDesyncsQueue(info.config, context.session.api.hostVersion)) return consumers;
+  const hasOpenTimers = consumers.some((consumer) => mayHaveNewTimers(consumer, now));
+  if ((inexact.length === 0 && !hasOpenTimers) || !canReadStates(session, info)) return consumers;
+  // The stream is about to be deleted, so this is the last chance.
+  if (isSafety) return await fetchExactStates(context, info, consumers);
   if (info.state.bytes > mediumBytes) return await refreshLargeStream(context, info, consumers);
-  const maxBytes = inexact.some(hasAcksAboveFloor) ? mediumBytes : smallBytes;
-  // If nothing has moved, the last run has already tried to get the exact states.
-  if (!hasMoved || info.state.bytes > maxBytes) return consumers;
-  return await fetchExactStates(context, info, consumers);
+  // If nothing has moved, the last run has already tried to get the missing states.
+  if (!hasMoved && !hasOpenTimers) return consumers;
+  const isHarmless = info.state.bytes <= smallBytes || !snapshotDisturbsDeletes(info.config, session.api.hostVersion);
+  return isHarmless || inexact.some(hasAcksAboveFloor) ? await fetchExactStates(context, info, consumers) : consumers;
+}
+
+/** Whether a snapshot has the states of a stream's consumers, and a safety backup may take one. */
+export function canReadStates(session: Session, info: StreamInfo): boolean {
+  const { config, state, cluster } = info;
+  const { hostVersion } = session.api;
+  if (!snapshotHasStates(session, info, cluster?.name) || snapshotDesyncsQueue(config, hostVersion)) return false;
+  return state.bytes <= mediumBytes || (state.bytes <= maxStreamBytes && !snapshotDisturbsDeletes(config, hostVersion));
+}
+
+/**
+ * A NAK or a progress report changes a timer, but no counter. So a stored state is current only if all its messages are
+ * still postponed, which a delivery time in the future shows.
+ */
+function mayHaveNewTimers(consumer: StoredConsumer, now: number): boolean {
+  if (consumer.exactState === undefined) return false;
+  return storedState(consumer)?.pending.time.some((time) => Number(time / 1_000_000n) <= now) ?? false;
 }
 
 /** The time of the request is stored even if the snapshot fails, so that the rate limit holds across runs. */

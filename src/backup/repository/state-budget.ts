@@ -5,7 +5,7 @@ import { countUnrecordedAcks } from "../../repository/snapshots/carried-state.ts
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 
 // The exact state of a consumer costs a server snapshot of its whole stream. These constants bound that cost.
-const maxStreamBytes = 4 * 1024 ** 3;
+export const maxStreamBytes = 4 * 1024 ** 3;
 const bytesPerAvoidedRedelivery = 512 * 1024;
 const minAvoidedRedeliveries = 10;
 const averageBytesPerSecond = 1024 * 1024;

@@ -33,6 +33,7 @@ const summaries: Readonly<Record<RemarkCode, string>> = {
   "disk-space": "cannot check free disk space. Make sure each server has the space listed for its streams",
   "duplicate-window":
     "the server will not detect duplicates of messages published before the backup (duplicate_window)",
+  "early-delivery": "delayed messages (NAK delay or backoff) may be delivered early, with their delivery counts reset",
   "ephemeral-consumer": "ephemeral consumers will be deleted unless a client subscribes in time",
   "idle-consumer": `idle consumers will be deleted and will lose their positions (inactive_threshold). Pass ${Flag.liftInactiveThreshold} to prevent this`,
   "max-age": `max_age will delete messages immediately. Pass ${Flag.liftMaxAge} to keep them`,

@@ -63,6 +63,8 @@ export interface MergeFacts {
   /** An earlier append has left its journal on the server. */
   readonly hasReceipts: boolean;
   /** That append was interrupted. */
+  /** The safety backup will have the timers of the live consumers' pending messages. */
+  readonly savesTimers: boolean;
   readonly isAppendBegun: boolean;
   /** For a mirror. It is read after the mirror, so one that only keeps up is never ahead of it. */
   readonly originLastSequence?: number | undefined;

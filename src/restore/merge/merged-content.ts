@@ -5,7 +5,8 @@ import type { Session } from "../../jetstream/session.ts";
 import type { History } from "../../source/merge/history.ts";
 import { applyMerge, findMerge, type Merged, searchedStream } from "../../source/merge/merge-histories.ts";
 import type { Context } from "../../system/context.ts";
-import type { Findings } from "../plan/fault.ts";
+import { earlyDeliveryText } from "../plan/early-deliveries.ts";
+import { type Findings, joinFindings } from "../plan/fault.ts";
 import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
@@ -86,8 +87,13 @@ export class MergedContent implements SwapContent {
     return prepared;
   }
 
-  checkConsumers(context: Context): Promise<Partial<Findings>> {
-    return checkLostPositions(context, this.#session, this.#planned);
+  async checkConsumers(context: Context): Promise<Partial<Findings>> {
+    const positions = await checkLostPositions(context, this.#session, this.#planned);
+    // Messages may have become pending since the plan, and the server may have refused the snapshot of their timers.
+    const announced = new Set(this.#planned.prepared.backup.lostTimers);
+    const lostTimers = [...this.#steps.values()].at(-1)?.merged.description.lostTimers ?? [];
+    const unannounced = lostTimers.filter((name) => !announced.has(name));
+    return joinFindings([positions, { notes: unannounced.length > 0 ? [earlyDeliveryText(unannounced)] : [] }]);
   }
 
   openConfig(): StreamConfig {
@@ -130,5 +136,8 @@ function withConsumers(saved: History, reported: readonly ConsumerInfo[]): Histo
     const state = exact.get(one.name);
     return state && (reported[at]?.num_ack_pending ?? 0) > 0 ? { ...one, state } : one;
   });
-  return { ...saved, consumers };
+  const lostTimers = reported
+    .filter(({ name, num_ack_pending }) => num_ack_pending > 0 && !exact.has(name))
+    .map(({ name }) => name);
+  return { ...saved, consumers, description: { ...saved.description, lostTimers } };
 }

@@ -1,15 +1,16 @@
 import { isRelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { applyMerge, followsLiveMessages, type Merge, type Merged } from "../../source/merge/merge-histories.ts";
 import { retry } from "../../system/until.ts";
+import { restoresTimers, withEarlyDeliveryWarning } from "../plan/early-deliveries.ts";
 import { fullWarnings } from "../plan/full-stream.ts";
 import { withMirrorAheadCheck } from "../plan/mirror-ahead.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
-import { prepareRestore } from "../plan/prepare-restore.ts";
+import { prepareRestore, withContent } from "../plan/prepare-restore.ts";
 import { keptForCopiesWarnings, publisherWarnings, queueOriginWarnings } from "../plan/receiving-streams.ts";
 import type { MergePlan, Refusal, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { asTight } from "../plan/share-quota.ts";
@@ -17,6 +18,7 @@ import { uncompressedBytes } from "../plan/store-compression.ts";
 import { withWorkers } from "../plan/workers-in-use.ts";
 import { planAppend } from "./append/plan-append.ts";
 import { appendCaseOf, chooseMergeMethod } from "./choose-merge-method.ts";
+import { timersLostInAppend, timersLostInSwap, timersLostWithPosition } from "./consumers/predict-timers.ts";
 import { decideMerge, type MergeDecision } from "./decide-merge.ts";
 import type { MergeFacts, MergeOrder, PlanMergeOptions } from "./merge-facts.ts";
 import type { MergeSteps } from "./merge-steps.ts";
@@ -48,7 +50,8 @@ export async function planMerge(
     const choice = { choices: options, target, relatives: order.relatives, isBegun: facts.isAppendBegun };
     // Only the plan of an append reads the lost messages themselves, so it is made on demand.
     const appendCase = appendCaseOf(defaultPlan, choice);
-    const planned = chooseMergeMethod(defaultPlan, appendCase && (await planAppend(options, appendCase)), choice);
+    const chosen = chooseMergeMethod(defaultPlan, appendCase && (await planAppend(options, appendCase)), choice);
+    const planned = chosen.append ? withAppendedTimersWarning(chosen) : chosen;
     if (!options.missed || order.unfinished) return planned;
     return {
       ...planned,
@@ -56,6 +59,11 @@ export async function planMerge(
     };
   };
   return await retry(options, patience, planOnce, isTransient);
+}
+
+function withAppendedTimersWarning(planned: PlannedMerge): PlannedMerge {
+  const plan = withEarlyDeliveryWarning(planned.prepared.plan, timersLostInAppend(planned.merge));
+  return { ...planned, prepared: { ...planned.prepared, plan } };
 }
 
 /** What the stream will contain, before the restore of that content is planned. */
@@ -80,7 +88,7 @@ function buildDefaultPlan(
   const additions = selectAdditions(facts, outcome);
   const resultingStream = applyMerge(additions, facts.newer);
   const draft = { facts, order, target, outcome, work, additions, resultingStream };
-  const prepared = prepareResultingStream(draft, options);
+  const prepared = withLostTimers(draft, prepareResultingStream(draft, options));
   const plan =
     work === "swap"
       ? withMirrorAheadCheck(planWithSwap(draft, prepared), facts.originLastSequence, target.version)
@@ -108,6 +116,21 @@ function prepareResultingStream({ facts, target, resultingStream }: Draft, optio
     { ...options, cut: undefined },
     { copies: [], inUse: withWorkers(live?.reported ?? [], facts.now) },
   );
+}
+
+/** Plans again if more consumers will lose timers than the resulting stream shows, which has live ones at their floors. */
+function withLostTimers({ facts, target, additions, work }: Draft, prepared: PreparedRestore): PreparedRestore {
+  const { live, newer, savesTimers, now } = facts;
+  if (!live || work !== "swap") return prepared;
+  const lostTimers = timersLostWithPosition(prepared.options.consumer);
+  if (live.reported.some(({ num_ack_pending }) => num_ack_pending > 0)) {
+    const canTransfer = ({ config }: ConsumerInfo): boolean =>
+      savesTimers && restoresTimers(prepared.plan, config, target);
+    lostTimers.push(...timersLostInSwap(additions, { newer, reported: live.reported, canTransfer, now }));
+  }
+  if (lostTimers.length === 0) return prepared;
+  const backup = { ...prepared.backup, lostTimers: [...(prepared.backup.lostTimers ?? []), ...lostTimers] };
+  return withContent({ ...prepared, backup }, prepared.content);
 }
 
 function toPlannedMerge(draft: Draft, prepared: PreparedRestore): PlannedMerge {
@@ -161,10 +184,11 @@ function summarize({ facts, target, outcome, additions, resultingStream }: Draft
 }
 
 /** The plan for a stream that is only reopened to publishers, has one consumer reset, or is left alone. */
-function planWithoutSwap(draft: Draft, { plan }: PreparedRestore): RestorePlan {
+function planWithoutSwap(draft: Draft, { plan, options }: PreparedRestore): RestorePlan {
   const summary = summarize(draft);
-  const resetsConsumer = findConsumerReset(draft) !== undefined;
-  return {
+  const reset = findConsumerReset(draft);
+  const resetsConsumer = reset !== undefined;
+  const planWithoutWarnings: RestorePlan = {
     ...plan,
     action: draft.work === "open" || resetsConsumer ? "merge" : "skip",
     warnings: [],
@@ -178,6 +202,15 @@ function planWithoutSwap(draft: Draft, { plan }: PreparedRestore): RestorePlan {
       ...(draft.order.unfinished && { removedAgain: [] }),
     },
   };
+  if (!reset) return planWithoutWarnings;
+  // A reset clears all pending messages.
+  const hasPending = draft.facts.live?.reported.some(
+    ({ name, num_ack_pending }) => name === reset.name && num_ack_pending > 0,
+  );
+  return withEarlyDeliveryWarning(
+    planWithoutWarnings,
+    hasPending ? [reset.name] : timersLostWithPosition(options.consumer),
+  );
 }
 
 /** Adds the changes, warnings and refusals of the swap to the plan that restores the resulting stream. */

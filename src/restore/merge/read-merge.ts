@@ -1,4 +1,5 @@
 import { bucketKind } from "../../archive/read/bucket-content.ts";
+import { canReadStates } from "../../backup/repository/consumer-states.ts";
 import { RelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { Flag } from "../../hints/flag.ts";
@@ -90,6 +91,8 @@ export async function readMerge(
     canCountUnsaved: !isPartlyRestored && !isToChosenTime && !options.missed,
     isPartlyRestored,
     hasReceipts: appends?.receipts !== undefined,
+    // In a cluster that is being upgraded, the stream's leader may already omit consumer states from its snapshots.
+    savesTimers: live !== undefined && canReadStates(session, live.info) && !version.plainArchives,
     isAppendBegun,
     originLastSequence: await originLastSequence(session, config, order.relatives),
     warnings: await readSwapWarnings(session, live, situation),

@@ -19,6 +19,7 @@ import { limitsFor } from "./account-limits.ts";
 import { raisedLimits } from "./choices.ts";
 import { unpackedBytes } from "./choose-route.ts";
 import { consumersAhead, withoutConsumersAhead } from "./consumers-ahead.ts";
+import { consumersLosingTimers, withEarlyDeliveryWarning } from "./early-deliveries.ts";
 import { type LiveSurroundings, withLiveImpact } from "./live-impact.ts";
 import { mqttGap } from "./mqtt-gap.ts";
 import { restoreName } from "./plan-config.ts";
@@ -144,6 +145,8 @@ export function withContent(inputs: RestoreInputs, content: Content): PreparedRe
   const editedFacts = endingAt(content.facts, continuesAfter(inputs));
   let plan = planRestore(toRestoreSource(inputs, { ...content, facts: editedFacts }), target, options);
   plan = withBackupDetails(plan, inputs, content);
+  const timerInput = { consumers: content.facts.consumers, lostTimers: backup.lostTimers, target };
+  plan = withEarlyDeliveryWarning(plan, consumersLosingTimers(plan, timerInput));
   plan = withLiveImpact(plan, inputs, content);
   plan = withAddresses(plan, target.resolved?.get(plan.stream));
   const prepared = {

@@ -3,6 +3,7 @@ export type RemarkCode =
   | "consumer-deadline"
   | "disk-space"
   | "duplicate-window"
+  | "early-delivery"
   | "ephemeral-consumer"
   | "idle-consumer"
   | "max-age"

@@ -226,12 +226,6 @@ const checkSources: WarningCheck = ({ config, target, route, rules, options }) =
   ];
 };
 
-const checkPending: WarningCheck = ({ source, target, route }) => {
-  const restates = source.facts.format === "v2" && target.clustered && route === "as-is";
-  const pending = source.facts.consumers.some((consumer) => (consumer.state?.pending ?? 0) > 0);
-  return restates && pending ? ["unacknowledged messages will be redelivered"] : [];
-};
-
 const checkMessageRoute: WarningCheck = (one) => {
   const way = oneByOne(one);
   return way ? messageWarnings(way, one.source.facts, one.config, one.target) : [];
@@ -287,7 +281,6 @@ export const restoreChecks: PlanChecks<RestoreCase> = {
     (one) => compressionWarnings(one, one.source.facts, one.target.version),
     checkDuplicates,
     checkSources,
-    checkPending,
     checkFinishedJobs,
     checkLaterJobs,
     checkReusedRevisions,

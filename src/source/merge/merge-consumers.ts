@@ -9,10 +9,16 @@ import {
 import { PendingColumns } from "../../formats/filestore/pending-columns.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { filtersOf } from "../../jetstream/consumer-filters.ts";
-import { systemClock } from "../../system/clock.ts";
-import { dayMs } from "../../time/duration.ts";
 import type { Alignment } from "./align.ts";
 import type { ConsumerOrder, ConsumerPast, History } from "./history.ts";
+import {
+  keepsTimers,
+  overdueTime,
+  readTimers,
+  type Timers,
+  timedSequences,
+  withoutExposedTimers,
+} from "./pending-timers.ts";
 import { findRewindReason } from "./rewind-reason.ts";
 
 /** What a merge means for one consumer. */
@@ -39,7 +45,7 @@ export interface ConsumersCreatedAfter {
 /** The merged stream, for its consumers. Sets hold merged sequences. */
 export interface ConsumersCase {
   readonly alignment: Alignment;
-  readonly older: Pick<History, "consumers" | "past" | "lastSequence">;
+  readonly older: Pick<History, "consumers" | "past" | "lastSequence" | "description">;
   readonly newer: Pick<History, "consumers" | "sequences" | "lastSequence" | "description">;
   /** The names of the consumers that only the older history has, and that come back. */
   readonly comingBack: ReadonlySet<string>;
@@ -57,6 +63,8 @@ export interface MergedConsumers {
   readonly consumers: readonly ArchivedConsumer[];
   readonly outcomes: readonly MergedConsumer[];
   readonly past: ReadonlyMap<string, ConsumerPast>;
+  /** See `BackupDescription.lostTimers`. */
+  readonly lostTimers: readonly string[];
 }
 
 /** Gives each consumer a position from which it gets all that it has not acknowledged. Pure. */
@@ -71,7 +79,8 @@ export function mergeConsumers(stream: ConsumersCase): MergedConsumers {
     const gets = unacknowledged.get(name)?.count ?? 0;
     // A pending message that is not restored can make the server discard the whole state.
     const waiting = alignment.older.placeAll(pendingOf(state ?? fresh)).intersection(stream.sequences);
-    const moved = state && stateAt(consumer, alignment.older.place(state.delivered.stream), waiting);
+    const timers = readTimers(consumer, stream.sequences, alignment.older);
+    const moved = state && stateAt(consumer, alignment.older.place(state.delivered.stream), waiting, timers);
     // The merge of earlier backups has chosen its position.
     const { redelivered, goesBack } = older.past?.get(name) ?? {};
     const order = { ...(redelivered && { redelivered }), ...(goesBack && { goesBack }) };
@@ -98,7 +107,39 @@ export function mergeConsumers(stream: ConsumersCase): MergedConsumers {
       },
     ]),
   );
-  return { consumers: merged.map(([consumer]) => consumer), outcomes, past };
+  const consumers = merged.map(([consumer]) => consumer);
+  const live = new Map(newer.consumers.map((consumer) => [consumer.name, consumer]));
+  const losesTimers = ({ name, state }: ArchivedConsumer): boolean => {
+    if (newer.description.lostTimers?.includes(name)) return true;
+    const wanted = unacknowledged.get(name) ?? new SequenceRanges();
+    if (lostBackupTimers(name, wanted, stream)) return true;
+    const consumer = live.get(name);
+    return consumer !== undefined && !keepsTimers(state, mergedTimers(consumer, before.get(name), wanted, stream));
+  };
+  return { consumers, outcomes, past, lostTimers: consumers.filter(losesTimers).map(({ name }) => name) };
+}
+
+/** Whether one of the `wanted` messages may have had a timer that the older history lacks. Pure. */
+export function lostBackupTimers(
+  name: string,
+  wanted: SequenceRanges,
+  { older, alignment }: Pick<ConsumersCase, "older" | "alignment">,
+): boolean {
+  const { lostTimers, lastDelivered } = older.description;
+  if (!lostTimers?.includes(name)) return false;
+  return wanted.upTo(alignment.older.place(lastDelivered?.get(name) ?? older.lastSequence)).count > 0;
+}
+
+/** A live message has the timer of the live consumer. A restored one has that of the backup, if it was pending there. */
+function mergedTimers(
+  consumer: ArchivedConsumer,
+  before: ArchivedConsumer | undefined,
+  wanted: SequenceRanges,
+  { alignment, newer }: ConsumersCase,
+): Timers {
+  const hasRows = consumer.state && consumer.state.pending.length + consumer.state.redelivered.length > 0;
+  const live = hasRows ? readTimers(consumer, alignment.newer.placeAll(newer.sequences), alignment.newer) : [];
+  return new Map([...readTimers(before, wanted, alignment.older), ...live]);
 }
 
 /**
@@ -200,20 +241,34 @@ function mergeOne(
     repeated === 0 ||
     newer.description.config.retention === "workqueue" ||
     (isCappedByCount && isIdle(name, state, before, stream));
-  const because = findRewindReason({
-    config,
-    pending: open.count,
-    keepOrder: stream.keepOrder === true,
-    startsAtFloors: stream.startsAtFloors === true,
-    isNew: known === undefined,
-    mayBePurged: alignment.relation !== "created-anew" && passed > 0 && passed <= position,
-    mayGetLateAcks: open.intersection(lateAcksOf(name, stream)).count > 0,
-  });
+  const rewindReason = (pending: SequenceRanges, wasPending: boolean) =>
+    findRewindReason({
+      config,
+      pending: pending.count,
+      wasPending,
+      keepOrder: stream.keepOrder === true,
+      startsAtFloors: stream.startsAtFloors === true,
+      isNew: known === undefined,
+      mayBePurged: alignment.relation !== "created-anew" && passed > 0 && passed <= position,
+      mayGetLateAcks: pending.intersection(lateAcksOf(name, stream)).count > 0,
+    });
+  const because = rewindReason(open, false);
   const behind = wanted.upTo(position).count;
   const staysAhead = behind === 0 || (!isFree && because === undefined);
-  const merged = staysAhead ? stateAt(consumer, position, open) : stateAt(consumer, back, new SequenceRanges());
-  const catchUp = because ? { goesBack: { because, repeats: repeated, isExact } } : { redelivered: behind };
-  const order: ConsumerOrder = behind === 0 || isFree ? {} : catchUp;
+  // A message above the position cannot have a timer. So if it is safe, a consumer goes back only to the last timer.
+  const timers = withoutExposedTimers(mergedTimers(consumer, before, wanted, stream), state, alignment.newer);
+  const timed = timedSequences(timers).upTo(position);
+  const upToTimers = open.upTo(timed.last);
+  const untimed = upToTimers.difference(timed).count;
+  const stopsAtTimers = !staysAhead && timed.count > 0 && rewindReason(upToTimers, untimed === 0) === undefined;
+  const backTo = stopsAtTimers ? timed.last : back;
+  const resumesAfter = staysAhead ? position : backTo;
+  const merged = stateAt(consumer, resumesAfter, open.upTo(resumesAfter), timers);
+  const catchUp = because
+    ? { goesBack: { because, repeats: repeated, isExact: isExact && !stopsAtTimers } }
+    : { redelivered: behind };
+  const freeOrder = stopsAtTimers && untimed > 0 ? { redelivered: untimed } : {};
+  const order: ConsumerOrder = behind === 0 || isFree ? freeOrder : catchUp;
   // The merge of earlier backups may have set the consumer back already.
   const { twice: earlier = 0, ackedDeliveries = before?.state?.ackFloor.consumer ?? 0 } =
     stream.older.past?.get(name) ?? {};
@@ -284,11 +339,15 @@ const fresh: ConsumerState = {
 export const pendingOf = ({ pending }: ConsumerState): SequenceRanges =>
   SequenceRanges.from(Array.from(pending.stream, (sequence) => [sequence, sequence] as const));
 
-/** Delivery numbers ascend with the sequences, or an acknowledgement would move the floor over a pending message. */
+/**
+ * A `waiting` message without a timer is due at once. Delivery numbers ascend with the sequences, or an acknowledgement
+ * would move the floor over a pending message.
+ */
 export function stateAt(
   { config, state = fresh }: ArchivedConsumer,
   position: number,
   waiting: SequenceRanges,
+  timers: Timers = new Map(),
 ): ConsumerState {
   const pending = new PendingColumns(waiting.count);
   const acknowledged = waiting.count > 0 ? state.ackFloor.consumer : state.delivered.consumer;
@@ -296,19 +355,20 @@ export function stateAt(
   const wouldLookUnset = waiting.first === 1 && (config.deliver_policy ?? "all") !== "all";
   const floor = wouldLookUnset ? Math.max(1, acknowledged) : acknowledged;
   let delivery = floor;
-  // The first wait has to be over, or the server would hold the messages back.
-  const waitNs = Math.max(
-    Number(config.ack_wait ?? 0),
-    Array.isArray(config.backoff) ? Number(config.backoff[0] ?? 0) : 0,
-  );
-  const longAgo = BigInt(Math.max(0, systemClock.now() - dayMs - Math.ceil(waitNs / 1e6))) * 1_000_000n;
+  const overdue = overdueTime(config);
   for (const [first, last] of waiting) {
-    for (let sequence = first; sequence <= last; sequence++) pending.add(sequence, ++delivery, longAgo);
+    for (let sequence = first; sequence <= last; sequence++) {
+      pending.add(sequence, ++delivery, timers.get(sequence)?.time ?? overdue);
+    }
   }
+  const floorSequence = waiting.count > 0 ? waiting.first - 1 : position;
+  const counts = [...timers]
+    .filter(([sequence, { redeliveries }]) => redeliveries > 0 && sequence > floorSequence && sequence <= position)
+    .map(([sequence, { redeliveries }]): [number, number] => [sequence, redeliveries]);
   return {
     delivered: { consumer: Math.max(state.delivered.consumer, delivery), stream: position },
-    ackFloor: { consumer: floor, stream: waiting.count > 0 ? waiting.first - 1 : position },
+    ackFloor: { consumer: floor, stream: floorSequence },
     pending: pending.build(),
-    redelivered: fresh.redelivered,
+    redelivered: redelivered(counts),
   };
 }

@@ -147,7 +147,7 @@ export function applyMerge(merge: Merge, newer: History): Merged {
   const sequences = returning.union(alignment.newer.placeAll(newer.sequences));
   const lastSequence = Math.max(newer.lastSequence + alignment.newer.last, merge.continuesAfter ?? 0);
   const placed = mergeConsumers({ ...merge, newer, sequences, lastSequence });
-  const { consumers, outcomes, past } = withMoves(placed, merge.moves ?? [], { sequences, returning });
+  const { consumers, outcomes, past, lostTimers } = withMoves(placed, merge.moves ?? [], { sequences, returning });
   const histories = newer.sequences.count > 0 ? [older, newer] : [older];
   const lastTime = histories.at(-1)?.description.facts.lastTime ?? null;
   const said = {
@@ -164,6 +164,7 @@ export function applyMerge(merge: Merge, newer: History): Merged {
     storedBytes: share(older, returning.count, older.description.storedBytes) + newer.description.storedBytes,
     warnings: warningsOfMessages(older),
     inexact: [],
+    lostTimers,
     tail: older.description.tail,
   };
   const source: BackupSource = {

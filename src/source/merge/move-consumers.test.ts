@@ -14,6 +14,7 @@ function moved(kept: ConsumerMove["kept"], merged = { position: 60, pending: ran
     consumers: [{ ...ship, state: stateAt(ship, merged.position, merged.pending) }],
     outcomes: [{ name: "ship", from: "both", gets: 5, twice: 5 } as const],
     past: new Map(),
+    lostTimers: [],
   };
   const counts = { missed: 10, again: kept ? 0 : 30, unsure: 10, skipped: 0, gone: 0 };
   const flags = { mayBeFewerGone: false, isEstimate: false };

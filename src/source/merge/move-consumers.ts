@@ -4,6 +4,7 @@ import { effectiveFloor } from "../../formats/filestore/consumer-state.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
 import { type MergedConsumer, type MergedConsumers, pendingOf, stateAt } from "./merge-consumers.ts";
+import { keepsTimers, readTimers } from "./pending-timers.ts";
 
 interface MergedSequences {
   /** All messages of the merged stream. */
@@ -21,12 +22,15 @@ export function withMoves(
   const consumers = new Map(merged.consumers.map((one) => [one.name, one]));
   const outcomes = new Map(merged.outcomes.map((one) => [one.name, one]));
   const past = new Map(merged.past);
+  const lostTimers = new Set(merged.lostTimers);
   for (const move of moves) {
     const { name, config, position, kept } = move;
     const live = consumers.get(name);
     const consumer = live ?? { name, config: { name, ...config } };
     const [delivered, pending] = placeOf(consumer, move, { sequences, returning });
-    const state = withStartPosition(stateAt(consumer, delivered, pending), consumer.config);
+    const timers = readTimers(live, sequences);
+    const state = withStartPosition(stateAt(consumer, delivered, pending, timers), consumer.config);
+    if (!keepsTimers(state, timers)) lostTimers.add(name);
     consumers.set(name, { ...consumer, state });
     // The move has counted its own deliveries, but restored messages that the merge owes can come on top of those.
     const upcoming = sequences.above(delivered).union(pending);
@@ -44,7 +48,7 @@ export function withMoves(
       goesBack: undefined,
     });
   }
-  return { consumers: [...consumers.values()], outcomes: [...outcomes.values()], past };
+  return { consumers: [...consumers.values()], outcomes: [...outcomes.values()], past, lostTimers: [...lostTimers] };
 }
 
 /** The last delivered sequence, and the messages below it that are pending. */

@@ -20,6 +20,8 @@ export interface RedeliveryCase {
   readonly config: ArchivedConsumer["config"];
   /** How many messages would be listed as pending. */
   readonly pending: number;
+  /** All of them were pending already, so listing them changes nothing for the consumer's limits. */
+  readonly wasPending?: boolean | undefined;
   readonly keepOrder: boolean;
   /** The restore cannot pass pending messages on. */
   readonly startsAtFloors: boolean;
@@ -40,11 +42,13 @@ const defaultMaxAckPending = 1_000;
 export function findRewindReason(one: RedeliveryCase): GoBackReason | undefined {
   const { config } = one;
   if (one.keepOrder) return "keep-order";
-  // With `all`, the acknowledgement of a newer message would count for the old ones.
-  if (config.ack_policy !== "explicit") return "ack_policy";
-  if (exceedsMaxAckPending(one)) return "max_ack_pending";
-  // A pending message has used one attempt. It must still get a delivery and a retry.
-  if (limitOf(config.max_deliver) <= 2) return "max_deliver";
+  if (!one.wasPending) {
+    // With `all`, the acknowledgement of a newer message would count for the old ones.
+    if (config.ack_policy !== "explicit") return "ack_policy";
+    if (exceedsMaxAckPending(one)) return "max_ack_pending";
+    // A pending message has used one attempt. It must still get a delivery and a retry.
+    if (limitOf(config.max_deliver) <= 2) return "max_deliver";
+  }
   if (config.mem_storage === true) return "mem_storage";
   // From 2.10 to 2.14, the purge of one of its subjects makes such a consumer skip the messages of the others.
   if (one.mayBePurged && filtersOf(config).length > 1) return "filter_subjects";
