@@ -12,13 +12,21 @@ import { selectStreams } from "../../source/select-streams.ts";
 describe("a consumer with unacknowledged messages", () => {
   const cases = [
     { title: "does not get acknowledged ones again", acked: 9, outcome: "exact", position: [10, 1] },
-    { title: "is reported as behind if it resumes at its floor", acked: 0, outcome: "behind", position: [0, 0] },
+    { title: "keeps them pending if it has acknowledged none", acked: 0, outcome: "exact", position: [10, 10] },
+    // On 2.10, a snapshot would disturb a work queue, which cannot repeat an acknowledged job anyway.
+    {
+      title: "is reported as behind if it resumes at its floor",
+      acked: 0,
+      outcome: "behind",
+      position: [0, 0],
+      retention: "workqueue",
+    },
   ];
-  for (const { title, acked, outcome, position } of cases) {
+  for (const { title, acked, outcome, position, retention = "limits" } of cases) {
     it(`RP-46: ${title}`, async () => {
       await using story = await RepositoryStory.start("2.10");
       const { nc, session } = story.server;
-      await story.server.fill("S", 5);
+      await story.server.fill("S", 5, { retention });
       await createConsumer(nc, "S", { durable_name: "worker", ack_wait: 3_600e9 });
       await story.backUp();
       await answer(nc, (await fetchMessages(nc, "S", "worker", 10)).slice(10 - acked));

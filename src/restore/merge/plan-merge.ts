@@ -118,18 +118,17 @@ function prepareResultingStream({ facts, target, resultingStream }: Draft, optio
   );
 }
 
-/** Plans again if more consumers will lose timers than the resulting stream shows, which has live ones at their floors. */
+/** Plans again with a better prediction of lost timers than the resulting stream has, whose live consumers list none. */
 function withLostTimers({ facts, target, additions, work }: Draft, prepared: PreparedRestore): PreparedRestore {
   const { live, newer, savesTimers, now } = facts;
   if (!live || work !== "swap") return prepared;
-  const lostTimers = timersLostWithPosition(prepared.options.consumer);
-  if (live.reported.some(({ num_ack_pending }) => num_ack_pending > 0)) {
-    const canTransfer = ({ config }: ConsumerInfo): boolean =>
-      savesTimers && restoresTimers(prepared.plan, config, target);
-    lostTimers.push(...timersLostInSwap(additions, { newer, reported: live.reported, canTransfer, now }));
-  }
-  if (lostTimers.length === 0) return prepared;
-  const backup = { ...prepared.backup, lostTimers: [...(prepared.backup.lostTimers ?? []), ...lostTimers] };
+  const hasPending = live.reported.some(({ num_ack_pending }) => num_ack_pending > 0);
+  const lostWithPosition = timersLostWithPosition(prepared.options.consumer);
+  if (!hasPending && lostWithPosition.length === 0) return prepared;
+  const canTransfer = ({ config }: ConsumerInfo): boolean =>
+    savesTimers && restoresTimers(prepared.plan, config, target);
+  const lostInSwap = timersLostInSwap(additions, { newer, reported: live.reported, canTransfer, now });
+  const backup = { ...prepared.backup, lostTimers: [...lostInSwap, ...lostWithPosition] };
   return withContent({ ...prepared, backup }, prepared.content);
 }
 

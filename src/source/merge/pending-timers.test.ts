@@ -39,7 +39,14 @@ interface Scene {
 
 function merge({ backedUp, live, liveMessages, returning, wanted = returning, shift = 0, keepOrder }: Scene) {
   const config = { name: "JOBS", retention: "workqueue" } as const;
-  const description = { config, created: undefined, facts: factsOfState({}), storedBytes: 0, warnings: [], inexact: [] };
+  const description = {
+    config,
+    created: undefined,
+    facts: factsOfState({}),
+    storedBytes: 0,
+    warnings: [],
+    inexact: [],
+  };
   const shifts = new Shifts().with(1, shift);
   const sequences = returning.union(shifts.placeAll(liveMessages));
   const relation = shift > 0 ? "created-anew" : "continued";
@@ -82,7 +89,12 @@ describe("MG-62: the timers of pending messages in a merge", () => {
   });
 
   it("are those of the backup for purged messages", () => {
-    const merged = merge({ backedUp: worker(6, pending), live: worker(6), liveMessages: setOf(7), returning: setOf(2, 4, 5) });
+    const merged = merge({
+      backedUp: worker(6, pending),
+      live: worker(6),
+      liveMessages: setOf(7),
+      returning: setOf(2, 4, 5),
+    });
     assert.equal(summarize(merged), "at 4, 2 postponed 2, 4 working 2");
   });
 
@@ -108,7 +120,10 @@ describe("MG-62: the timers of pending messages in a merge", () => {
     const move = { name: "worker", cause: "created-anew", backup: null, from: 6, position: 0, ...counts } as const;
     const stream = { sequences: setOf(1, 2, 4, 7), returning: setOf() };
     const kept = { least: 1, pending: [[1, 1]] } as const;
-    assert.equal(summarize(withMoves(merged, [{ ...move, kept }], stream)), "at 6, 1 due 0, 2 postponed 2, 4 working 2");
+    assert.equal(
+      summarize(withMoves(merged, [{ ...move, kept }], stream)),
+      "at 6, 1 due 0, 2 postponed 2, 4 working 2",
+    );
     assert.equal(summarize(withMoves(merged, [move], stream)), "at 0, lost");
   });
 });

@@ -44,7 +44,10 @@ for (const version of testedVersions(["2.12"], "2.10", "2.14")) {
       assert.equal(mergeOf(result).returning.messages, 2);
       assert.equal(countWarnings(result), 0);
       const deliveries = await fetchMessages(scene.nc, scene.name, "worker", 2);
-      assert.deepEqual(deliveries.map(({ sequence, tries }) => `${sequence} try ${tries}`).sort(), ["1 try 3", "4 try 1"]);
+      assert.deepEqual(deliveries.map(({ sequence, tries }) => `${sequence} try ${tries}`).sort(), [
+        "1 try 3",
+        "4 try 1",
+      ]);
       assert.deepEqual(await fetchAvailable(scene.nc, scene.name, "worker", 4), []);
     });
 
@@ -85,7 +88,10 @@ for (const version of testedVersions(["2.12"], "2.10", "2.14")) {
       await ordered.nc.request(second?.reply ?? assert.fail(), "+WPI");
       await ordered.backUp();
       await ordered.session.api.request("STREAM.PURGE.ORDERED", { filter: "ORDERED.b" });
-      assert.equal(countWarnings(await ordered.mergeLatest({ dryRun: true, evenIfConsumed: true, keepOrder: true })), 1);
+      assert.equal(
+        countWarnings(await ordered.mergeLatest({ dryRun: true, evenIfConsumed: true, keepOrder: true })),
+        1,
+      );
     });
   });
 }
