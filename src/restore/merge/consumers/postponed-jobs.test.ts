@@ -32,8 +32,8 @@ for (const version of testedVersions(["2.12"], "2.10", "2.14")) {
       nc.request(job?.reply ?? assert.fail(), `-NAK {"delay": ${seconds * 1e9}}`, { timeout: 30_000 });
 
     it("MG-62: keep their time and count through an undo, although a NAK changes no counter", async () => {
-      const [scene, [first]] = await busyQueue("PURGED");
-      await scene.nc.request(first?.reply ?? assert.fail(), "-NAK");
+      const [scene, jobs] = await busyQueue("PURGED");
+      await scene.nc.request(jobs[2]?.reply ?? assert.fail(), "-NAK");
       const [retry] = await fetchMessages(scene.nc, scene.name, "worker", 1);
       await scene.backUp();
       await scene.session.api.request("STREAM.PURGE.PURGED", { filter: "PURGED.b" });
@@ -45,7 +45,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.14")) {
       assert.equal(countWarnings(result), 0);
       const deliveries = await fetchMessages(scene.nc, scene.name, "worker", 2);
       assert.deepEqual(deliveries.map(({ sequence, tries }) => `${sequence} try ${tries}`).sort(), [
-        "1 try 3",
+        "3 try 3",
         "4 try 1",
       ]);
       assert.deepEqual(await fetchAvailable(scene.nc, scene.name, "worker", 4), []);
@@ -84,8 +84,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.14")) {
       const appended = await scene.mergeLatest({ dryRun: true });
       assert.deepEqual([appended.plan?.merge?.way, countWarnings(appended)], ["append", 1]);
 
-      const [ordered, [, second]] = await busyQueue("ORDERED");
-      await ordered.nc.request(second?.reply ?? assert.fail(), "+WPI");
+      const [ordered] = await busyQueue("ORDERED");
       await ordered.backUp();
       await ordered.session.api.request("STREAM.PURGE.ORDERED", { filter: "ORDERED.b" });
       assert.equal(
