@@ -14,6 +14,7 @@ import type { ConsumerOrder, ConsumerPast, History } from "./history.ts";
 import {
   keepsTimers,
   overdueTime,
+  readDelays,
   readTimers,
   type Timers,
   timedSequences,
@@ -130,7 +131,7 @@ export function lostBackupTimers(
   return wanted.upTo(alignment.older.place(lastDelivered?.get(name) ?? older.lastSequence)).count > 0;
 }
 
-/** A live message has the timer of the live consumer. A restored one has that of the backup, if it was pending there. */
+/** A live message has the timer of the live consumer. A restored one has that of the backup, if it was delayed there. */
 function mergedTimers(
   consumer: ArchivedConsumer,
   before: ArchivedConsumer | undefined,
@@ -139,7 +140,7 @@ function mergedTimers(
 ): Timers {
   const hasRows = consumer.state && consumer.state.pending.length + consumer.state.redelivered.length > 0;
   const live = hasRows ? readTimers(consumer, alignment.newer.placeAll(newer.sequences), alignment.newer) : [];
-  return new Map([...readTimers(before, wanted, alignment.older), ...live]);
+  return new Map([...readDelays(before, wanted, alignment.older), ...live]);
 }
 
 /**

@@ -4,7 +4,7 @@ import { effectiveFloor } from "../../formats/filestore/consumer-state.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
 import { type MergedConsumer, type MergedConsumers, pendingOf, stateAt } from "./merge-consumers.ts";
-import { keepsTimers, readTimers } from "./pending-timers.ts";
+import { keepsTimers, readDelays, readTimers } from "./pending-timers.ts";
 
 interface MergedSequences {
   /** All messages of the merged stream. */
@@ -28,7 +28,8 @@ export function withMoves(
     const live = consumers.get(name);
     const consumer = live ?? { name, config: { name, ...config } };
     const [delivered, pending] = placeOf(consumer, move, { sequences, returning });
-    const timers = readTimers(live, sequences);
+    // A replay also repeats the messages that are in progress.
+    const timers = (move.cause === "time" ? readDelays : readTimers)(live, sequences);
     const state = withStartPosition(stateAt(consumer, delivered, pending, timers), consumer.config);
     if (!keepsTimers(state, timers)) lostTimers.add(name);
     consumers.set(name, { ...consumer, state });

@@ -54,6 +54,18 @@ export function readTimers(
   return timers;
 }
 
+/**
+ * The timers of restored or replayed messages. One that was merely in progress on its first attempt gets none, because
+ * its worker has moved on.
+ */
+export function readDelays(consumer: ArchivedConsumer | undefined, restored: SequenceRanges, shifts?: Shifts): Timers {
+  const timers = readTimers(consumer, restored, shifts);
+  const backoff = consumer?.config.backoff;
+  if (Array.isArray(backoff) && backoff.length > 0) return timers;
+  const now = BigInt(systemClock.now()) * nsPerMs;
+  return new Map(timers.entries().filter(([, { time = 0n, redeliveries }]) => time > now || redeliveries > 0));
+}
+
 /** The pending messages that have a timer. */
 export function timedSequences(timers: Timers): SequenceRanges {
   const timed = new SequenceRanges();

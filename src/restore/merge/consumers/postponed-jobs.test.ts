@@ -43,8 +43,9 @@ for (const version of testedVersions(["2.12"], "2.10", "2.14")) {
       const result = await scene.undo();
       assert.equal(mergeOf(result).returning.messages, 2);
       assert.equal(countWarnings(result), 0);
-      const deliveries = await fetchMessages(scene.nc, scene.name, "worker", 2);
+      const deliveries = await fetchMessages(scene.nc, scene.name, "worker", 3);
       assert.deepEqual(deliveries.map(({ sequence, tries }) => `${sequence} try ${tries}`).sort(), [
+        "2 try 2",
         "3 try 3",
         "4 try 1",
       ]);
@@ -77,7 +78,8 @@ for (const version of testedVersions(["2.12"], "2.10", "2.14")) {
     });
 
     it("MG-63: are announced by the plan of an append and of a rewind", async () => {
-      const [scene] = await busyQueue("RECREATED");
+      const [scene, [first]] = await busyQueue("RECREATED");
+      await postpone(scene, first, 3_600);
       await scene.backUp();
       await scene.createAgain({ retention: "workqueue" });
       await scene.publish(1);

@@ -8,7 +8,7 @@ import type { ConsumerInfo } from "../../../jetstream/api-types.ts";
 import type { History } from "../../../source/merge/history.ts";
 import { lostBackupTimers } from "../../../source/merge/merge-consumers.ts";
 import { applyMerge, type Merge } from "../../../source/merge/merge-histories.ts";
-import { readTimers, timedSequences } from "../../../source/merge/pending-timers.ts";
+import { readDelays, timedSequences } from "../../../source/merge/pending-timers.ts";
 import type { ConsumerUndo } from "../../plan/choices.ts";
 
 export interface LiveTimers {
@@ -47,12 +47,12 @@ function worstCase(candidates: SequenceRanges, count: number, firstRenumbered: n
   return count > 1 ? [...sequences] : [...sequences].slice(0, 1);
 }
 
-/** An append publishes messages as new ones, so those that were pending in the backup lose their timers. Pure. */
+/** An append publishes messages as new ones, so those that were delayed in the backup lose their timers. Pure. */
 export function timersLostInAppend({ older, alignment, unacknowledged }: Merge): string[] {
   return older.consumers
     .filter((consumer) => {
       const wanted = unacknowledged.get(consumer.name) ?? new SequenceRanges();
-      const hasTimers = timedSequences(readTimers(consumer, wanted, alignment.older)).count > 0;
+      const hasTimers = timedSequences(readDelays(consumer, wanted, alignment.older)).count > 0;
       return hasTimers || lostBackupTimers(consumer.name, wanted, { older, alignment });
     })
     .map(({ name }) => name);
