@@ -11,7 +11,6 @@ import { requestSnapshot } from "../../jetstream/request-snapshot.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { snapshotDesyncsQueue, snapshotDisturbsDeletes } from "../../jetstream/snapshot-hazards.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { storedState } from "../../repository/snapshots/carried-state.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { needsCapture } from "../stream/capture-archive.ts";
@@ -37,15 +36,13 @@ export async function readConsumerStates(
   hasMoved: boolean,
 ): Promise<readonly StoredConsumer[]> {
   const { session, isSafety } = context;
-  const now = clockOf(context).now();
   const inexact = consumers.filter(lacksExactState);
-  const hasOpenTimers = consumers.some((consumer) => mayHaveNewTimers(consumer, now));
-  if ((inexact.length === 0 && !hasOpenTimers) || !canReadStates(session, info)) return consumers;
+  if (inexact.length === 0 || !canReadStates(session, info)) return consumers;
   // The stream is about to be deleted, so this is the last chance.
   if (isSafety) return await fetchExactStates(context, info, consumers);
   if (info.state.bytes > mediumBytes) return await refreshLargeStream(context, info, consumers);
   // If nothing has moved, the last run has already tried to get the missing states.
-  if (!hasMoved && !hasOpenTimers) return consumers;
+  if (!hasMoved) return consumers;
   const isHarmless = info.state.bytes <= smallBytes || !snapshotDisturbsDeletes(info.config, session.api.hostVersion);
   return isHarmless || inexact.some(hasAcksAboveFloor) ? await fetchExactStates(context, info, consumers) : consumers;
 }
@@ -56,15 +53,6 @@ export function canReadStates(session: Session, info: StreamInfo): boolean {
   const { hostVersion } = session.api;
   if (!snapshotHasStates(session, info, cluster?.name) || snapshotDesyncsQueue(config, hostVersion)) return false;
   return state.bytes <= mediumBytes || (state.bytes <= maxStreamBytes && !snapshotDisturbsDeletes(config, hostVersion));
-}
-
-/**
- * A NAK or a progress report changes a timer, but no counter. So a stored state is current only if all its messages are
- * still postponed, which a delivery time in the future shows.
- */
-function mayHaveNewTimers(consumer: StoredConsumer, now: number): boolean {
-  if (consumer.exactState === undefined) return false;
-  return storedState(consumer)?.pending.time.some((time) => Number(time / 1_000_000n) <= now) ?? false;
 }
 
 /** The time of the request is stored even if the snapshot fails, so that the rate limit holds across runs. */

@@ -55,6 +55,8 @@ export async function readConsumers({ api }: Pick<Session, "api">, request: Cons
 /**
  * `exactState` lists a consumer's pending messages, which the API does not report. It stays valid if the consumer has
  * not moved. Otherwise it may be kept as `carriedState`, because what was acknowledged then is still acknowledged.
+ *
+ * A NAK with a delay changes a timer but no counter. Only `delivered.last_active` shows it, so that must be compared too.
  */
 function withStoredState(live: ConsumerInfo, stored: StoredConsumer | undefined): StoredConsumer {
   if (stored === undefined || live.num_ack_pending === 0) return live;
