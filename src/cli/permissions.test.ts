@@ -14,6 +14,7 @@ import { openTestSession } from "../../test/support/open-test-session.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { createConsumer, createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
+import { ExitCode } from "../errors.ts";
 import { userPermissions } from "../jetstream/accounts/user-permissions.ts";
 import { isAllowed } from "../jetstream/is-allowed.ts";
 import type { Session } from "../jetstream/session.ts";
@@ -193,5 +194,35 @@ describe("the pages on permissions: a user with only the documented permissions"
     await runAs("restore", "undo", "ORDERS", "--yes");
     assert.equal((await admin.api.streamInfo("ORDERS")).state.messages, 750);
     assert.doesNotMatch(readFileSync(server.logPath, "utf8").slice(logged), /Violation/);
+  });
+
+  it("a dry run fails for the backup user, and points to the restore user", async () => {
+    const { connection } = admin.api;
+    if (await admin.api.findStream("ORDERS")) await admin.api.deleteStream("ORDERS");
+    for (const name of ["PURGED", "GONE", "WORKED"]) await createStream(connection, { name, subjects: [name] });
+    await createStream(connection, { name: "KV_conf", subjects: ["$KV.conf.>"], max_msgs_per_subject: 1 });
+    await createConsumer(connection, "WORKED", { durable_name: "ship" });
+    for (const subject of ["PURGED", "GONE", "WORKED", "$KV.conf.a"]) await connection.request(subject, "old");
+    const repository = await makeRepository("REPOSITORY", "plans");
+    const runAs = (user: string, command: string) =>
+      runRelight(home, [...command.split(" "), "-r", repository, "--server", login(user)]);
+    assert.equal((await runAs("backup", "backup")).code, 0);
+    for (const stream of ["PURGED", "KV_conf"]) await purgeStream(connection, stream);
+    await admin.api.deleteStream("GONE");
+    await admin.api.request("CONSUMER.DELETE.WORKED.ship");
+
+    const append = "undo PURGED --append";
+    const undos = ["undo PURGED", append, "undo KV_conf", "undo WORKED --consumer ship"];
+    const restores = ["GONE", "GONE --if-exists merge", "WORKED --if-exists replace"];
+    for (const command of [...undos, ...restores.map((rest) => `restore latest ${rest}`)]) {
+      const dryRun = (user: string) => runAs(user, `${command} --dry-run`);
+      const [denied, allowed] = await Promise.all([dryRun("backup"), dryRun("restore")]);
+      assert.match(denied.stderr, /permission denied.*Connect as the restore user/s, command);
+      assert.doesNotMatch(denied.stderr, /Allow the user/, command);
+      assert.equal(denied.code, ExitCode.unreachable, command);
+      // The restore user lacks the stream's own subjects, as the manual says.
+      if (command === append) assert.match(allowed.stderr, /Allow the user to publish to "PURGED"/);
+      else assert.equal(allowed.code, 0, `${command}: ${allowed.stderr}`);
+    }
   });
 });

@@ -19,6 +19,12 @@ export function refusedSubject(text: string): RefusedSubject | undefined {
 /** Subjects that are different for each transfer or message: the user needs the permission for all of them. */
 const families = /^\$JS\.(?:SNAPSHOT\.ACK|SNAPSHOT\.RESTORE|ACK|FC)\./;
 
+/** Whether a publish changes a stream or a bucket. The backup user must not get such a permission. Pure. */
+export const needsRestoreUser = (subject: string): boolean =>
+  /(?:^|\.)(?:STREAM\.(?:RESTORE|CREATE|UPDATE|DELETE|PURGE)|CONSUMER\.RESET)\.[^.]|^\$(?:KV|O)\.|\.API\.\$KV\./.test(
+    subject,
+  );
+
 /** Returns an error that names the subject and the missing permission. */
 export function permissionDenied(refused: RefusedSubject, options: RelightErrorOptions = {}): RelightError {
   const { operation, subject } = refused;
@@ -26,8 +32,12 @@ export function permissionDenied(refused: RefusedSubject, options: RelightErrorO
   const permission = family === undefined ? subject : `${family}>`;
   const inbox =
     operation === "subscribe" ? `, or set ${Flag.inboxPrefix} to an inbox prefix that the user is allowed to use` : "";
+  const hint =
+    operation === "publish" && needsRestoreUser(subject)
+      ? `Connect as the restore user, for example with ${Flag.context} restore. The backup user cannot change streams. See docs/permissions.md for both users.`
+      : `Allow the user to ${operation} to "${permission}"${inbox}. See docs/permissions.md for the required permissions.`;
   return new RelightError("PERMISSION_DENIED", `permission denied: the user cannot ${operation} to "${subject}"`, {
-    hint: `Allow the user to ${operation} to "${permission}"${inbox}. See docs/permissions.md for the required permissions.`,
+    hint,
     ...options,
     context: { ...options.context, ...refused, permission },
   });

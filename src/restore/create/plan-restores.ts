@@ -1,6 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { hasErrCode } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import type { Session } from "../../jetstream/session.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { PlanInput, RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
@@ -18,7 +19,9 @@ import { targetStreams } from "../plan/target-streams.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
 import { RestoredOrigins } from "../send/restored-origins.ts";
 import { PlanChanged, verifiesWhileSending } from "../send/send-backup.ts";
+import { neededSubjects } from "../swap/may-restore.ts";
 import { leftPlaceholders, temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
+import { findDeniedPlans, type NeededPermissions } from "../swap/plan-permissions.ts";
 import { createStream } from "./creation.ts";
 import { isNameTaken, planJob } from "./plan-job.ts";
 import { interruptedOriginal, replaceSafety, requireReplaceSafety } from "./replace-safety.ts";
@@ -55,7 +58,15 @@ export async function planRestores(job: RestoreJob, input: PlanInput): Promise<W
     else allowed.push(prepared);
   }
   if (allowed.some(({ plan }) => plan.action === "replace")) await requireReplaceSafety(job);
-  return new Restores(job, { ...input, target }, allowed, temporaries);
+  const needs = new Map(allowed.map((prepared) => [prepared.source, restorePermissions(session, prepared)]));
+  return new Restores(job, { ...input, target }, allowed, temporaries, await findDeniedPlans(session.api, needs));
+}
+
+function restorePermissions(session: Session, prepared: PreparedRestore): NeededPermissions {
+  const { action, stream } = prepared.plan;
+  if (action !== "create" && action !== "replace") return { publish: [] };
+  const deletion = action === "replace" ? [`${session.api.prefix}.STREAM.DELETE.${stream}`] : [];
+  return { publish: [...neededSubjects(session, prepared), ...deletion] };
 }
 
 /** By stream, the temporary streams of interrupted runs that must be deleted before it is restored. */
@@ -80,6 +91,8 @@ class Restores implements Work {
   readonly #input: PlanInput;
   readonly #tasks: readonly RestoreTask[];
   readonly #temporaries: ReadonlyMap<string, readonly string[]>;
+  /** The streams that the user lacks the permissions to restore. */
+  readonly #denied: ReadonlyMap<BackupSource, RelightError>;
   readonly #shared: ReplaceJob;
   readonly #verified = new Map<BackupSource, PreparedRestore>();
   /** The replacements of copies that were deleted ahead of their origins. A failed deletion is a rejected promise. */
@@ -91,6 +104,7 @@ class Restores implements Work {
     input: PlanInput,
     planned: readonly PreparedRestore[],
     temporaries: ReadonlyMap<string, readonly string[]>,
+    denied: ReadonlyMap<BackupSource, RelightError>,
   ) {
     const { session, options, lock, connections } = job;
     const { chunkSize, inFlight } = options;
@@ -98,6 +112,7 @@ class Restores implements Work {
     this.#job = job;
     this.#input = input;
     this.#temporaries = temporaries;
+    this.#denied = denied;
     this.#shared = {
       session,
       lock,
@@ -142,7 +157,8 @@ class Restores implements Work {
     const { session, lock, log, journal, choices } = this.#job;
     if (choices.dryRun) return this.#tasks;
     const ordered = this.#tasks.map(({ prepared }) => prepared);
-    const changed = ordered.filter(({ plan }) => plan.action === "create" || plan.action === "replace");
+    const permitted = ordered.filter(({ source }) => !this.#denied.has(source));
+    const changed = permitted.filter(({ plan }) => plan.action === "create" || plan.action === "replace");
     await lock?.take(changed.map(({ plan }) => plan.stream));
     const finishedEarlier = ordered.filter(({ source }) => journal?.finished.has(source.stream));
     // Copies resume from the backup's last sequence. A restored origin may already have newer messages that they need.
@@ -218,6 +234,8 @@ class Restores implements Work {
         if (this.#hasReportedCancellation) return undefined;
         throw new RelightError("CANCELLED", "the restore was cancelled");
       }
+      const denial = this.#denied.get(source);
+      if (denial) throw denial;
       result = await this.#executePlan(this.#needsVerification(prepared) ? await this.#verify(prepared) : prepared);
     } catch (thrown) {
       const error = toRestoreError(thrown, context.signal);

@@ -8,9 +8,11 @@ import type { Choices } from "../plan/choices.ts";
 import { withAddresses } from "../plan/stream-address.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import { fetchLeaderInfo } from "../swap/leader-info.ts";
+import { type PermissionCheck, permissionCheck } from "../swap/plan-permissions.ts";
 import type { SwapSafety } from "../swap/swap-safety.ts";
 import { executeKeys, impossibleKeys, keysRefusal, keysShortfall } from "./keys/execute-keys.ts";
 import { subjectsOfKeys } from "./keys/prepare-keys.ts";
+import { bucketPermissions } from "./merge-permissions.ts";
 import { mergeSafety, requireSafetyLocation, safetyRepository } from "./merge-safety.ts";
 import { StreamMerges } from "./merge-streams.ts";
 import { endsLoss } from "./merged-stream.ts";
@@ -32,7 +34,10 @@ export async function planMerges(job: RestoreJob, input: PlanInput): Promise<Wor
   const buckets = await findLiveBuckets(job, input);
   await job.lock?.take(buckets.map(({ stream }) => stream));
   const repository = await safetyRepository(job, input);
-  const plans = await Array.fromAsync(readAhead(buckets, concurrency, (bucket) => planOrSettle(job, input, bucket)));
+  const check = permissionCheck(job.session.api);
+  const plans = await Array.fromAsync(
+    readAhead(buckets, concurrency, (bucket) => planOrSettle(job, input, bucket, check)),
+  );
   const bucketsToWrite = plans.filter((planned) => planned !== undefined);
   const works: Work[] = [new BucketWrites(job, bucketsToWrite, repository)];
 
@@ -113,14 +118,18 @@ async function planOrSettle(
   job: RestoreJob,
   { target }: PlanInput,
   bucket: LiveBucket,
+  check: PermissionCheck,
 ): Promise<PlannedBucket | undefined> {
   const { context } = job;
   try {
     const bucketPlan = await planBucket(job, bucket);
     const planned = { ...bucketPlan, plan: withAddresses(bucketPlan.plan, target.resolved?.get(bucket.stream)) };
     context.onEvent?.({ kind: "planned", plan: planned.plan });
-    if (planned.plan.action === "merge" && !job.choices.dryRun) return planned;
-    job.settle(await finishWithoutWrites(job, planned));
+    const writes = planned.plan.action === "merge";
+    const denial = writes ? await check(bucketPermissions(job.session.api, planned)) : undefined;
+    if (denial) job.fail(bucket.stream, denial, planned.plan);
+    else if (writes && !job.choices.dryRun) return planned;
+    else job.settle(await finishWithoutWrites(job, planned));
   } catch (error) {
     if (context.signal?.aborted) throw toRestoreError(error, context.signal);
     job.fail(bucket.stream, error);

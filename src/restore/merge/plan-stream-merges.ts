@@ -1,6 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
+import { needsRestoreUser } from "../../jetstream/permission-denied.ts";
 import { originOf } from "../../jetstream/restore-leftovers.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { PlanInput, RestoreJob } from "../job/restore-job.ts";
@@ -11,9 +12,12 @@ import { refusal } from "../plan/prepare-restore.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { reservationPriority } from "../plan/share-quota.ts";
 import { competesForStreams, temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
+import { findDeniedPlans } from "../swap/plan-permissions.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { SwapSafety } from "../swap/swap-safety.ts";
 import { EarlierAppends } from "./append/earlier-appends.ts";
+import { withAppendOffer } from "./choose-merge-method.ts";
+import { mergePermissions } from "./merge-permissions.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import { RelatedMerges } from "./related-merges.ts";
 import { shareAmongMerges } from "./share-among-merges.ts";
@@ -65,13 +69,24 @@ export async function planStreamMerges(
 
   const tasks = merges.map((planned) => ({ ...mergeTask(job, planned, quota.target), planned }));
   const ordered = inOrder(tasks).map(({ planned }) => planned);
+  const feasible = ordered.filter(({ prepared }) => prepared.plan.action !== "refuse");
+  const needs = new Map(feasible.map((planned) => [planned, mergePermissions(session, planned)]));
+  const denied = await findDeniedPlans(session.api, needs);
   for (const planned of ordered) {
-    context.onEvent?.({ kind: "planned", plan: planned.prepared.plan });
+    const { plan } = planned.prepared;
+    context.onEvent?.({ kind: "planned", plan });
     const result = resultWithoutExecution(planned, choices);
-    if (result) job.settle(result);
+    const denial = denied.get(planned);
+    if (denial) job.fail(plan.stream, withAlternative(denial, planned), plan);
+    else if (result) job.settle(result);
   }
-  const accepted = choices.dryRun ? [] : ordered.filter(({ prepared }) => prepared.plan.action !== "refuse");
+  const accepted = choices.dryRun ? [] : feasible.filter((planned) => !denied.has(planned));
   return { target: { ...target, tight: quota.target.tight }, swapJob, related, appends, accepted };
+}
+
+/** An append needs fewer permissions than a swap, but it is no way out for a user who cannot change streams at all. */
+function withAlternative(error: RelightError, { append, prepared }: PlannedMerge): unknown {
+  return append || needsRestoreUser(String(error.context.subject)) ? error : withAppendOffer(error, prepared.plan);
 }
 
 /** A source that cannot be read fails on its own, and is left out. */

@@ -1,7 +1,6 @@
 import { nuid } from "@nats-io/nats-core";
 import { isRelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
-import { requestError } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { mayBeClustered } from "../../jetstream/clustering.ts";
@@ -21,10 +20,11 @@ import { noWayBack } from "../plan/restore-checks.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { originNames } from "../plan/schedule.ts";
 import { interimConfig } from "../send/publish/interim-config.ts";
+import { probeSubjects } from "./plan-permissions.ts";
 
 /**
- * Asks the server what no plan can see, before the existing stream is deleted: the user's permissions and the server's
- * own limits. No request changes anything. Returns the existing stream.
+ * Asks the server itself, before the existing stream is deleted, about the user's permissions and the server's own
+ * limits. No request changes anything. Returns the existing stream.
  *
  * Throws PERMISSION_DENIED, RESTORE_REFUSED, and what the API throws.
  */
@@ -62,23 +62,9 @@ export async function requireWayBack(session: Session, source: BackupSource, for
   throw refusal({ ...back, plan: { ...plan, refusals: [noWayBack(reason.text, hint)] } });
 }
 
-/**
- * Servers refuse `seq` together with `keep`, and no message has this subject. An empty request would purge everything,
- * and so would one that is not JSON.
- */
-const refusedPurge = JSON.stringify({ filter: "_RELIGHT.PERMISSION", seq: 1, keep: 1 });
-
-async function requirePermissions(session: Session, subjects: readonly string[]): Promise<void> {
-  const { connection, prefix, timeoutMs } = session.api;
-  for (const subject of subjects) {
-    try {
-      const body = subject.startsWith(`${prefix}.STREAM.PURGE.`) ? refusedPurge : "";
-      await connection.request(subject, body, { timeout: timeoutMs });
-    } catch (error) {
-      const known = requestError(subject, error, connection.isClosed());
-      if (isRelightError(known, "PERMISSION_DENIED")) throw known;
-    }
-  }
+async function requirePermissions({ api }: Session, subjects: readonly string[]): Promise<void> {
+  const denial = await probeSubjects(api, subjects);
+  if (denial) throw denial;
 }
 
 /**

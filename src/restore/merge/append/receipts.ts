@@ -27,6 +27,8 @@ const subjectsOf = (stream: string): { readonly all: string; readonly step: stri
   return { all: `${base}.>`, step: `${base}.step`, ack: `${base}.ack` };
 };
 
+export const stepSubject = (stream: string): string => subjectsOf(stream).step;
+
 /** Matches the reply subjects of one append. */
 export const anyReceiptSubject = (stream: string): string => `${subjectsOf(stream).ack}.>`;
 
