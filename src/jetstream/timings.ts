@@ -16,6 +16,12 @@ export const timings = {
   assignment: { withinMs: 10_000, everyMs: 100 },
   /** Until all replicas have a change. It is enough to copy a few GB from one server to another. */
   replication: { withinMs: 15_000, everyMs: 250 },
+  /** A follower whose first request for a restored stream's messages was lost repeats it after 5 s. */
+  catchUpStart: { withinMs: 6_500, everyMs: 250 },
+  /** Replicas whose lag has not fallen for this long are stuck. */
+  catchUpStall: { withinMs: 30_000, everyMs: 100, longestPauseMs: 1_000 },
+  /** Each replica of a consumer takes a Raft snapshot on a timer of 2 to 3 minutes. */
+  consumerSnapshot: { withinMs: 183_000, everyMs: 10_000 },
   /** Two rounds of an election. A group that has no leader after them is stuck. */
   twoElections: { withinMs: 20_000, everyMs: 250 },
   /** Like `cutOffRestore`, with a margin for one who does not know when the last chunk was sent. */

@@ -32,9 +32,7 @@ for (const version of ["2.10", "2.14", "2.15"]) {
           const { done } = await site.restored(name);
           // Relight does not wait for a mirror that is slow to go on. This test does.
           assert.deepEqual(
-            done.outcome.notes.filter(
-              (note) => !/still has opt_start_seq|do not restart servers|resumed copying/.test(note),
-            ),
+            done.outcome.notes.filter((note) => !/still has opt_start_seq|resumed copying/.test(note)),
             [],
           );
           assert.equal(done.info.state.last_seq, 30);

@@ -10,6 +10,7 @@ import { refuseNotLoaded } from "./create/refuse-not-loaded.ts";
 import { type PlanInput, RestoreJob, type Work } from "./job/restore-job.ts";
 import type { StreamRestoreResult } from "./job/restore-result.ts";
 import type { RunOptions } from "./job/run-options.ts";
+import { withDurabilityWatch } from "./job/with-durability-watch.ts";
 import { PendingRestores } from "./journal/pending/pending-restores.ts";
 import { readKnownBackups } from "./losses/find-losses.ts";
 import { LossCheck } from "./losses/loss-check.ts";
@@ -32,7 +33,7 @@ export interface RestoreStreamsOptions extends RunOptions {
  * Restores streams into one account. All streams are planned first, from their metadata. Each backup is verified
  * before the server creates its stream, and the stream is usable from then on. A failure affects only its own stream,
  * but a cancellation stops all of them. It does not wait for the workers (the client applications that consume a
- * replaced or merged stream): the caller must keep the session open and call `awaitWorkers`.
+ * replaced or merged stream) or for the replicas: the caller must keep the session open and call `awaitWorkers`.
  *
  * Throws USAGE, ACCOUNT_MISMATCH, LOCKED, CANCELLED and repository errors, before any stream is changed.
  */
@@ -53,7 +54,9 @@ export async function restoreWithoutWaiting(
   const planInput = await readPlanInput(job, options, resources);
   const plannedWork = await planWork(job, planInput, names);
   await requireConfirmation(plannedWork, options);
-  for (const work of plannedWork) await job.run(withMqttCheck(job, planInput.target.clustered, work));
+  for (const work of plannedWork) {
+    await job.run(withDurabilityWatch(withMqttCheck(job, planInput.target.clustered, work)));
+  }
   return job.reportedResults;
 }
 

@@ -39,10 +39,6 @@ const summaries: Readonly<Record<RemarkCode, string>> = {
   "max-age": `max_age will delete messages immediately. Pass ${Flag.liftMaxAge} to keep them`,
   "message-ttl": "messages with an expired per-message TTL will be dropped",
   "ordered-consumers": "restart ordered consumers and watchers after the restore, or they will skip new messages",
-  "position-awaits-snapshot":
-    "do not replace a server in the next 3 minutes: until the next Raft snapshot, a new replica would not get the restored position of these consumers",
-  "position-needs-step-down":
-    "a new replica may not get the restored position of these consumers. At least 3 minutes before you replace a server, run nats consumer cluster step-down STREAM CONSUMER",
   redeliveries: "consumers may receive duplicate messages",
   "replaced-messages": `replacing a stream deletes existing messages that are not in the restored backup. Use ${Flag.ifExists} merge to keep them`,
   uncompressed: "compressed streams may be stored uncompressed. Make sure each server has the disk space listed",

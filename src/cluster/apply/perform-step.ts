@@ -30,6 +30,7 @@ export interface StepExecution {
   readonly backupsAt?: StepContext["backupsAt"];
   readonly restoreLog?: StepContext["restoreLog"];
   readonly watched?: StepContext["watched"];
+  readonly scaledUp?: StepContext["scaledUp"];
   readonly snapshots?: StepContext["snapshots"];
   readonly restoredIn?: StepContext["restoredIn"];
   readonly sessionOf?: StepContext["sessionOf"];
@@ -136,6 +137,7 @@ function buildStepContext(step: PlanStep, execution: StepExecution, say: StepCon
     backupsAt: execution.backupsAt,
     restoreLog: execution.restoreLog,
     watched: execution.watched,
+    scaledUp: execution.scaledUp,
     snapshots: execution.snapshots,
     restoredIn: execution.restoredIn,
     sessionOf: execution.sessionOf,

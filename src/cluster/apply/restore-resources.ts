@@ -5,13 +5,17 @@ import { RestoreLog } from "../../restore/job/restore-log.ts";
 import type { StreamRestoreResult } from "../../restore/job/restore-result.ts";
 import { RepositoryJournal } from "../../restore/journal/repository-journal.ts";
 import type { SwapJournal } from "../../restore/journal/swap-journal.ts";
+import { awaitWatches, type WatchedStream } from "../../restore/plan/await-watches.ts";
 import type { StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
 import type { ManualCheck } from "../state/ledger.ts";
 import type { StepExecution } from "./perform-step.ts";
 import type { RecoveryOptions } from "./recovery-request.ts";
 import { faultChecks } from "./steps/describe-restore.ts";
 
-type StepResources = Pick<StepExecution, "restored" | "restoredIn" | "watched" | "restoreLog" | "snapshots">;
+type StepResources = Pick<
+  StepExecution,
+  "restored" | "restoredIn" | "watched" | "scaledUp" | "restoreLog" | "snapshots"
+>;
 
 /** The state that all restores of one recovery share. Each account's part is created on first use. */
 export class RestoreResources {
@@ -23,6 +27,7 @@ export class RestoreResources {
   readonly #journals = new Map<Session, Promise<SwapJournal>>();
   /** Restores whose workers, the clients of the stream's consumers, have yet to reconnect. */
   readonly #watched: StreamRestoreResult[] = [];
+  readonly #scaledUp: WatchedStream[] = [];
 
   constructor(repository: Repository | undefined, options: RecoveryOptions) {
     this.#repository = repository;
@@ -36,27 +41,37 @@ export class RestoreResources {
       restored,
       restoredIn: (otherAccount) => this.#restored.get(otherAccount),
       watched: this.#watched,
+      scaledUp: this.#scaledUp,
       restoreLog: session && this.#restoreLogOf(session),
       snapshots: session && this.#snapshotsOf(session),
     };
   }
 
-  /** Waits once for the workers of all restored streams, so that no step has to. Returns checks for missing workers. */
+  /** Waits once for the workers and replicas of all restored streams, so that no step has to. Returns checks for faults. */
   async awaitWorkers(): Promise<readonly ManualCheck[]> {
     const restores = this.#watched.splice(0);
-    if (restores.length === 0) return [];
+    const scaledUp = this.#scaledUp.splice(0);
+    if (restores.length + scaledUp.length === 0) return [];
     await this.closeLogs();
     const notify = (stream: string, text: string): void =>
       this.#options.onEvent?.({ kind: "notice", text: `${stream}: ${text}` });
     const onEvent = (event: StreamRestoreEvent): void => {
       if (event.kind === "notice") notify(event.stream, event.text);
     };
-    const results = await awaitWorkers({ signal: this.#options.signal, onEvent }, restores);
+    const context = { signal: this.#options.signal, onEvent };
+    const [results, replicas] = await Promise.all([awaitWorkers(context, restores), awaitWatches(context, scaledUp)]);
     for (const restore of restores) {
       const findings = await watchOf(restore)?.findings;
       for (const note of findings?.notes ?? []) notify(restore.stream, note);
     }
-    return results.flatMap((result) => faultChecks(result.stream, result));
+    const replicaChecks = scaledUp.flatMap(({ stream }, at) =>
+      (replicas[at]?.faults ?? []).map(({ text, hint }, index) => ({
+        step: `ask:replicas-${index + 1}:${stream}`,
+        text: `${stream}: ${text}`,
+        hint,
+      })),
+    );
+    return [...results.flatMap((result) => faultChecks(result.stream, result)), ...replicaChecks];
   }
 
   /** Finishes recording the restores in the repository. Idempotent. */

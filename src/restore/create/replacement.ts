@@ -13,7 +13,7 @@ import type { WaitBudget } from "../plan/replicas-behind.ts";
 import { roomForSwap } from "../plan/required-space.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { setCopyStarts, wakeCopies } from "../send/copies/continue-copies.ts";
-import { type ExecutedRestore, restartNotes } from "../send/execute-restore.ts";
+import type { ExecutedRestore } from "../send/execute-restore.ts";
 import { overtakenNotes } from "../send/publish/recreate-consumers.ts";
 import type { RestoredOrigins } from "../send/restored-origins.ts";
 import { settleReplicas } from "../send/settle-replicas.ts";
@@ -108,7 +108,6 @@ export class Replacement implements SwapContent {
       ...overtakenNotes(overtaken),
       ...swapped.notes,
       ...replicas.notes,
-      ...restartNotes(info),
       ...(await wakeCopies(this.#context, session.api, plan.copies ?? [], live.copies)),
     ];
     const faults = [...(done.outcome.faults ?? []), ...swapped.faults, ...replicas.faults];

@@ -1,4 +1,5 @@
 import type { EventContext } from "../../system/context.ts";
+import { awaitWatches } from "../plan/await-watches.ts";
 import { joinFindings } from "../plan/fault.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
@@ -23,24 +24,17 @@ export function whenWorkersSeen(result: StreamRestoreResult, tell: (result: Stre
 }
 
 /**
- * Completes results with what became of their workers. Each watch has run since its stream was opened, so the waits do not
- * add up. Call it last, when all is recorded. A cancellation only ends the wait. Never throws.
+ * Completes results with what became of their workers and replicas. Each watch has run since its stream was opened, so the
+ * waits do not add up. Call it last, when all is recorded. A cancellation only ends the wait. Never throws.
  */
 export async function awaitWorkers(
-  { signal, onEvent }: EventContext<StreamRestoreEvent>,
+  context: EventContext<StreamRestoreEvent>,
   results: readonly StreamRestoreResult[],
 ): Promise<StreamRestoreResult[]> {
-  const watched = results.filter(watchOf);
-  const stop = (): void => {
-    for (const result of watched) watchOf(result)?.stop();
-  };
-  if (signal?.aborted) stop();
-  signal?.addEventListener("abort", stop);
-  for (const result of watched) {
-    const text = await watchOf(result)?.waitsFor();
-    if (text) onEvent?.({ kind: "notice", stream: result.stream, text });
-  }
-  const seen = await Promise.all(results.map(withWorkersSeen));
-  signal?.removeEventListener("abort", stop);
-  return seen;
+  const watched = results.flatMap((result) => {
+    const watch = watchOf(result);
+    return watch ? [{ stream: result.stream, watch }] : [];
+  });
+  await awaitWatches(context, watched);
+  return await Promise.all(results.map(withWorkersSeen));
 }

@@ -8,7 +8,7 @@ import { refusal } from "../plan/prepare-restore.ts";
 import { withRemarkCodes } from "../plan/remarks.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
-import { type ExecutedRestore, restartNotes } from "../send/execute-restore.ts";
+import type { ExecutedRestore } from "../send/execute-restore.ts";
 import { settleReplicas } from "../send/settle-replicas.ts";
 import { Swap, type Swapped } from "../swap/swap.ts";
 import { outdatedSwapError } from "../swap/swap-errors.ts";
@@ -62,7 +62,7 @@ export async function mergeStream(
     return { planned, done: undefined };
   }
   const replicas = await settleReplicas(session, info, { ...context, wait: replicaWait() });
-  const serverNotes = [...replicas.notes, ...restartNotes(info)];
+  const serverNotes = replicas.notes;
   const finished = { planned, content, swapped, serverNotes };
   const result = sent
     ? { ...(await describeRebuilt(context, finished, sent)), ...measureDowntime(request, swapped) }

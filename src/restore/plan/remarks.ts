@@ -9,8 +9,6 @@ export type RemarkCode =
   | "max-age"
   | "message-ttl"
   | "ordered-consumers"
-  | "position-awaits-snapshot"
-  | "position-needs-step-down"
   | "redeliveries"
   | "replaced-messages"
   | "uncompressed"

@@ -93,9 +93,7 @@ export function replicaLag(
   if (late.length > 0) parts.push(`the stream's replicas on ${nameList(late.map(({ name }) => name))}`);
   if (lateConsumers.length > 0) parts.push(`the replicas of ${formatConsumerNames(lateConsumers)}`);
   return {
-    text:
-      `${parts.join(" and ")} are still catching up. Restored data may be lost if ${cluster?.leader ?? "the leader"} fails ` +
-      "before they finish. Monitor them with relight cluster status",
+    text: `${parts.join(" and ")} are ${all.every(({ offline }) => offline) ? "offline" : "still catching up"}`,
     worthWaiting: all.some(({ offline }) => !offline),
   };
 }

@@ -322,12 +322,6 @@ function withExpiryNotes(result: ReadBack, { facts, live }: PreparedRestore, res
   return { ...result, outcome: withRemarkCodes({ ...outcome, notes }, deletions) };
 }
 
-/** After a swap, a follower sometimes begins to copy 5 s late, while the server calls it current. Pure. */
-export function restartNotes({ config: { num_replicas = 1 } }: StreamInfo): readonly string[] {
-  const why = "a replica may still be catching up. First compare the replicas with relight cluster verify";
-  return num_replicas > 1 ? [`do not restart servers or change leaders yet: ${why}`] : [];
-}
-
 function withLeftover(error: unknown, left: string | undefined): unknown {
   if (left === undefined || !(error instanceof RelightError)) return error;
   return new RelightError(error.code, `${error.message}; ${left}`, {

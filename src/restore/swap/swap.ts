@@ -11,7 +11,7 @@ import { replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
-import { settleReplicas } from "../send/settle-replicas.ts";
+import { awaitDurable, settleReplicas } from "../send/settle-replicas.ts";
 import type { SwapAim } from "./next-step.ts";
 import { PublishKeeper } from "./publish-keeper.ts";
 import { runSwap } from "./run-swap.ts";
@@ -128,7 +128,8 @@ export class Swap {
       });
     await this.#journal.withdraw(order.entry.config.name);
     const settling = { signal: this.#context.signal, clock: this.#context.clock, wait: replicaWait() };
-    const replicas = this.putBack && info ? await settleReplicas(this.#session, info, settling) : {};
+    const settled = this.putBack && info ? await settleReplicas(this.#session, info, settling) : undefined;
+    const replicas = settled ? await awaitDurable(this.#context, order.entry.config.name, settled) : {};
     const { notes, faults } = joinFindings([findings, replicas]);
     const outcome = this.putBack ? "the stream was rolled back to its original state" : "nothing was changed";
     // A fault's hint ends with a command, so those go last, where they can be pasted.

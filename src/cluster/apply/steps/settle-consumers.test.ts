@@ -5,6 +5,7 @@ import { publishAll } from "../../../../test/support/publish.ts";
 import { answer, fetchMessages } from "../../../../test/support/pull.ts";
 import { StoryCluster } from "../../../../test/support/story-cluster.ts";
 import { createConsumer, createStream } from "../../../../test/support/stream-setup.ts";
+import { awaitWatches, type WatchedStream } from "../../../restore/plan/await-watches.ts";
 import { scaleUpStep } from "../../plan/plan-scale-ups.ts";
 import { executeStep } from "./execute-step.ts";
 import type { StepContext } from "./step-context.ts";
@@ -21,14 +22,13 @@ for (const version of clusterVersions("2.15"))
       await createConsumer(nc, "S", { durable_name: ack_policy, ack_policy });
       await answer(nc, await fetchMessages(nc, "S", ack_policy, 2));
     }
-    const warnings: string[] = [];
-    const warn = (text: string): void => void warnings.push(text);
+    const scaledUp: WatchedStream[] = [];
     const step = scaleUpStep({ key: "S", target: { account: "A", stream: "S" }, wanted: 3, after: [], safe: true });
 
-    const { checks } = await executeStep({ step, account: cluster.session, warn } as StepContext);
+    const { checks } = await executeStep({ step, account: cluster.session, scaledUp } as StepContext);
 
     assert.equal(checks, undefined);
-    assert.match(warnings.join("\n"), /^do not replace a server in the next 3 minutes: .* of consumer "all"$/);
+    assert.deepEqual(await awaitWatches({}, scaledUp), [{ faults: [], notes: [] }]);
     const { consumers } = await api.consumers("S");
     const states = consumers.map(({ ack_floor, cluster }) => `${ack_floor.stream_seq} ${cluster?.replicas?.length}`);
     assert.deepEqual(states, ["2 2", "2 2"]);

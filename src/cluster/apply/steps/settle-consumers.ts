@@ -1,6 +1,7 @@
 import { ignoring } from "../../../errors.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { awaitQuorum, mergeWait } from "../../../restore/plan/replicas-behind.ts";
+import { joinWatches, takeWatches } from "../../../restore/plan/worker-watch.ts";
 import { settleReplicas } from "../../../restore/send/settle-replicas.ts";
 import { accountOf, type CarriedOut, type StepContext, stepStreamKey } from "./step-context.ts";
 
@@ -14,8 +15,10 @@ export async function settleConsumers(context: StepContext, scaled: StreamInfo):
   const key = stepStreamKey(context);
   const wait = mergeWait(scaled.state.bytes);
   await awaitQuorum(session.api, scaled.config.name, wait, context).catch(ignoring());
-  const { notes, remarks, faults } = await settleReplicas(session, scaled, { signal, clock, wait });
-  for (const { text } of remarks) context.warn?.(text);
+  const { notes, faults: allFaults } = await settleReplicas(session, scaled, { signal, clock, wait });
+  // The recovery waits at its end for what is not durable yet.
+  const { faults, watches } = context.scaledUp ? takeWatches(allFaults) : { faults: allFaults, watches: [] };
+  if (watches.length > 0) context.scaledUp?.push({ stream: key, watch: joinWatches(watches) });
   const checks = faults.map(({ text, hint }, index) => ({
     step: `ask:position:${key}:${index}`,
     text: `${key}: ${text}`,

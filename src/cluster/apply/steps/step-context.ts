@@ -8,6 +8,7 @@ import type { Repository } from "../../../repository/repository.ts";
 import type { RestoreLog } from "../../../restore/job/restore-log.ts";
 import type { StreamRestoreResult } from "../../../restore/job/restore-result.ts";
 import type { SwapJournal } from "../../../restore/journal/swap-journal.ts";
+import type { WatchedStream } from "../../../restore/plan/await-watches.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import type { RestoreEvent, SourcesRequest } from "../../../restore/restore-sources.ts";
@@ -58,6 +59,8 @@ export interface StepContext extends Context {
   readonly restoreLog?: RestoreLog | undefined;
   /** Collects the restores whose consumers' clients must reconnect. The recovery waits for them at its end. */
   readonly watched?: StreamRestoreResult[] | undefined;
+  /** Collects the streams whose new replicas are not durable yet. The recovery waits for them at its end too. */
+  readonly scaledUp?: WatchedStream[] | undefined;
   /** The account's state before this group of steps began. */
   readonly target?: (() => Promise<RestoreTarget>) | undefined;
   /** Updates the ledger durably. Call it before a change that the next run could not otherwise reconstruct. */

@@ -3,7 +3,7 @@ import type { ConsumerInfo } from "../../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../../jetstream/capture/own-consumers.ts";
 import { formatConsumerNames } from "../../plan/consumer-names.ts";
 import type { Fault } from "../../plan/fault.ts";
-import type { CodedRemark } from "../../plan/remarks.ts";
+import { pullsPerRound } from "./send-void-pulls.ts";
 
 // The decisions of `persistPositions`. All are pure.
 
@@ -17,6 +17,24 @@ export function hasPositionToLose({ cluster, config, delivered }: ConsumerInfo):
 
 /** With the other ack policies, an ack either moves the position or does not enter the Raft log. */
 export const logsEmptyAcks = ({ config }: ConsumerInfo): boolean => config.ack_policy === "explicit";
+
+/**
+ * Whether pulls that deliver nothing are harmless. For each of them the leader takes its next message and puts it back.
+ * That reorders redeliveries, and drops an entry from the list of deliver policy `last_per_subject`. A pull could also take
+ * a priority group's pin, or the last slot of `max_waiting` from a client.
+ */
+export function takesVoidPulls({ config, num_ack_pending, num_waiting }: ConsumerInfo): boolean {
+  const hasFreeSlots = Number(config.max_waiting) - num_waiting >= 2 * pullsPerRound;
+  const isPlain = config.deliver_policy !== "last_per_subject" && (config.priority_policy ?? "none") === "none";
+  return !config.deliver_subject && num_ack_pending === 0 && hasFreeSlots && isPlain;
+}
+
+/**
+ * A leader that has led since before a scale-up does not replicate pulls, until the next election (`setLeader` on 2.12).
+ * The name of the Raft group keeps the number of replicas that the consumer was created with.
+ */
+export const wasCreatedReplicated = ({ cluster }: ConsumerInfo): boolean =>
+  /^C-R[2-9]/.test((cluster as { raft_group?: string } | undefined)?.raft_group ?? "");
 
 /**
  * An ack's subject names no domain or account, so its answer may come from another consumer with the same name. Only the
@@ -43,23 +61,27 @@ export function hasLostPosition(before: ConsumerInfo, after: ConsumerInfo, first
   return hasMovedWithoutDelivery && after.num_pending < before.num_pending && sequence >= firstSequence;
 }
 
-type Named = readonly { readonly name: string }[];
+export type Named = readonly { readonly name: string }[];
+
+/** `reason` says why the replicas cannot be relied on. */
+export const replicasFault = (stream: string, reason: string): Fault => ({
+  text: `the stream may not survive the loss of a server yet: ${reason}`,
+  hint: `Do not restart or replace a server until this command passes: ${shellCommand`relight cluster verify --stream ${stream}`}`,
+});
 
 /** For consumers whose next periodic snapshot will have the position. */
-export function awaitsSnapshotNote(consumers: Named): CodedRemark {
-  const detail = formatConsumerNames(consumers);
-  const text = `do not replace a server in the next 3 minutes: until the next Raft snapshot, a new replica would not get the restored position of ${detail}`;
-  return { code: "position-awaits-snapshot", text, detail };
-}
+export const awaitsSnapshotFault = (consumers: Named): Fault => ({
+  text: `the restored position of ${formatConsumerNames(consumers)} is not durable yet: a new replica would not get it`,
+  hint: "Do not replace a server in the next 3 minutes.",
+});
 
 /** For consumers that may never get a snapshot while they are idle. Undefined: any of the stream's. */
-export function needsStepDownNote(stream: string, consumers: Named | undefined): CodedRemark {
-  const detail = consumers ? formatConsumerNames(consumers) : "an idle consumer";
+export function needsStepDownFault(stream: string, consumers: Named | undefined): Fault {
   const name = consumers?.length === 1 ? consumers[0]?.name : "CONSUMER";
-  const text =
-    `a new replica may not get the restored position of ${detail}. At least 3 minutes before you replace a server, run ` +
-    shellCommand`nats consumer cluster step-down ${stream} ${name}`;
-  return { code: "position-needs-step-down", text, detail };
+  return {
+    text: `a new replica may not get the restored position of ${consumers ? formatConsumerNames(consumers) : "an idle consumer"}`,
+    hint: `At least 3 minutes before you replace a server, run: ${shellCommand`nats consumer cluster step-down ${stream} ${name}`}`,
+  };
 }
 
 export function lostPositionFault(before: ConsumerInfo, after: ConsumerInfo): Fault {

@@ -6,7 +6,7 @@ import { RelightError } from "../../../errors.ts";
 import type { ConsumerInfo } from "../../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { parseServerVersion } from "../../../jetstream/server-version.ts";
-import { hasLostPosition } from "./classify-positions.ts";
+import { hasLostPosition, takesVoidPulls } from "./classify-positions.ts";
 import { persistPositions } from "./persist-positions.ts";
 
 interface Scene {
@@ -52,12 +52,16 @@ async function persist(scene: Scene) {
   } as unknown as JetStreamApi;
   const config = { name: "ORDERS", num_replicas: 3 };
   const risks = await persistPositions({ clock: new SleeplessClock() }, api, config, { mayStepDown: !scene.isBehind });
-  return { ...seen, ...risks, codes: risks.remarks.map(({ code }) => code) };
+  return {
+    ...seen,
+    ...risks,
+    codes: [...risks.awaitingSnapshot.map(() => waits), ...risks.needingStepDown.map(() => manual)],
+  };
 }
 
 const all = { ack_policy: "all" };
 const start = { consumer_seq: 0, stream_seq: 0 };
-const [waits, manual] = ["position-awaits-snapshot", "position-needs-step-down"];
+const [waits, manual] = ["awaits a snapshot", "needs a step-down"];
 
 describe("persistPositions", () => {
   const cases: readonly (readonly [string, Scene, acks: number, stepDowns: number, code?: string])[] = [
@@ -121,4 +125,15 @@ describe("hasLostPosition", () => {
     assert.ok(!hasLostPosition(before, at(70, 40), 1));
     assert.ok(!hasLostPosition(before, at(70, 30), 71));
   });
+});
+
+it("sends void pulls only where they cannot change what a client receives", () => {
+  const takes = (config: object, info: Partial<ConsumerInfo> = {}): boolean =>
+    takesVoidPulls({ ...sketchConsumer({ position: 60, config: { ...all, max_waiting: 512, ...config } }), ...info });
+  assert.ok(takes({}));
+  assert.ok(!takes({}, { num_ack_pending: 2 }));
+  assert.ok(!takes({}, { num_waiting: 500 }));
+  assert.ok(!takes({ deliver_subject: "push" }));
+  assert.ok(!takes({ deliver_policy: "last_per_subject" }));
+  assert.ok(!takes({ priority_policy: "pinned_client" }));
 });

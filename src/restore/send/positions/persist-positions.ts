@@ -7,20 +7,21 @@ import { type Context, clockOf, uncancelled } from "../../../system/context.ts";
 import { inParallel } from "../../../system/in-parallel.ts";
 import { until } from "../../../system/until.ts";
 import type { Fault } from "../../plan/fault.ts";
-import type { CodedRemark } from "../../plan/remarks.ts";
 import { awaitConsumers } from "../await-consumers.ts";
 import { hasReplicas } from "../scale-up.ts";
 import {
-  awaitsSnapshotNote,
   hasLogEntries,
   hasLostPosition,
   hasPositionToLose,
   hasReceivedAcks,
   logsEmptyAcks,
   lostPositionFault,
-  needsStepDownNote,
+  type Named,
+  takesVoidPulls,
+  wasCreatedReplicated,
 } from "./classify-positions.ts";
 import { fillRaftLogs } from "./fill-raft-log.ts";
+import { sendVoidPulls } from "./send-void-pulls.ts";
 
 const concurrency = 16;
 /** How often to try another leader if the new one lacks the position. */
@@ -31,7 +32,10 @@ const sameLeaderMs = 1_000;
 const graceMs = 5_000;
 
 export interface PositionRisks {
-  readonly remarks: readonly CodedRemark[];
+  /** The consumers whose next periodic snapshot will have the position. */
+  readonly awaitingSnapshot: Named;
+  /** Those that may never get a snapshot while they are idle. */
+  readonly needingStepDown: Named;
   readonly faults: readonly Fault[];
 }
 
@@ -43,43 +47,64 @@ export interface PositionRisks {
  * empty then learns it only from a snapshot of the consumer's group. Without one, the consumer starts over, or skips its
  * backlog, when that replica becomes its leader.
  *
- * Empty acks force the snapshot at once. Where they cannot, a timer takes it within 3 minutes. Before 2.15 that timer
+ * Empty acks or void pulls force the snapshot at once. Where they cannot, a timer takes it within 3 minutes. Before 2.15 that timer
  * skips a log with only one entry, so an idle consumer needs a step-down, whose election adds the second.
  *
  * `mayStepDown` must be false while replicas are behind, because a leader without the messages delivers nothing.
+ * `only` selects consumers by name.
  */
 export async function persistPositions(
   cancellable: Context,
   api: JetStreamApi,
   config: StreamConfig,
-  { mayStepDown }: { readonly mayStepDown: boolean },
+  { mayStepDown, only }: { readonly mayStepDown: boolean; readonly only?: ReadonlySet<string> | undefined },
 ): Promise<PositionRisks> {
   const stream = config.name;
   const context = uncancelled(cancellable);
   const graceEnd = clockOf(context).monotonic() + graceMs;
   const shouldStop = (): boolean => cancellable.signal?.aborted === true && clockOf(context).monotonic() > graceEnd;
   const { ready, unready } = await listWithReplicas(context, api, config);
-  const exposed = ready.filter(hasPositionToLose);
+  const isSelected = ({ name }: Named[number]): boolean => only?.has(name) ?? true;
+  const exposed = ready.filter(isSelected).filter(hasPositionToLose);
 
   const answered = await fillRaftLogs(api, stream, namesOf(exposed.filter(logsEmptyAcks)), shouldStop);
   const afterAcks = answered.size > 0 ? await listByName(api, stream) : byName(exposed);
-  const remaining = exposed.flatMap((before) => {
+  const unacked = exposed.flatMap((before) => {
     const after = afterAcks.get(before.name);
     const isPersisted = after !== undefined && answered.has(before.name) && hasReceivedAcks(before, after);
     return isPersisted ? [] : [after ?? before];
   });
 
+  const pulled = await persistByPulls(api, stream, unacked.filter(wasCreatedReplicated), shouldStop);
+  const remaining = unacked.filter(({ name }) => !pulled.has(name));
+
   const idle = remaining.filter((consumer) => !hasLogEntries(consumer));
   const steppedDown = mayStepDown && !shouldStop() ? await stepDown(context, api, stream, idle) : [];
   const { verified, faults } = await verifyPositions(context, api, stream, steppedDown);
+  const pulledLater = await persistByPulls(api, stream, verified, shouldStop);
 
-  const awaitingSnapshot = [...remaining.filter(hasLogEntries), ...verified];
-  const needingStepDown = [...unready, ...idle.filter((consumer) => !verified.includes(consumer))];
-  const remarks = [
-    ...(awaitingSnapshot.length > 0 ? [awaitsSnapshotNote(awaitingSnapshot)] : []),
-    ...(needingStepDown.length > 0 ? [needsStepDownNote(stream, needingStepDown)] : []),
+  const awaitingSnapshot = [
+    ...remaining.filter(hasLogEntries),
+    ...verified.filter(({ name }) => !pulledLater.has(name)),
   ];
-  return { remarks, faults };
+  const needingStepDown = [...unready.filter(isSelected), ...idle.filter((consumer) => !verified.includes(consumer))];
+  return { awaitingSnapshot, needingStepDown, faults };
+}
+
+/** Returns the consumers that have a snapshot now. Their leaders must have been elected by their Raft groups. */
+async function persistByPulls(
+  api: JetStreamApi,
+  stream: string,
+  consumers: readonly ConsumerInfo[],
+  shouldStop: () => boolean,
+): Promise<ReadonlySet<string>> {
+  if (!consumers.some(takesVoidPulls)) return new Set();
+  const before = await listByName(api, stream);
+  const eligible = consumers.flatMap(({ name }) => before.get(name) ?? []).filter(takesVoidPulls);
+  const pulled = await sendVoidPulls(api, stream, namesOf(eligible), shouldStop);
+  const after = await listByName(api, stream);
+  // A new leader may have missed some of the pulls.
+  return new Set([...pulled].filter((name) => after.get(name)?.cluster?.leader === before.get(name)?.cluster?.leader));
 }
 
 const namesOf = (consumers: readonly ConsumerInfo[]): string[] => consumers.map(({ name }) => name);

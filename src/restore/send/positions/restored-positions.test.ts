@@ -57,9 +57,10 @@ for (const version of testedVersions(["2.12"], "2.10", "2.11", "2.14", "2.15"))
       const nc = api.connection;
       await createStream(nc, { name: "S", subjects: ["S"], num_replicas: 3 });
       await publishTen(nc, "S");
-      for (const ack_policy of ["explicit", "all"]) {
+      for (const ack_policy of ["explicit", "all", "none"]) {
         await createConsumer(nc, "S", { durable_name: ack_policy, ack_policy });
-        await answer(nc, await fetchMessages(nc, "S", ack_policy, 6));
+        const deliveries = await fetchMessages(nc, "S", ack_policy, 6);
+        if (ack_policy !== "none") await answer(nc, deliveries);
       }
       const positions = await readPositions(api, "S");
       const directory = join(story.directory, "S");
@@ -79,9 +80,9 @@ for (const version of testedVersions(["2.12"], "2.10", "2.11", "2.14", "2.15"))
         });
         const report = result && "error" in result ? result.error.message : JSON.stringify(result);
         assert.match(report, path === "rollback" ? /rolled back to its original state/ : /"status":"restored"/);
-        assert.match(report, /next 3 minutes[^"]* position of consumer \\?"all\\?"/, path);
-        assert.doesNotMatch(report, /step-down|lost its restored position/, path);
-        await eventually(async () => assert.ok(countSnapshots(cluster) >= 3, `snapshots after "${path}"`));
+        assert.doesNotMatch(report, /restored position/, path);
+        if (path !== "rollback") assert.doesNotMatch(report, /loss of a server/, path);
+        await eventually(async () => assert.ok(countSnapshots(cluster) >= 9, `snapshots after "${path}"`));
         assert.deepEqual(await readPositions(api, "S"), positions, path);
       }
     });
