@@ -93,7 +93,7 @@ describe("an alarm about the cluster", () => {
     const raised = alarms.open([], 0);
     assert.deepEqual(
       raised.flatMap(({ hint }) => commandsIn(hint)),
-      ["relight cluster apply --if-exists merge --yes -r 'my backups'"],
+      ["relight cluster apply --if-exists merge -r 'my backups'"],
     );
     const restoring = { servers: three, streams: [unanswered("ONE"), onN3("TWO", 500), orders] };
     alarms.see(sightOf(restoring), 1_000);

@@ -38,7 +38,7 @@ describe("a recovery on the page", () => {
       return found;
     });
     assert.deepEqual(confirm, [victim]);
-    assert.match(command, /^relight cluster apply --gone n\d --yes -r /);
+    assert.match(command, /^relight cluster apply --gone n\d -r /);
     await page.post("/api/recover", { plan, confirm: ["n9"] }, 400);
     const job = await page.ended(await page.post<JobDocument>("/api/recover", { plan, confirm }));
     assert.equal(job.state, "done", JSON.stringify(job));

@@ -97,7 +97,7 @@ async function assertHasOnce(site: TestSite, path: StreamPath, wanted: readonly 
 async function follow(site: TestSite, output: string, verb: string, more = ""): Promise<RelightRun> {
   const command = commandsIn(output).find((one) => one.startsWith(`relight cluster ${verb} `));
   assert.ok(command, output);
-  return await pasteIntoShell(site.directory, `${command} ${more}`, {});
+  return await pasteIntoShell(site.directory, `${command} ${more}${verb === "apply" ? " --yes" : ""}`, {});
 }
 
 describe("a cluster in operator mode", () => {

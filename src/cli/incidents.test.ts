@@ -59,7 +59,8 @@ describe("streams that were lost together", () => {
     // The newest snapshots no longer tell what the first one has found.
     for (let runs = 0; runs < 4; runs++) await story.backUp();
     const [, command = ""] = /`(relight restore .*?)`/.exec(status) ?? [];
-    const run = await pasteIntoShell(story.server.directory, command, { NATS_URL: story.server.server.url });
+    assert.doesNotMatch(command, /--yes/);
+    const run = await pasteIntoShell(story.server.directory, `${command} --yes`, { NATS_URL: story.server.server.url });
     assert.equal(run.code, 0, run.stdout + run.stderr);
     assert.doesNotMatch(run.stdout + run.stderr, /on purpose/);
     const back = Object.fromEntries(plain.map((name) => [name, 3]));

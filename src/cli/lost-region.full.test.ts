@@ -106,7 +106,7 @@ for (const [version, quorum, regions] of [
       const status = await paste(3, "relight cluster status");
       return /relight cluster apply --gone .*--cluster east.*/.exec(status)?.[0] ?? assert.fail(status);
     });
-    assert.doesNotMatch(await paste(0, command), /No loss is recorded/);
+    assert.doesNotMatch(await paste(0, `${command} --yes`), /No loss is recorded/);
     await paste(0, "relight cluster status");
     await createStream(app, "UNSAVED", {}, "again");
     assert.equal(await describeStream(app, "UNSAVED"), "east R1 1 again");

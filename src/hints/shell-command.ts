@@ -4,7 +4,8 @@ import { quotedOnWindows, usersShell } from "./windows-shells.ts";
 
 /**
  * What is put into a command. A list gives several words. `undefined`, null and an empty list give none, and take the
- * flag before them along. `typed` holds words as a person types them, with their flags.
+ * flag before them along. `typed` holds words as a person types them, with their flags, of which
+ * `--yes` is dropped.
  */
 export type CommandValue =
   string | number | undefined | null | readonly string[] | { readonly typed: readonly string[] };
@@ -96,9 +97,15 @@ function flagWords(word: Word, before: Word | undefined, after: Word | undefined
   return word.values.length === 0 ? [] : shown({ typed: [flag, ...word.values] });
 }
 
+/** Whoever pastes a command must see its plan and its warnings first, so `--yes` is never repeated. */
+function withoutConsent(typed: readonly string[]): readonly string[] {
+  const flagsEnd = typed.includes("--") ? typed.indexOf("--") : typed.length;
+  return typed.filter((word, at) => at > flagsEnd || (word !== "--yes" && word !== "-y"));
+}
+
 function shown(word: Word): readonly string[] {
   if ("own" in word) return [word.own];
-  const texts = "typed" in word ? word.typed : word.values;
+  const texts = "typed" in word ? withoutConsent(word.typed) : word.values;
   return texts.map((text, at) => {
     const [front = ""] = /^--[a-z-]+=(?=.)/s.exec(text) ?? [];
     if (!isRepeatable("typed" in word ? (texts[at - 1] ?? "") : "", text)) return "...";

@@ -79,7 +79,9 @@ async function repairAsTold(version: string, home: string): Promise<void> {
     assert.equal(recipe.code, 13, recipe.stdout + recipe.stderr);
     for (const step of recipe.stdout.match(/^ {2}\d\. .*/gm) ?? []) {
       const run = async (): Promise<void> => {
-        const { code, stdout, stderr } = await paste(step.slice(step.indexOf(": ") + 2));
+        const { code, stdout, stderr } = await paste(
+          step.slice(step.indexOf(": ") + 2).replace(/^relight cluster apply.*/, "$& --yes"),
+        );
         assert.equal(code, 0, `${step}\n${stdout}${stderr}`);
       };
       if (step.includes("Stop nats-server")) await damaged.terminate("SIGTERM");

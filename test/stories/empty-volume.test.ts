@@ -108,7 +108,7 @@ async function recoverAsTold(disaster: Disaster, home: string): Promise<void> {
   function log(): string {
     return agent.lines.map(({ text, hint = "" }) => `${text} ${hint}`).join("\n");
   }
-  const { code, stdout, stderr } = await paste(commandsIn(alarm.hint ?? "")[0] ?? "false");
+  const { code, stdout, stderr } = await paste(`${commandsIn(alarm.hint ?? "")[0] ?? "false"} --yes`);
   assert.equal(code, 0, `${alarm.hint}\n${stdout}${stderr}`);
   for (const name of names) {
     assert.deepEqual(await payloadsOf(nc, name), published.get(name), name);

@@ -185,7 +185,7 @@ describe("the guide", { concurrency: true }, () => {
     await follow("protect", "Check the backups");
 
     await purgeStream(await site.connect("SHOP"), "ORDERS");
-    assert.match(await follow("purge", "Run the undo"), /do not restart servers/);
+    await follow("purge", "Run the undo");
     await isWhole();
 
     await run("relight backup && relight cluster status");
@@ -194,7 +194,7 @@ describe("the guide", { concurrency: true }, () => {
     const status = await follow("lost-server", "Assess the damage", 3);
     assert.match(
       status,
-      /AUDIT is stored only\s+on n2.*under the same name.*\n +relight cluster apply --if-exists merge --yes\n/s,
+      /AUDIT is stored only\s+on n2.*under the same name.*\n +relight cluster apply --if-exists merge\n/s,
     );
     await rename(n2.storeDirectory, `${n2.storeDirectory}.aside`);
     // Within a minute of the undo, 2.15 can crash once while it replays that restore. A service manager starts it again.

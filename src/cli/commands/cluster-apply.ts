@@ -64,7 +64,7 @@ export function registerClusterApply(parent: Command): void {
         "    --signing-keys ./keys --gone n3 -r /backups/nats\n" +
         "  relight cluster apply --context orders --account-context shop \\\n" +
         "    --system-context sys --gone n3 --backups ./orders ./shop\n" +
-        "  relight cluster apply plan.json --system-context sys --gone n3 --yes\n" +
+        "  relight cluster apply plan.json --system-context sys --gone n3\n" +
         otherRestores("cluster apply") +
         "\nExit codes: 0 success or nothing to do, 1 a step failed, 3 manual action required, 11 another\n" +
         "recovery is running, 130 cancelled.\n",

@@ -69,7 +69,7 @@ const description =
 const helpFooter =
   "\nExamples:\n" +
   "  relight restore latest -r /backups/nats\n" +
-  "  relight restore latest --if-exists merge --yes\n" +
+  "  relight restore latest --if-exists merge\n" +
   "  relight restore latest --tail\n" +
   "  relight restore latest --all-accounts --system-context sys --signing-keys keys\n" +
   "  relight restore '10m ago' ORDERS --as ORDERS_BEFORE\n" +

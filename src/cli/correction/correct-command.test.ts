@@ -32,16 +32,16 @@ describe("a command line with a habit from another tool", () => {
     "backup restore account ./all --cluster c1": "relight account restore ./all --cluster c1",
     "backup validate ./x": "relight archive verify ./x",
     "backup edit ./x ./y --subject a --progress": "relight archive edit ./x ./y --subject a --progress",
-    "stream cluster evacuate ORDERS n2 --force": "relight stream cluster peer-remove ORDERS n2 --yes",
-    // The nats CLI's --force only skips the question, which is --yes here.
-    "server cluster peer-remove n3 -f": "relight server raft peer-remove n3 --yes",
-    "srv raft rm -f n3": "relight server raft peer-remove n3 --yes",
+    "stream cluster evacuate ORDERS n2 --force": "relight stream cluster peer-remove ORDERS n2",
+    // The nats CLI's --force only skips the question. A suggested command never does.
+    "server cluster peer-remove n3 -f": "relight server raft peer-remove n3",
+    "srv raft rm -f n3": "relight server raft peer-remove n3",
     // Older versions of the nats CLI.
     "stream snapshot ORDERS ./x": "relight stream backup ORDERS ./x",
     "stream restore ORDERS ./x": "relight stream restore ./x",
     "stream restore ./x COPY": "relight stream restore ./x --as COPY",
-    "account restore ./x --update-streams --force": "relight account restore ./x --update-streams --yes",
-    "cluster apply --force": "relight cluster apply --yes",
+    "account restore ./x --update-streams --force": "relight account restore ./x --update-streams",
+    "cluster apply --force": "relight cluster apply",
     "restore latest --force": "relight restore latest --if-exists replace",
     "stream restore --force ./x --trace": "relight stream restore ./x --if-exists replace",
     // Other backup tools.

@@ -72,9 +72,9 @@ export const natsCommands: readonly string[] = [
  * commands that a row is for, some only with a flag; "" means all.
  */
 export const flagHabits: readonly (readonly [commands: string, typed: string, meant: string])[] = [
-  ["account restore --update-streams|cluster apply", "-f|--force", "--yes"],
+  ["account restore --update-streams|cluster apply", "-f|--force", ""],
   ["restore|stream restore|account restore", "-f|--force", "--if-exists replace"],
-  ["server raft peer-remove|stream cluster peer-remove", "-f|--force", "--yes"],
+  ["server raft peer-remove|stream cluster peer-remove", "-f|--force", ""],
   ["stream cluster step-down", "-f|--force", ""],
   ["", "-j", "--json"],
   ["", "-w|--critical-warnings|--trace|--no-select|-a|--all", ""],

@@ -113,7 +113,7 @@ export function withAccounts(words: readonly string[], accounts: readonly string
   const kept = words.filter((word, index) => {
     if (released.has(word)) return false;
     const next = words.slice(index + 1).find((one) => !released.has(one));
-    return !lossFlags.includes(word) || (next !== undefined && !next.startsWith("--"));
+    return !lossFlags.includes(word) || (next !== undefined && !next.startsWith("-"));
   });
   const added = accounts.map((account) => `${Flag.accountContext} <context of account ${account}>`);
   return [shellCommand`relight ${{ typed: kept }}`, ...added].join(" ");

@@ -14,8 +14,8 @@ describe("the command to be run next", () => {
     const released = ["cluster", "apply", "--release", "SHOP/*", "APP/ONE", "--yes"];
     const next = (words: readonly string[]): string =>
       withAccounts(words, ["SHOP"]).replace(/ --account-context .*/, "");
-    assert.equal(next(released), "relight cluster apply --release APP/ONE --yes");
-    assert.equal(next(["cluster", "apply", "--release", "SHOP/*", "--yes"]), "relight cluster apply --yes");
+    assert.equal(next(released), "relight cluster apply --release APP/ONE");
+    assert.equal(next(["cluster", "apply", "--release", "SHOP/*", "-y"]), "relight cluster apply");
     assert.equal(withAccounts(["cluster", "apply", "it's"], []), "relight cluster apply 'it'\\''s'");
   });
 });

@@ -47,11 +47,7 @@ export interface DecidedRecovery extends Decisions {
 /** The command that plans or carries out a recovery with these decisions. */
 export function recoveryCommand(verb: "plan" | "apply", { words, accept }: Decisions): SuggestedCommand {
   const { gone, released, restore, ifExists, drain, withoutSpare, cluster, dropPlacement } = words;
-  const typed = [
-    ...(dropPlacement ? [Flag.dropPlacement] : []),
-    ...(withoutSpare ? [Flag.withoutSpare] : []),
-    ...(verb === "apply" ? [Flag.yes] : []),
-  ];
+  const typed = [...(dropPlacement ? [Flag.dropPlacement] : []), ...(withoutSpare ? [Flag.withoutSpare] : [])];
   const command = verb === "plan" ? suggested`relight cluster plan` : suggested`relight cluster apply`;
   const flags = suggested`--gone ${gone} --drain ${drain} --allow-loss ${released} --restore ${restore} --if-exists ${ifExists} --accept ${accept} --cluster ${cluster} ${{ typed }}`;
   return { words: [...command.words, ...flags.words], behind: [] };

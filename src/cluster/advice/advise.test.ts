@@ -35,7 +35,7 @@ const commandsOf = ({ steps }: Advice): readonly string[] =>
 const otherCommand = ({ otherwise }: Advice): string | undefined =>
   otherwise?.command && commandText(otherwise.command);
 const textOf = ({ steps }: Advice): string => steps.map(({ text }) => text).join(" ");
-const merge = "relight cluster apply --if-exists merge --yes";
+const merge = "relight cluster apply --if-exists merge";
 
 describe("the next step", () => {
   it("is none for a healthy cluster, and after only one probe", () => {
@@ -51,7 +51,7 @@ describe("the next step", () => {
       assert.doesNotMatch(textOf(advice), /only intact copy/);
       assert.deepEqual([commandsOf(advice), advice.recovery], [[merge], null]);
       assert.match(advice.losses.join(), /APP\/AUDIT .* at least 20 messages/);
-      assert.equal(otherCommand(advice), "relight cluster apply --gone n3 --allow-loss APP/AUDIT --yes");
+      assert.equal(otherCommand(advice), "relight cluster apply --gone n3 --allow-loss APP/AUDIT");
     }
   });
 
@@ -60,7 +60,7 @@ describe("the next step", () => {
     assert.deepEqual(commandsOf(adviceFor(asked)), [merge]);
     assert.match(adviceFor(asked).otherwise?.text ?? "", /--without-spare/);
     const advice = adviceFor({ ...asked, servers: [...withoutN3.servers, "n4"] });
-    assert.deepEqual(commandsOf(advice), ["relight cluster apply --gone n3 --allow-loss APP/AUDIT --yes"]);
+    assert.deepEqual(commandsOf(advice), ["relight cluster apply --gone n3 --allow-loss APP/AUDIT"]);
     assert.equal(advice.recovery?.plan.complete, true);
   });
 
@@ -132,12 +132,12 @@ describe("the next step", () => {
 
   it("CP-133: accepts a loss that no backup can repair, but not if no backups were named", () => {
     assert.deepEqual(commandsOf(adviceFor({ ...emptied, backups: [backup("ORDERS")] })), [
-      "relight cluster apply --accept APP/AUDIT --yes",
+      "relight cluster apply --accept APP/AUDIT",
     ]);
     const unnamed = adviceFor({ ...emptied, backups: [] });
     assert.deepEqual([commandsOf(unnamed), unnamed.recovery], [[merge], null]);
-    assert.equal(otherCommand(unnamed), "relight cluster apply --accept APP/AUDIT --yes");
-    assert.equal(otherCommand(adviceFor({ ...withoutN3, backups: [] })), "relight cluster apply --gone n3 --yes");
+    assert.equal(otherCommand(unnamed), "relight cluster apply --accept APP/AUDIT");
+    assert.equal(otherCommand(adviceFor({ ...withoutN3, backups: [] })), "relight cluster apply --gone n3");
   });
 
   it("CP-133: restores and accepts in one command", () => {
@@ -146,7 +146,7 @@ describe("the next step", () => {
       streams: [...(emptied.streams ?? []), replicated("TEMP", ["+n3"], "n3", { lastSeq: 0 })],
       memory: [...memory, remembered("TEMP", ["n3"])],
     });
-    assert.deepEqual(commandsOf(advice), ["relight cluster apply --if-exists merge --accept APP/TEMP --yes"]);
+    assert.deepEqual(commandsOf(advice), ["relight cluster apply --if-exists merge --accept APP/TEMP"]);
     assert.equal(advice.recovery?.plan.complete, true);
   });
 
@@ -158,8 +158,8 @@ describe("the next step", () => {
       memory: [...memory, ...[...more, "OLD"].map((name) => remembered(name, three))],
       backups: [backup("AUDIT"), backup("OLD")],
     });
-    assert.deepEqual(commandsOf(advice), ["relight cluster apply --restore APP/AUDIT --yes"]);
-    assert.equal(otherCommand(advice), "relight cluster apply --accept APP/OLD --yes");
+    assert.deepEqual(commandsOf(advice), ["relight cluster apply --restore APP/AUDIT"]);
+    assert.equal(otherCommand(advice), "relight cluster apply --accept APP/OLD");
   });
 
   it("has a cause without a full stop if a server has to be added", () => {

@@ -28,6 +28,6 @@ describe("the advice for a failed server with consumers", () => {
       }),
     );
     assert.match(advice?.losses.join("\n") ?? "", /^Consumer APP\/ORDERS > single is stored only on n3\./);
-    assert.match(stepsText(advice?.steps ?? [], []), /relight cluster apply --if-exists merge --yes$/);
+    assert.match(stepsText(advice?.steps ?? [], []), /relight cluster apply --if-exists merge$/);
   });
 });

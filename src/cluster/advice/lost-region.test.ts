@@ -43,9 +43,9 @@ describe("the advice for a lost region", () => {
   it("CP-134: names a surviving cluster, and drops tags only if that cluster lacks them", () => {
     const command = "relight cluster apply --gone w1 --cluster C";
     for (const placement of [null, { cluster: "west" }, { tags: ["ssd"] }]) {
-      assert.equal(alternativeCommand(westLost(placement)), `${command} --yes`);
+      assert.equal(alternativeCommand(westLost(placement)), command);
     }
-    assert.equal(alternativeCommand(westLost({ tags: ["geo:west"] })), `${command} --drop-placement --yes`);
+    assert.equal(alternativeCommand(westLost({ tags: ["geo:west"] })), `${command} --drop-placement`);
   });
 
   it("CP-134: has a complete plan, which stays in the lost region without those flags", () => {
@@ -83,7 +83,7 @@ describe("the advice for a lost region", () => {
     );
     assert.equal(advice?.losses[1], "All replicas of APP/FRESH are lost, and no backup was found.");
     const commands = advice?.steps.flatMap(({ command }) => (command ? commandText(command) : []));
-    assert.deepEqual(commands, ["relight cluster apply --allow-loss APP/FRESH --cluster C --yes"]);
+    assert.deepEqual(commands, ["relight cluster apply --allow-loss APP/FRESH --cluster C"]);
   });
 
   it("asks for the old server names if the version has no other way to a meta leader", () => {

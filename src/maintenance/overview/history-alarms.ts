@@ -45,7 +45,7 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
     const { account, stream } = loss;
     const { incident: _earlier, tail, ...alarm } = loss.alarm;
     const incident = incidents.get(loss);
-    const scope = incident && { incident: { id: incident.id, isGone: incident.kind === "gone", isWholeSite } };
+    const scope = incident && { incident: { id: incident.id, isWholeSite } };
     const lost = { account, stream, tail, unreachable: unreachable.get(keyOf(loss)) };
     const remedy = lossRemedy([{ ...lost, ...(salvaged.has(keyOf(loss)) && { isSalvaged: true }) }], scope);
     if (needsOtherAccount(lost)) {

@@ -21,10 +21,9 @@ describe("the remedy of a loss", () => {
     assert.match(recovery(11, { tail })[0] ?? "", /^relight restore 2026-01-01T00:00:00Z APP\/S0 .* APP\/S10 --if/);
   });
 
-  it("skips the confirmation only for an incident in which whole streams are gone", () => {
-    const ofIncident = (isGone: boolean) => recovery(1, {}, { incident: { id: "a1", isGone, isWholeSite: false } });
-    assert.deepEqual(ofIncident(true), ["relight restore latest --lost a1 --if-exists merge --yes"]);
-    assert.deepEqual(ofIncident(false), ["relight restore latest --lost a1 --if-exists merge"]);
+  it("restores an incident with one command, which asks for confirmation", () => {
+    const commands = recovery(1, {}, { incident: { id: "a1", isWholeSite: false } });
+    assert.deepEqual(commands, ["relight restore latest --lost a1 --if-exists merge"]);
   });
 
   it("can only be accepted after a salvage", () => {

@@ -15,7 +15,7 @@ export interface LostStream extends Pick<UnreleasedLoss, "account" | "stream" | 
 }
 
 export interface LossScope {
-  readonly incident?: { readonly id: string; readonly isGone: boolean; readonly isWholeSite: boolean };
+  readonly incident?: { readonly id: string; readonly isWholeSite: boolean };
   /** Set if the streams were lost with their accounts. */
   readonly goneAccounts?: readonly string[];
 }
@@ -91,8 +91,7 @@ function recoveryCommands(keys: string[], first: LostStream, scope: LossScope): 
   const { account, tail, unreachable } = first;
   const { incident, goneAccounts = unreachable && [account] } = scope;
   if (incident) {
-    // A purge is often intentional, so the operator has to see that plan.
-    const typed = [...(incident.isGone ? [Flag.yes] : []), ...(incident.isWholeSite ? [Flag.allAccounts] : [])];
+    const typed = incident.isWholeSite ? [Flag.allAccounts] : [];
     return [suggested`relight restore latest --lost ${incident.id} --if-exists merge ${{ typed }}`];
   }
   if (goneAccounts) {

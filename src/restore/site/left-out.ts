@@ -43,11 +43,7 @@ export function findSiteOmissions(run: SiteRun, planned: Planned): Finding[] {
   };
   const lost = new Set(backup.lost ? lostKeys(run, planned) : []);
   const named = lost.size > maxNamed ? ["*/*"] : [...lost].map((key) => names.inText(key)).sort();
-  // A pattern may undo other losses too, so a person has to see its plan.
-  const typed = [
-    ...accountMap.flatMap((pair) => [Flag.mapAccount, pair.join("=")]),
-    ...(lost.size > maxNamed ? [] : [Flag.yes]),
-  ];
+  const typed = accountMap.flatMap((pair) => [Flag.mapAccount, pair.join("=")]);
   const merge = shellCommand`relight restore latest ${named} --all-accounts --if-exists merge ${{ typed }}`;
   const deleted = gone.map(keyOf).filter((key) => !lost.has(key));
   const meant = new Set(backup.accounts.map(({ id }) => id));

@@ -26,7 +26,7 @@ async function withLostSite(work: (story: SiteStory, report: () => Promise<unkno
 
 async function pasteHint(story: SiteStory, printed: string): Promise<void> {
   const [command = "false"] = commandsIn(printed).filter((one) => one.includes("--if-exists merge"));
-  const { code, stdout, stderr } = await pasteIntoShell(story.site.directory, command, {});
+  const { code, stdout, stderr } = await pasteIntoShell(story.site.directory, `${command} --yes`, {});
   assert.equal(code, 0, `${command}\n${stdout}${stderr}`);
 }
 

@@ -341,7 +341,7 @@ export const clusterWithoutServer: ClusterDocument = {
     { text: "Delete the empty placeholder stream APP/AUDIT", state: "planned", note: "" },
     { text: "Restore APP/AUDIT from the backup at 2026-12-18 14:30:00 UTC", state: "planned", note: "1,999 messages" },
   ],
-  command: "relight cluster apply --system-context sys --gone n3 --yes",
+  command: "relight cluster apply --system-context sys --gone n3",
   plan: "9a",
   confirm: ["n3"],
 };

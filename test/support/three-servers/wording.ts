@@ -77,7 +77,8 @@ export function instructionsIn(text: string): readonly Instruction[] {
 export const asksForOneAtATime = (text: string): boolean => /one server at a time/.test(text);
 
 /** Whether a command has stopped at the question that it would ask in a terminal. */
-export const asksForConfirmation = (output: string): boolean => output.includes("Rerun the command with --yes");
+export const asksForConfirmation = (output: string): boolean =>
+  /Rerun the command with --yes|then rerun with --yes|Pass --yes to skip/.test(output);
 
 /** Whether a command is typed for the advice that it prints. */
 export const givesAdvice = (command: string): boolean => /^relight cluster (?:status|plan|verify)\b/.test(command);

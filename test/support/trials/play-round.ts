@@ -127,7 +127,7 @@ class Operator {
       const printed = printedCommands(text).find((words) => !tried.has(words.join(" ")));
       if (printed) {
         tried.add(printed.join(" "));
-        await this.#run(`as it says: relight ${printed.join(" ")}`, printed);
+        await this.#run(`as it says: relight ${printed.join(" ")}`, [...printed, "--yes"]);
       } else {
         if (/a server under each original name/.test(text) && !tried.has("old names")) {
           tried.add("old names");
