@@ -131,7 +131,9 @@ export class MemoryJetStream {
   }
 
   #handle(subject: string, payload: Buffer, headers: Buffer): unknown {
-    if (subject === "$SYS.REQ.USER.INFO") return { data: { account: this.accountName, user: "test" } };
+    if (subject === "$SYS.REQ.USER.INFO") {
+      return { server: { id: "MEMORY" }, data: { account: this.accountName, user: "test" } };
+    }
     if (subject === "$JS.API.INFO") return this.account;
     if (this.#uploads.has(subject)) return this.#receiveChunk(subject, payload);
     const streams = [...this.streams.values()];
