@@ -23,6 +23,7 @@ import { repositorySources } from "../../../source/repository-source.ts";
 import { type Clock, systemClock } from "../../../system/clock.ts";
 import { countText, nameList, shortNameList } from "../../../text/text.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument } from "../api.ts";
+import { withoutDenials } from "./denied-plans.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
 import {
   jobTitle,
@@ -162,9 +163,12 @@ export class RestoreService implements AsyncDisposable {
         steps: [summarizeRequest(request)],
       };
     }
-    const { jobSteps: steps, ...planned } = plannedOf(results, request, chosen);
+    const { results: plans, warning } = withoutDenials(results);
+    const { jobSteps: steps, ...planned } = plannedOf(plans, request, chosen);
     const target = addressLines(results.flatMap(({ plan }) => plan ?? []));
     const document = { ...about, command: command(), ...planned, target, found: foundTexts(chosen) };
+    // Without the ID of a plan, the page offers only the command.
+    if (warning) return { ...document, plan: "", warnings: [warning, ...document.warnings] };
     if (planned.refusals.length === 0) {
       this.#open = { chosen, request, document, steps, until: this.#clock.monotonic() + planMs };
     }
