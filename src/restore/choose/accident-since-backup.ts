@@ -1,8 +1,8 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { LossKind } from "../../backup/loss/compare-states.ts";
+import { exactState } from "../../backup/reader/live-messages.ts";
 import { estimateRestoredRecord } from "../../backup/repository/check-restores.ts";
 import { compareEnd } from "../../backup/repository/continue-stream.ts";
-import { exactState } from "../../backup/repository/live-messages.ts";
 import { readCreationEvidence } from "../../backup/repository/read-creation-evidence.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";

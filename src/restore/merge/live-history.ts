@@ -1,7 +1,7 @@
 import { archivedConsumers } from "../../archive/captured-state.ts";
 import type { ReadOptions } from "../../archive/read/message-source.ts";
-import { listedState, seeStream } from "../../backup/repository/live-messages.ts";
-import { endingAt, readFromSequence } from "../../backup/repository/read-messages.ts";
+import { listedState, seeStream } from "../../backup/reader/live-messages.ts";
+import { endingAt, readFromSequence } from "../../backup/reader/read-messages.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { consumerFacts, factsOfState } from "../../formats/directory/archive-facts.ts";
 import { MessageFilter } from "../../formats/edit/message-filter.ts";

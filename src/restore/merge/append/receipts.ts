@@ -1,4 +1,4 @@
-import { readFromSequence } from "../../../backup/repository/read-messages.ts";
+import { readFromSequence } from "../../../backup/reader/read-messages.ts";
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { EntryBatch } from "../../../formats/archive/archive-sink.ts";
 import { messagesOf } from "../../../formats/message-batches.ts";

@@ -1,1 +1,0 @@
-export * from "../reader/live-messages.ts";

@@ -1,1 +1,0 @@
-export * from "../reader/read-messages.ts";
