@@ -188,7 +188,7 @@ describe("publishes during a swap", () => {
     await purge(stage, "DEAF");
     const said = await stage.expect(0, ...undo("DEAF"), ...as("deaf"));
     assert.match(said, /will be lost, because this user may not subscribe to "DEAF.>"/);
-    assert.match(said, /Unrecoverable:\n {2}DEAF: lost any messages published without waiting .* between /);
+    assert.match(said, /Unrecoverable:\n {2}DEAF: messages published without waiting .* between /);
   });
 
   for (const [stream, when, isLast] of [

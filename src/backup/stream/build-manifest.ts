@@ -89,7 +89,9 @@ function checksPassed({ received, verdict }: ManifestInput): string[] {
     checks.push("end-of-archive marker");
   }
   checks.push(...(received.checks ?? []));
-  checks.push(`found ${countText(verdict.found, "message")} (expected at least ${groupDigits(verdict.required)})`);
+  checks.push(
+    `found ${countText(verdict.found, "message")} from before the backup began (expected at least ${groupDigits(verdict.required)})`,
+  );
   return checks;
 }
 

@@ -19,6 +19,7 @@ describe("steps that run at the same time", () => {
         return [];
       },
       connection: { info: {} },
+      topology: "standalone",
     };
     const session = { api } as unknown as Session;
     const ended: string[] = [];

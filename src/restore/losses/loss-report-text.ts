@@ -1,8 +1,13 @@
 import { Flag } from "../../hints/flag.ts";
 import { countText, groupDigits, nameList, shortNameList, timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
-import type { DataBack, DataGap, PlainDataInBackup, PlainLossReport } from "../plan/loss-report.ts";
-import { swapGapText } from "../plan/plain-publishes.ts";
+import {
+  type DataBack,
+  type DataGap,
+  type PlainDataInBackup,
+  type PlainLossReport,
+  swapGapText,
+} from "../plan/loss-report.ts";
 
 /** One of the three parts. Without items, it reads "none". */
 export interface ReportPart {

@@ -1,4 +1,5 @@
 import type { SuggestedCommand } from "../../hints/shell-command.ts";
+import { countText, timeText } from "../../text/text.ts";
 
 /** What an operator has to tell other people after a restore, an undo or a recovery. It is plain data. */
 export interface LossReport {
@@ -146,3 +147,10 @@ export const uncheckedReport = (stream: string, command: SuggestedCommand | null
 
 /** No stream was lost or restored. Pure. */
 export const isEmptyReport = (report: LossReport): boolean => isWhole(report) && report.back.length === 0;
+
+/** Describes a gap with `isDuringSwap`, in a sentence without its full stop. Pure. */
+export function swapGapText({ from, until, atMost }: DataGap): string {
+  const amount = atMost === undefined ? "messages" : `up to ${countText(atMost, "message")}`;
+  const period = `between ${timeText(from ?? until)} and ${timeText(until)}`;
+  return `${amount} published without waiting for an acknowledgement may have been lost while the stream was blocked, ${period}`;
+}

@@ -7,7 +7,6 @@ import type { SubjectRule, ToldUser } from "../../jetstream/landing.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { sideSubjects } from "../../jetstream/set-aside-config.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { countText, timeText } from "../../text/text.ts";
 import type { DataGap } from "./loss-report.ts";
 
 /** What a connection can do on the subjects of the streams that it restores. */
@@ -51,13 +50,15 @@ export function planPlainPublishes(
   const { isRemote } = access;
   const { publish, subscribe } = access.permissions ?? {};
   const unheard = subjects.find((subject) => !isWhollyAllowed(subject, subscribe));
-  if (unheard !== undefined) return lose(`this user may not subscribe to "${unheard}"`);
+  if (unheard !== undefined) return lose(`this user may not subscribe to "${unheard}" (see docs/permissions.md)`);
   // The private subject needs the stream's only subject transform. Each replica applies that by itself, so one that
   // lags behind the update would store other subjects than its leader.
   const hasPrivateSubject = hasTransforms && !config.subject_transform && (config.num_replicas ?? 1) === 1;
   if (hasPrivateSubject && isAllowed(sideSubjects, publish)) return { method: "store", isRemote };
   const denied = subjects.find((subject) => !isAllowed(subject, publish));
-  return denied === undefined ? { method: "republish", isRemote } : lose(`this user may not publish to "${denied}"`);
+  return denied === undefined
+    ? { method: "republish", isRemote }
+    : lose(`this user may not publish to "${denied}" (see docs/permissions.md)`);
 }
 
 /** A server accepts a wildcard subscription that overlaps a deny rule, and silently filters the messages. */
@@ -94,10 +95,3 @@ export const killedSwapGaps = (config: StreamConfig, since: string | undefined, 
 
 const takesPublishes = ({ mirror, sealed, subjects }: StreamConfig): boolean =>
   !mirror && !sealed && Boolean(subjects?.length);
-
-/** A sentence without its full stop. Pure. */
-export function swapGapText({ from, until, atMost }: DataGap): string {
-  const amount = atMost === undefined ? "any messages" : `up to ${countText(atMost, "message")}`;
-  const period = `between ${timeText(from ?? until)} and ${timeText(until)}`;
-  return `lost ${amount} published without waiting for an acknowledgement ${period}, while the stream was blocked`;
-}

@@ -25,7 +25,7 @@ describe("replicas that are behind after a restore", () => {
   it("are named, and so is the server that must not be lost meanwhile", () => {
     const copying = replica("n3", { current: false, lag: 8_000 });
     const { text, worthWaiting } = replicaLag(led(replica("n2"), copying), []);
-    assert.match(text ?? "", /replicas on n3 are still catching up$/);
+    assert.match(text ?? "", /replicas on n3 are still catching up or unreachable$/);
     assert.equal(worthWaiting, true);
   });
 

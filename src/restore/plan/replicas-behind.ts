@@ -93,7 +93,7 @@ export function replicaLag(
   if (late.length > 0) parts.push(`the stream's replicas on ${nameList(late.map(({ name }) => name))}`);
   if (lateConsumers.length > 0) parts.push(`the replicas of ${formatConsumerNames(lateConsumers)}`);
   return {
-    text: `${parts.join(" and ")} are ${all.every(({ offline }) => offline) ? "offline" : "still catching up"}`,
+    text: `${parts.join(" and ")} are ${all.every(({ offline }) => offline) ? "offline" : "still catching up or unreachable"}`,
     worthWaiting: all.some(({ offline }) => !offline),
   };
 }

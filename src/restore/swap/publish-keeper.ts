@@ -70,14 +70,14 @@ export class PublishKeeper implements BlockListener {
     if (plan.method === "none") return;
     this.#config = config;
     if (plan.method === "lose") this.#failure = new Error(plan.reason);
-    else await this.#attempt(() => this.#listen(config, info, plan.isRemote));
+    else await this.#attempt(() => this.#subscribe(config, info, plan.isRemote));
     this.#startedAt = clockOf(this.#context).now();
     if (this.#failure === undefined) return;
     await this.#attempt(async () => this.#listener?.[Symbol.asyncDispose]());
     this.#listener = undefined;
   }
 
-  async #listen(config: StreamConfig, earlier: StreamInfo, isRemote: boolean): Promise<void> {
+  async #subscribe(config: StreamConfig, earlier: StreamInfo, isRemote: boolean): Promise<void> {
     const listener = new PublishListener(this.#session.api, clockOf(this.#context), config);
     this.#listener = listener;
     if (isRemote) await this.#requireSharedSubjects(listener, earlier);

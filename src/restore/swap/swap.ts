@@ -5,8 +5,7 @@ import { type Context, clockOf, type EventContext } from "../../system/context.t
 import { placeFields } from "../journal/safety/saved-stream.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
 import { type Fault, type Findings, joinFindings, notesWithFaults } from "../plan/fault.ts";
-import type { DataGap } from "../plan/loss-report.ts";
-import { swapGapText } from "../plan/plain-publishes.ts";
+import { type DataGap, swapGapText } from "../plan/loss-report.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";

@@ -66,7 +66,7 @@ export type Named = readonly { readonly name: string }[];
 /** `reason` says why the replicas cannot be relied on. */
 export const replicasFault = (stream: string, reason: string): Fault => ({
   text: `the stream may not survive the loss of a server yet: ${reason}`,
-  hint: `Do not restart or replace a server until this command passes: ${shellCommand`relight cluster verify --stream ${stream}`}`,
+  hint: `Start any server that is down. Do not stop or replace the others until every replica is current in: ${shellCommand`nats stream info ${stream}`}`,
 });
 
 /** For consumers whose next periodic snapshot will have the position. */

@@ -73,7 +73,7 @@ describe("the wait for durability", () => {
       { reported: () => ({ current: false, lag: 99 }) },
       30,
       32,
-      /n3 are still catching up.*cluster verify --stream ORDERS$/,
+      /n3 are still catching up.*nats stream info ORDERS$/,
     ],
     ["gives up on an offline replica", { reported: () => ({ offline: true }) }, 0, 2, /n3 are offline/],
     ["outlasts the snapshot timer of a push consumer", { hasPushConsumer: true }, 180, 185],
