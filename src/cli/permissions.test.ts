@@ -49,9 +49,16 @@ const users = rows.flatMap((documented, row) => {
   ];
 });
 
+/** A user of the manual without the ">" that stands for the streams' own subjects, and would allow everything. */
+function narrowUser(name: string): ReturnType<typeof exampleUser> {
+  const { publish, subscribe } = exampleUser(name);
+  const isNarrow = (subject: string): boolean => subject !== ">";
+  return { publish: publish.filter(isNarrow), subscribe: subscribe.filter(isNarrow) };
+}
+
 describe("docs/permissions.md: the users of the examples", () => {
   const lacking = (user: string, subjects: readonly string[]): readonly string[] =>
-    subjects.filter((subject) => !isAllowed(subject, { allow: exampleUser(user).publish }));
+    subjects.filter((subject) => !isAllowed(subject, { allow: narrowUser(user).publish }));
   const everyRow = [...rows, ...documentedPermissions(2)];
 
   it("backup may do what a reading command and an issued user do, and change no stream", () => {
@@ -80,7 +87,7 @@ describe("the pages on permissions: a user with only the documented permissions"
   before(async () => {
     const restrictedUsers = users.map(({ name, subjects }) => restricted(name, subjects));
     for (const user of ["backup", "restore"]) {
-      const { publish: allow, subscribe } = exampleUser(user);
+      const { publish: allow, subscribe } = narrowUser(user);
       restrictedUsers.push({
         user,
         password: "x",
@@ -220,7 +227,7 @@ describe("the pages on permissions: a user with only the documented permissions"
       assert.match(denied.stderr, /permission denied.*Connect as the restore user/s, command);
       assert.doesNotMatch(denied.stderr, /Allow the user/, command);
       assert.equal(denied.code, ExitCode.unreachable, command);
-      // The restore user lacks the stream's own subjects, as the manual says.
+      // This restore user lacks the stream's own subjects.
       if (command === append) assert.match(allowed.stderr, /Allow the user to publish to "PURGED"/);
       else assert.equal(allowed.code, 0, `${command}: ${allowed.stderr}`);
     }

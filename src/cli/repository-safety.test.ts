@@ -43,7 +43,9 @@ async function start(s3?: UnrulyS3) {
     },
     async paste(label: string, output: string): Promise<void> {
       const [, command = assert.fail(output)] = new RegExp(`${label}:\\s+(relight .*)`).exec(output) ?? [];
-      const { code, stdout, stderr } = await pasteIntoShell(home, command, {});
+      // There is no terminal to confirm an undo on.
+      const confirmed = command.startsWith("relight undo") ? `${command} --yes` : command;
+      const { code, stdout, stderr } = await pasteIntoShell(home, confirmed, {});
       assert.equal(code, 0, `${command}\n${stdout}${stderr}`);
     },
     publish: (count: number) => publishAll(story.nc, Array(count).fill({ subject: "ORDERS.new", payload: "secret" })),
