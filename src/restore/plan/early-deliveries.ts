@@ -1,4 +1,5 @@
 import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
+import { mayStraddle215 } from "../../jetstream/version-rules.ts";
 import { formatConsumerNames } from "./consumer-names.ts";
 import { withRemarkCodes } from "./remarks.ts";
 import type { RestorePlan, RestoreTarget } from "./restore-plan.ts";
@@ -8,7 +9,7 @@ interface TimerInput {
   readonly consumers: readonly ConsumerFacts[];
   /** See `BackupDescription.lostTimers`. */
   readonly lostTimers: readonly string[] | undefined;
-  readonly target: Pick<RestoreTarget, "clustered">;
+  readonly target: Pick<RestoreTarget, "clustered" | "version">;
 }
 
 type PlannedRoute = Pick<RestorePlan, "route" | "format">;
@@ -17,9 +18,11 @@ type PlannedRoute = Pick<RestorePlan, "route" | "format">;
 export function restoresTimers(
   { route, format }: PlannedRoute,
   config: ConsumerFacts["config"],
-  { clustered }: TimerInput["target"],
+  { clustered, version }: TimerInput["target"],
 ): boolean {
   if (route === "by-message" || route === "through-mirror") return false;
+  // It depends on which server leads the stream and the meta group at the time, which no plan can know.
+  if (clustered && mayStraddle215(version)) return false;
   return isSentAsV1({ route, format }) ? config.mem_storage !== true : !clustered;
 }
 
