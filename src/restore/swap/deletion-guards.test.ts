@@ -129,11 +129,20 @@ describe("the deletion of a live stream", () => {
       assertNotDeleted(new SwapScene().fail(step, failure), failure.code));
   }
 
+  it("waits for another check if the last one times out, as during an election", async () => {
+    const scene = new SwapScene();
+    await scene
+      .once("take turn", () => scene.fail("STREAM.INFO.S", timedOut(), 1))
+      .swap()
+      .run();
+    assert.deepEqual(scene.only("pass turn", deletion).slice(0, 2), ["pass turn", deletion]);
+  });
+
   it("is skipped if the last check fails", async () => {
     const scene = new SwapScene();
     await assertNotDeleted(
-      scene.once("take turn", () => scene.fail("STREAM.INFO.S", timedOut(), 1)),
-      "TIMEOUT",
+      scene.once("take turn", () => scene.fail("STREAM.INFO.S", failure, 1)),
+      failure.code,
     );
     assert.deepEqual(scene.only("pass turn"), ["pass turn"]);
   });

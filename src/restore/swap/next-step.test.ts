@@ -309,7 +309,7 @@ describe("what follows a setback", () => {
     const continued = planned({ isContinued: true });
     assertAfter({
       "a merge that has deleted nothing": [[...untilSaved, ...failure], "give-up"],
-      "the same, with a timeout": [[...untilSaved, ...timeout], "give-up"],
+      "the same, with a timeout": [[...untilSaved, ...timeout], 1_000],
       "the same, without a receiver": [[...untilSaved, ...setbacks("no-receiver")], 1_000],
       "a merge that has deleted the stream": [[...untilDeleted, ...failure], 1_000],
       "a timeout after a kill": [[continued, ...timeout], 1_000],

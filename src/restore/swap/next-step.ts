@@ -225,11 +225,10 @@ function shouldRetryCreation(facts: Facts, cause: SetbackCause | undefined): boo
 
 function shouldRetrySwap(facts: Facts, cause: SetbackCause | undefined): boolean {
   if (cause === "no-receiver" || hasGivenUp(facts) || findVerifiedStream(facts)) return true;
-  const { keeps: isMerge, isContinued } = findPlannedFact(facts);
   // A failed replacement rolls back immediately.
-  if (!isMerge) return false;
-  const mayBeCleaningUp = isContinued && cause === "timeout";
-  return hasDeleted(facts) || mayBeCleaningUp;
+  if (!findPlannedFact(facts).keeps) return false;
+  // A cluster does not answer during an election, or while it cleans up after an interrupted restore.
+  return hasDeleted(facts) || cause === "timeout";
 }
 
 /** A verified merge has every message of the old stream, so it is never rolled back. */

@@ -27,7 +27,7 @@ export function causeOf(error: unknown): SetbackCause {
   if (code === "STREAM_EXISTS" || code === "SOURCE_CHANGED" || code === "STREAM_NOT_FOUND") return "contested";
   if (context.isMisplaced === true) return "misplaced";
   if (context.noReceiver === true) return "no-receiver";
-  return code === "TIMEOUT" ? "timeout" : "failure";
+  return code === "TIMEOUT" || context.errCode === ApiErrorCode.noQuorumOrUnavailable ? "timeout" : "failure";
 }
 
 const capacityCodes: readonly unknown[] = [
