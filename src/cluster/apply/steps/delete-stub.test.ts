@@ -59,8 +59,8 @@ describe("the deletion of a stub", () => {
   for (const slow of ["streamInfo", "updateStream"] as const) {
     it(`CA-15: does not happen if ${slow} gets no answer`, async ({ mock }) => {
       const { context } = await stub(slow);
-      // An update is tried three times.
-      mock.method(api, slow, timeout, { times: slow === "updateStream" ? 3 : 1 });
+      // The block is tried three times, and each attempt sends its update three times.
+      mock.method(api, slow, timeout, { times: slow === "updateStream" ? 9 : 1 });
       await assert.rejects(deleteStub(context), { code: "TIMEOUT" });
       assert.equal((await api.streamInfo(slow)).state.messages, 1);
     });
@@ -138,7 +138,8 @@ describe("the deletion of a stub", () => {
 
   it("CA-15: keeps each message once if a run was killed after it saved them", async () => {
     const { context, saved } = await stub("TWICE");
-    await assert.rejects(deleteStub({ ...context, note: (change) => context.note(change).then(timeout) }));
+    const die = (): Promise<never> => Promise.reject(new RelightError("CANCELLED", "killed"));
+    await assert.rejects(deleteStub({ ...context, note: (change) => context.note(change).then(die) }));
     await deleteStub({ ...context, newBackups: server.path("again") });
     assert.deepEqual(saved(), [1]);
   });
