@@ -55,7 +55,8 @@ export function withSideSubject(config: StreamConfig, id: string): { config: Str
   return { config: { ...config, subjects, subject_transform: { src: `${prefix}>`, dest: ">" } }, prefix };
 }
 
-function withoutSideSubject(config: StreamConfig): StreamConfig {
+/** Returns `config` itself if it has no such subject. Pure. */
+export function withoutSideSubject(config: StreamConfig): StreamConfig {
   if (!config.subjects?.some((subject) => subject.startsWith(sidePrefix))) return config;
   const { subject_transform: _, ...plain } = config;
   return { ...plain, subjects: config.subjects.filter((subject) => !subject.startsWith(sidePrefix)) };

@@ -137,7 +137,7 @@ export class ServerSteps implements SwapSteps {
     // Tight: no message can arrive. A mirror cannot be blocked, and the server may have refused the update.
     const isTight = info !== undefined && holderOf(info).stage === "blocked";
     this.facts.push({ kind: "blocked", stream: toStreamMark(info ?? current), isTight, info: info ?? current, at });
-    this.#listener?.afterBlock(isTight);
+    this.#listener?.afterBlock();
   }
 
   async save(): Promise<void> {

@@ -6,7 +6,7 @@ import { getMessage } from "../../jetstream/capture/read-by-message-get.ts";
 import { mayGetMessages } from "../../jetstream/link-limit.ts";
 import { ackIn } from "../../jetstream/permission-denied.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { withoutAside, withSideSubject } from "../../jetstream/set-aside-config.ts";
+import { withoutSideSubject, withSideSubject } from "../../jetstream/set-aside-config.ts";
 import { timings } from "../../jetstream/timings.ts";
 import type { Context } from "../../system/context.ts";
 import { until } from "../../system/until.ts";
@@ -85,7 +85,7 @@ async function addSideSubject(session: Session, stream: string): Promise<string>
 /** Also cleans up after a killed run. Throws what the API throws. */
 export async function removeSideSubject(session: Session, stream: string): Promise<StreamInfo> {
   const info = await session.api.streamInfo(stream);
-  const config = withoutAside(info.config);
+  const config = withoutSideSubject(info.config);
   return config === info.config ? info : await openStream(session, config);
 }
 

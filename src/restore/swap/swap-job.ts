@@ -25,8 +25,8 @@ export interface SwapJob extends SwapSafety {
 /** Follows the period in which a swap keeps publishers out. Each method can be called repeatedly, and none throws. */
 export interface BlockListener {
   beforeBlock(info: StreamInfo): Promise<void>;
-  /** `isTight`: the block took effect, and the stream has stored every message that it accepted. */
-  afterBlock(isTight: boolean): void;
+  /** A blocked stream has stored every message that it accepted by now. The server may also have refused the block. */
+  afterBlock(): void;
   /** The last chance to read the blocked stream. */
   beforeDeletion(info: StreamInfo): Promise<void>;
   beforeOpen(): void;

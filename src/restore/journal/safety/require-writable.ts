@@ -6,7 +6,7 @@ import { writeMergeNotes } from "../../../repository/restores/merge-notes.ts";
 import { stateDirectory } from "../../../system/state-directory.ts";
 
 /** For hints. Unlike the current directory, it is private, and writable in a container. */
-export const suggestedSafetyDirectory = (): string => join(stateDirectory(), "safety");
+const suggestedSafetyDirectory = (): string => join(stateDirectory(), "safety");
 
 /** Stores do not report their permissions, so this writes an empty journal entry and deletes it. */
 export async function tryWriting(repository: Repository): Promise<void> {
