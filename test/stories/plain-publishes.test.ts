@@ -184,6 +184,18 @@ describe("publishes during a swap", () => {
     await eventually(async () => assert.deepEqual(done.toSorted(), sent.toSorted()));
   });
 
+  it("SW-08: are reported as unrecoverable if the stream rejects them", async () => {
+    await purge(stage, "SMALL", { max_msg_size: 100 });
+    stage.nc.subscribe("$JS.EVENT.ADVISORY.STREAM.DELETED.SMALL", {
+      callback: () => {
+        for (const text of ["x".repeat(200), "fits"]) stage.nc.publish("SMALL.live", text);
+      },
+    });
+    const said = await stage.expect(0, ...undo("SMALL"));
+    assert.match(said, /Unrecoverable:\n {2}SMALL: up to 1 message published without waiting/);
+    await assertStoredOnce(stage, "SMALL", ["fits"]);
+  });
+
   it("SW-08: are reported as unrecoverable if the user may not subscribe", async () => {
     await purge(stage, "DEAF");
     const said = await stage.expect(0, ...undo("DEAF"), ...as("deaf"));
