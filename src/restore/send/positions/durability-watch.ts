@@ -169,7 +169,7 @@ export class DurabilityWatch implements WorkerWatch {
         left > 0 && this.#canProbe && unproven().length > 0;
         left--
       ) {
-        const probe = await probeReplica(this.#api, info.config);
+        const probe = await probeReplica(this.#context, this.#api, info.config);
         if (probe) this.#probed.set(probe.server, probe.lastSequence);
         else this.#stopProbing();
       }
