@@ -3,10 +3,12 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { headers } from "@nats-io/nats-core";
 import { CopiedOrders, numbered } from "../../test/support/copied-orders.ts";
+import { eventually } from "../../test/support/eventually.ts";
 import { readBackup } from "../archive/read-backup.ts";
 import { backupStream } from "../backup/stream/backup-stream.ts";
 import { RelightError } from "../errors.ts";
-import { withoutSources } from "../jetstream/copies/detach-sources.ts";
+import type { StreamConfig } from "../jetstream/api-types.ts";
+import { isDetached, reconnectSources, withoutSources } from "../jetstream/copies/detach-sources.ts";
 import { directorySources } from "../source/directory-source.ts";
 
 const old = numbered("old", 20);
@@ -68,6 +70,33 @@ describe("a restore into a running system", () => {
     assert.deepEqual([plan.copies?.[0]?.startSequence, plan.leaving], [31, { messages: 10, notBackedUp: 10 }]);
     await site.publish("MEMORY.a", fresh);
     await site.holds("SUMS", [...old, ...lost, ...fresh]);
+  });
+
+  it("keeps a source from starting again that has met an empty stream of its origin's name", async (t) => {
+    const { api } = site.session;
+    await site.create("WIPED");
+    await site.create("ALL", { sources: [{ name: "WIPED" }] });
+    await site.publish("WIPED.a", old);
+    await site.holds("ALL", old);
+    await site.backUp();
+    await api.deleteStream("WIPED");
+    await site.create("WIPED");
+    // The source learns that its origin is another stream, forgets its position, and retries after 2 s.
+    await reconnectSources(api, (await api.streamInfo("ALL")).config, () => true);
+    const update = api.updateStream.bind(api);
+    t.mock.method(api, "updateStream", async (config: StreamConfig) => {
+      // That retry wins the race against the restore's own reconnection.
+      if (isDetached(config))
+        await eventually(async () => {
+          const [link] = (await api.streamInfo("ALL")).sources as readonly { readonly active: number }[];
+          assert.ok(link && link.active >= 0);
+        });
+      return await update(config);
+    });
+    const { plan } = await site.restored("WIPED");
+    await site.publish("WIPED.a", fresh);
+    await site.holds("ALL", [...old, ...fresh]);
+    assert.equal(plan.copies?.[0]?.startSequence, 21);
   });
 
   it("attaches a source again that a killed run left detached", async () => {

@@ -73,7 +73,7 @@ export function planCopies(stream: CopiedStream): PlannedCopy[] {
     if (moved && own > moved.first && own <= seen) return startAt(moved.first + moved.by);
     if (moved) return { ...startAt(seen + moved.by + 1), getsAgain: false };
     if (hasEarlierHistory(copy, stream)) return startAt(Math.max(seen, stream.last) + 1);
-    return startAt(copy.last ? seen + 1 : Math.max(own, seen + 1));
+    return startAt(copy.last ? Math.max(seen, copy.seen) + 1 : Math.max(own, seen + 1));
   });
 }
 
@@ -106,13 +106,19 @@ function hasMovedMessages(copy: LiveCopy, reported: number | undefined, { renumb
 /**
  * From 2.15 on, a source whose origin has another creation time starts again at its `opt_start_seq`, or at 1.
  * Source: nats-server server/stream.go (`trySetupSourceConsumer`).
+ *
+ * Its messages do not show which stream it has met last. It drops its position as soon as it asks a recreated origin,
+ * even if it copies nothing from that. So every stream that it may have met must have the restored one's creation time.
  */
-function takesForNew({ last }: LiveCopy, reconnects: boolean, { version, created, existing }: CopiedStream): boolean {
+function takesForNew({ last }: LiveCopy, reconnects: boolean, stream: CopiedStream): boolean {
+  const { version, created, existing, renumbering } = stream;
   if (!versionRules(version).remembersOrigins) return false;
   // A header without an identity is from an older server. Reconnecting then makes the source forget the identity.
   if (last && last.identity === "" && reconnects) return false;
-  const known = last?.identity || (existing && serverHash(existing.created));
-  return created === undefined || known !== serverHash(created);
+  // An interrupted merge has deleted the recreated stream.
+  if (created === undefined || (renumbering && !existing)) return true;
+  const identities = [last?.identity, existing && serverHash(existing.created)].filter(Boolean);
+  return identities.length === 0 || identities.some((identity) => identity !== serverHash(created));
 }
 
 /** Whether a copy has followed the stream from before that was created again: it has the backup's messages then. */
