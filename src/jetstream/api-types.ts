@@ -91,6 +91,7 @@ export interface StreamInfo {
 export interface SequencePair {
   readonly consumer_seq: number;
   readonly stream_seq: number;
+  readonly last_active?: string;
 }
 
 export interface ConsumerConfig {

@@ -1,13 +1,18 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { eventually } from "../../../test/support/eventually.ts";
+import { fillStream } from "../../../test/support/fill.ts";
 import { restoreStreams } from "../../../test/support/flat-restores.ts";
+import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { answer, fetchMessages } from "../../../test/support/pull.ts";
 import { readConsumer } from "../../../test/support/read-consumers.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer } from "../../../test/support/stream-setup.ts";
+import { LocalServer } from "../../drill/servers/local-server.ts";
 import { repositorySources } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
+import { fetchExactStates } from "./consumer-states.ts";
 
 describe("a consumer with unacknowledged messages", () => {
   const cases = [
@@ -44,4 +49,25 @@ describe("a consumer with unacknowledged messages", () => {
       assert.deepEqual([delivered.stream_seq, pending], position);
     });
   }
+});
+
+it("a safety backup on 2.15 stops its snapshot once it has the states of all consumers", async () => {
+  await using server = await LocalServer.start({ version: "2.15" });
+  await using session = await openTestSession(server.url);
+  const { api } = session;
+  await api.createStream({ name: "S", subjects: ["S"] });
+  // More than the server sends ahead of the reader.
+  await fillStream(api.connection, "S", { messages: 400, size: 100_000, kind: "random", subjects: ["S"] });
+  for (const durable_name of ["bill", "ship"]) {
+    await createConsumer(api.connection, "S", { durable_name, ack_wait: 600e9 });
+    await fetchMessages(api.connection, "S", durable_name, 2);
+  }
+  const [info, { consumers }] = await Promise.all([api.streamInfo("S"), api.consumers("S")]);
+  const wasStopped = (): boolean => /Snapshot for stream .* failed/.test(readFileSync(server.logPath, "utf8"));
+
+  const fromWhole = await fetchExactStates({ session }, info, consumers);
+  assert.ok(fromWhole.every(({ exactState }) => exactState));
+  assert.ok(!wasStopped());
+  assert.deepEqual(await fetchExactStates({ session, isSafety: true }, info, consumers), fromWhole);
+  await eventually(async () => assert.ok(wasStopped()));
 });

@@ -22,7 +22,7 @@ const smallBytes = 4 * 1024 * 1024;
 const mediumBytes = 64 * 1024 * 1024;
 
 type ArchivedState = NonNullable<ArchivedConsumer["state"]>;
-type StateContext = Context & { readonly session: Session };
+type StateContext = Context & { readonly session: Session; readonly isSafety?: boolean | undefined };
 
 /**
  * Adds each consumer's unacknowledged messages and their timers, if that is worth a server snapshot. Without them, a
@@ -30,7 +30,7 @@ type StateContext = Context & { readonly session: Session };
  * the consumers differ from those of the last backup.
  */
 export async function readConsumerStates(
-  context: StateContext & { readonly isSafety?: boolean | undefined },
+  context: StateContext,
   info: StreamInfo,
   consumers: readonly StoredConsumer[],
   hasMoved: boolean,
@@ -74,15 +74,15 @@ async function refreshLargeStream(
 
 /** Takes a server snapshot for the consumers' states. Returns them unchanged if the server refuses it. */
 export async function fetchExactStates(
-  { session, signal }: StateContext,
+  context: StateContext,
   info: Pick<StreamInfo, "config" | "state">,
   consumers: readonly StoredConsumer[],
 ): Promise<readonly StoredConsumer[]> {
   try {
-    return withExactStates(consumers, await archivedConsumers({ signal }, session, info));
+    return withExactStates(consumers, await archivedConsumers(context, info));
   } catch (error) {
     // Best effort: a missing permission or a busy server must not stop the backup of the messages.
-    if (signal?.aborted || !isRelightError(error)) throw error;
+    if (context.signal?.aborted || !isRelightError(error)) throw error;
     return consumers;
   }
 }
@@ -101,17 +101,31 @@ export const snapshotHasStates = (
 ): boolean => !needsCapture(session, info) && !(cluster && versionRules(session.api.hostVersion).writes === "v2");
 
 async function archivedConsumers(
-  { signal }: Context,
-  session: Session,
+  { session, signal, isSafety }: StateContext,
   info: Pick<StreamInfo, "config" | "state">,
 ): Promise<readonly ArchivedConsumer[]> {
   const consumers: ArchivedConsumer[] = [];
   const consumer = (archived: ArchivedConsumer): void => void consumers.push(archived);
-  const walk = new ArchiveWalk({ v1: () => ({ ...idleV1, consumer }), v2: () => ({ ...idleV2, consumer }) });
+  // A v2 archive has its consumers before its messages, and a v1 archive after them. The server logs a snapshot that is
+  // stopped early as failed, so that is done only where publishers may be waiting for it.
+  const mayStopEarly = isSafety && info.state.bytes > smallBytes;
+  let hasAllConsumers = false;
+  const messages = (): void => {
+    hasAllConsumers = true;
+  };
+  const walk = new ArchiveWalk({
+    v1: () => ({ ...idleV1, consumer }),
+    v2: () => ({ ...idleV2, consumer, messages }),
+  });
   const connection = await session.dedicate();
   try {
-    const { chunks } = await requestSnapshot(session, connection, info, { signal });
-    for await (const chunk of chunks) walk.push(chunk);
+    const snapshot = await requestSnapshot(session, connection, info, { signal });
+    for await (const chunk of snapshot.chunks) {
+      walk.push(chunk);
+      if (!(mayStopEarly && hasAllConsumers)) continue;
+      snapshot.cancel();
+      return consumers;
+    }
     walk.end();
     return consumers;
   } finally {

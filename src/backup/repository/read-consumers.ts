@@ -55,15 +55,24 @@ export async function readConsumers({ api }: Pick<Session, "api">, request: Cons
 /**
  * `exactState` lists a consumer's pending messages, which the API does not report. It stays valid if the consumer has
  * not moved. Otherwise it may be kept as `carriedState`, because what was acknowledged then is still acknowledged.
- *
- * A NAK with a delay changes a timer but no counter. Only `delivered.last_active` shows it, so that must be compared too.
  */
 function withStoredState(live: ConsumerInfo, stored: StoredConsumer | undefined): StoredConsumer {
   if (stored === undefined || live.num_ack_pending === 0) return live;
   const { exactState, carriedState: _carried, stateRequestedAt, ...storedInfo } = stored;
   const current = stateRequestedAt === undefined ? live : { ...live, stateRequestedAt };
-  const isUnmoved = exactState !== undefined && isSameJson({ ...storedInfo, num_pending: live.num_pending }, live);
+  const isUnmoved = exactState !== undefined && hasSamePending(storedInfo, live);
   return isUnmoved ? { ...current, exactState } : withCarriedState(current, stored);
+}
+
+/**
+ * A NAK with a delay changes a timer but no counter. Only `delivered.last_active` shows it, so that must be compared too.
+ *
+ * That time also identifies the consumer, so its configuration and `created` may differ. A swap changes both when it holds
+ * the consumer, and would otherwise need a snapshot while publishers are blocked.
+ */
+function hasSamePending(stored: ConsumerInfo, live: ConsumerInfo): boolean {
+  const updated = live.delivered.last_active ? { config: live.config, created: live.created } : {};
+  return isSameJson({ ...stored, ...updated, num_pending: live.num_pending }, live);
 }
 
 /** Removes fields that differ between two answers although nothing has changed. */
