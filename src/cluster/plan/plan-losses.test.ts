@@ -3,7 +3,9 @@ import { describe, it } from "node:test";
 import { checkPlan, type PlanRow, planOf, stepOf } from "../../../test/support/check-plan.ts";
 import {
   backup,
+  before,
   mirrorOf,
+  now,
   remembered,
   rememberingServer,
   replicated,
@@ -180,6 +182,24 @@ const rows: readonly PlanRow[] = [
 
 describe("the plan for lost streams", () => {
   for (const row of rows) it(row.story, () => checkPlan(row));
+
+  it("starts a merge with one replica only if the live stream lacks some of its own", () => {
+    const planMerge = (peers: readonly `+${string}`[], entry = {}) => {
+      const { steps } = planOf({
+        servers: three,
+        streams: [replicated("ORDERS", peers, "n1", { created: now, lastSeq: 501 })],
+        memory: [remembered("ORDERS", three, entry)],
+        backups: [backup("ORDERS")],
+        words: { restore: ["APP/ORDERS"] },
+      });
+      return steps.map(({ kind, why, arguments: { replicas } }) => [kind, replicas, /start with 1 replica/.test(why)]);
+    };
+    assert.deepEqual(planMerge(["+n1", "+n2", "+n3"]), [["restore", null, false]]);
+    assert.deepEqual(planMerge(["+n1"], { scaledFrom: 3, restoringAt: before(60_000) }), [
+      ["restore", 1, true],
+      ["scale-up", 3, false],
+    ]);
+  });
 
   /** What the restores wait for: "restore:APP/ONE: delete-stub:APP/ONE". */
   const waits = (situation: Situation): readonly string[] =>

@@ -18,7 +18,7 @@ import { isMergedInPlace } from "./merged-in-place.ts";
 import type { MissingServers } from "./missing-servers.ts";
 import { scaleUpStep } from "./plan-scale-ups.ts";
 import { RestoreOrder, restoresUnattended } from "./restore-order.ts";
-import { deleteStubStep, type RestorableLoss, replicasAfterRestore, restoreStreamStep } from "./restore-steps.ts";
+import { deleteStubStep, planReplicas, type RestorableLoss, restoreStreamStep } from "./restore-steps.ts";
 import { canCoordinate } from "./saved-account.ts";
 import { askOperatorStep, backUpStep } from "./simple-steps.ts";
 import { originKey, originStreamKeys, type View } from "./view.ts";
@@ -142,8 +142,8 @@ function restoreAndFollowUps(
   const { account, name, key } = loss;
   const restore = restoreStreamStep(view, restorable, after);
   const steps = [restore];
-  const wanted = replicasAfterRestore(view, restorable);
-  if (wanted > 1) {
+  const wanted = planReplicas(view, restorable)?.wanted;
+  if (wanted !== undefined) {
     const newServers = placed === null ? [] : missingServers.requireHosts(placed, { count: wanted });
     const target = { account, stream: name };
     steps.push(scaleUpStep({ key, target, wanted, after: [restore.id, ...newServers], safe: coverage.fresh }));

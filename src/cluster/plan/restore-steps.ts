@@ -77,19 +77,33 @@ function restoreMethod({ loss, isMerged }: RestorableLoss): keyof typeof methodT
   return isBucketName(loss.name) ? "mergeKeys" : "mergeMessages";
 }
 
-/** The replica count to scale up to after the restore. 1 means that no scale-up is needed. */
-export function replicasAfterRestore(view: View, restorable: RestorableLoss): number {
+/** The replica counts of a restore and of the scale-up after it. Null if the stream needs no scale-up. */
+export function planReplicas(
+  view: View,
+  restorable: RestorableLoss,
+): { readonly initial: number; readonly wanted: number } | null {
   // A live bucket keeps its replicas.
-  if (restoreMethod(restorable) === "mergeKeys") return 1;
+  if (restoreMethod(restorable) === "mergeKeys") return null;
   // An interrupted restore leaves one replica, so the recorded count takes precedence.
   const entry = view.memory.get(restorable.loss.key);
-  return entry?.scaledFrom ?? restorable.placed?.wanted ?? entry?.replicas ?? 1;
+  const wanted = entry?.scaledFrom ?? restorable.placed?.wanted ?? entry?.replicas ?? 1;
+  const initial = replicasKeptByMerge(restorable) ?? 1;
+  return wanted > initial ? { initial, wanted } : null;
+}
+
+/**
+ * A merge adds the replicas by itself while publishers are blocked, if all their servers are running. That is better
+ * than a later scale-up, during which the open stream drops plain publishes.
+ */
+function replicasKeptByMerge({ isMerged, loss: { health } }: RestorableLoss): number | undefined {
+  const hasAllReplicas = health?.kind === "whole" || health?.kind === "behind";
+  return isMerged && hasAllReplicas ? health.settings?.replicas : undefined;
 }
 
 export function restoreStreamStep(view: View, restorable: RestorableLoss, after: readonly string[]): PlanStep {
   const { loss, coverage, backup, isMerged, blockers } = restorable;
   const { account, name, key } = loss;
-  const replicas = replicasAfterRestore(view, restorable);
+  const replicas = planReplicas(view, restorable)?.initial ?? null;
   const { risk, undo } = methodTexts[restoreMethod(restorable)];
   return makeStep({
     kind: "restore",
@@ -109,19 +123,19 @@ export function restoreStreamStep(view: View, restorable: RestorableLoss, after:
       created: backup.created,
       takenAt: backup.takenAt,
       lastSeq: backup.lastSeq,
-      replicas: replicas > 1 ? 1 : null,
+      replicas,
       newer: isMerged ? "follow" : null,
     },
     givesUp: isMerged ? [givenUp(account, name, coverage)] : [],
   });
 }
 
-function restoreReason({ request }: View, { why }: LostStream, replicas: number): string {
+function restoreReason({ request }: View, { why }: LostStream, replicas: number | null): string {
   const { cluster, dropPlacement } = request.words;
   const clauses = [why];
   if (dropPlacement) clauses.push("The stream's placement will be dropped");
   if (cluster !== undefined) clauses.push(`The stream will be restored in cluster ${cluster}`);
-  if (replicas > 1)
+  if (replicas === 1)
     clauses.push("The restore will start with 1 replica, because large multi-replica restores are known to fail");
   return clauses.join(". ");
 }

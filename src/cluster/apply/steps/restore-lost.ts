@@ -6,7 +6,7 @@
 // mirrors or sources.
 
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
-import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
+import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { originInHeaders } from "../../../jetstream/copies/source-positions.ts";
 import { withoutAside } from "../../../jetstream/set-aside-config.ts";
 import { watchOf } from "../../../restore/job/await-workers.ts";
@@ -17,7 +17,6 @@ import { replicasChange } from "../../../restore/plan/apply-placement.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
 import { configuredOrigins } from "../../../restore/plan/copying-rules.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
-import { replicaLag } from "../../../restore/plan/replicas-behind.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import { releaseOrigins } from "../../../restore/swap/keep-at-origins.ts";
@@ -202,9 +201,6 @@ async function runEngine(
 function allowedReplicas({ step }: StepContext, accountState: RestoreTarget | undefined): number | undefined {
   const { replicas } = step.arguments;
   if (replicas === null) return undefined;
-  // A merge adds replicas by itself while publishers are blocked. An open stream drops plain publishes as it scales up.
-  const live = accountState?.streams.find(({ config }) => config.name === step.target.stream);
-  if (step.arguments.newer === "follow" && live && hasAllReplicas(live)) return undefined;
   return !accountState || allowsReplicas(accountState.account, replicas) ? replicas : undefined;
 }
 
@@ -257,9 +253,4 @@ async function freeOrphanedName(context: StepContext): Promise<boolean> {
   // The server answers before the deletion has reached all servers.
   await pause(context, 2_000);
   return true;
-}
-
-function hasAllReplicas(info: StreamInfo): boolean {
-  const followers = info.cluster?.replicas?.length ?? 0;
-  return followers > 0 && followers + 1 === info.config.num_replicas && replicaLag(info, []).text === undefined;
 }
