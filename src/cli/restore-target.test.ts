@@ -76,7 +76,7 @@ describe("a configuration with all accounts and one context for each", () => {
     const { stdout } = await succeed(`${printed} --yes`);
     assert.match(stdout, /^Target: account BANK$/m);
     assert.doesNotMatch(stdout, /^Source:/m);
-    assert.match(stdout, /relight restore \S+ BANK\/PURGED --if-exists replace$/m);
+    assert.match(stdout, /relight restore \S+ BANK\/PURGED --if-exists replace --dry-run$/m);
     assert.deepEqual([await payloads("bank", "PURGED"), await payloads("shop", "PURGED")], [["bank"], ["shop"]]);
   });
 

@@ -88,10 +88,13 @@ function printWayBack(
   stream: string,
   { safety, safetySnapshot }: Pick<ExecutedRestore, "safety" | "safetySnapshot">,
 ): void {
+  // A replacement asks for no confirmation, so the pasted command must not run it.
   const command = safetySnapshot
-    ? suggested`relight restore ${safetySnapshot} ${stream} --if-exists replace`
-    : safety && suggested`relight stream restore ${safety} --if-exists replace`;
-  if (command) printText(`  To roll back to the previous state (deletes newer messages): ${suggestFor(command)}\n`);
+    ? suggested`relight restore ${safetySnapshot} ${stream} --if-exists replace --dry-run`
+    : safety && suggested`relight stream restore ${safety} --if-exists replace --dry-run`;
+  if (!command) return;
+  const purpose = "To roll back to the previous state (deletes newer messages), preview first";
+  printText(`  ${purpose}: ${suggestFor(command)}\n`);
 }
 
 function printRelease(snapshot: string | undefined): void {
