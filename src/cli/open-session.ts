@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import type { ErrorCode } from "../errors.ts";
 import { Flag } from "../hints/flag.ts";
+import { landingOf } from "../jetstream/account-guard.ts";
 import type { FailedAccount } from "../jetstream/accounts/in-each-account.ts";
 import { logIn, namingUser } from "../jetstream/accounts/log-in.ts";
 import type { Logins } from "../jetstream/accounts/logins.ts";
@@ -12,11 +13,12 @@ import {
   resolveConnectionSettings,
 } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../jetstream/session.ts";
+import { findDenial } from "../restore/swap/plan-permissions.ts";
 import { ResourceStack } from "../system/resource-stack.ts";
 import { loginsOf, printConnectionWarnings, systemLoginFromFlags, usersOf, wordsOfFurther } from "./logins-of.ts";
 import { checkSiteFlags, usesSite } from "./options/site-options.ts";
 import { printMessage } from "./output/print-text.ts";
-import { suggestConnections } from "./output/suggest.ts";
+import { suggestConnections, suggestRestoreUser } from "./output/suggest.ts";
 import { reportPending } from "./report-pending.ts";
 
 /**
@@ -32,6 +34,13 @@ export async function openSessionFromFlags(
   printConnectionWarnings([settings]);
   const login = systemLoginOf({ systemOnDemand });
   return withSystemAccount(await logIn({ signal }, { settings }), login);
+}
+
+/** Keeps a user who may restore no stream out of suggested restores. It uses what the server reported at the login. */
+export function noteRestorePermission({ api: { connection, prefix } }: Session): void {
+  const permissions = landingOf(connection)?.told?.permissions ?? {};
+  const publishToSome = [prefix, "$JS.API"].map((api) => `${api}.STREAM.RESTORE.*`);
+  if (findDenial(permissions, { publish: [], publishToSome }, prefix)) suggestRestoreUser();
 }
 
 /** A flag is wrong, so the command ends instead of going on with the other users. */
@@ -53,6 +62,8 @@ export async function openAccounts(
     const slip = unreachable.find(({ error }) => slips.includes(error.code));
     const fatal = slip ?? (sessions.length === 0 ? unreachable[0] : undefined);
     if (fatal) throw fatal.error;
+    const first = sessions.find(({ account }) => account === logins.users[0]?.label);
+    if (first) noteRestorePermission(first.session);
     for (const { session } of sessions) await reportPending(session.api);
   }
   opening.move();

@@ -231,5 +231,16 @@ describe("the pages on permissions: a user with only the documented permissions"
       if (command === append) assert.match(allowed.stderr, /Allow the user to publish to "PURGED"/);
       else assert.equal(allowed.code, 0, `${command}: ${allowed.stderr}`);
     }
+
+    const suggestedUndo = async (user: string, command: string): Promise<string> => {
+      const { stdout, stderr } = await runAs(user, command);
+      return /relight undo \S*PURGED.*/.exec((stdout + stderr).replaceAll(/\\\n\s*/g, ""))?.[0] ?? stdout + stderr;
+    };
+    for (const command of ["backup", "undo"]) {
+      const undo = await suggestedUndo("backup", command);
+      assert.match(undo, /--context <context of the restore user>/, command);
+      assert.doesNotMatch(undo, /--server/, command);
+    }
+    assert.match(await suggestedUndo("restore", "undo"), /^relight undo .*--server/);
   });
 });

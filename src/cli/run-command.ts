@@ -160,7 +160,7 @@ export async function withSession<Result>(
   work: (context: SessionContext) => Promise<Result>,
 ): Promise<Result> {
   // Loaded here, as the NATS client is half of the program, and commands without a server do not need it.
-  const { openSessionFromFlags } = await import("./open-session.ts");
+  const { noteRestorePermission, openSessionFromFlags } = await import("./open-session.ts");
   const { systemLoginFromFlags } = await import("./logins-of.ts");
   const { reportPending } = await import("./report-pending.ts");
   checkSiteFlags(command);
@@ -170,6 +170,7 @@ export async function withSession<Result>(
       ? await (await import("./open-account.ts")).openAccountOf(command, streams, signal)
       : await openSessionFromFlags(connectionFlags(command), signal, systemLoginFromFlags(command)),
   );
+  noteRestorePermission(session);
   const pending = await reportPending(session.api, request.pending);
   return await work({ command, session, signal, pending }).catch(async (error: unknown) => {
     throw await withNearestStream(session, command, error);

@@ -32,6 +32,8 @@ export interface Whereabouts {
   readonly suppliedConnection?: readonly string[] | undefined;
   /** The site that the file names. It counts only together with `suppliedConnection`. */
   readonly suppliedSite?: string | undefined;
+  /** The server has reported that the user of `connection` may not restore streams. */
+  readonly isBackupUser?: boolean | undefined;
   /** The value of `--as-of`. */
   readonly asOf?: string | undefined;
 }
@@ -60,6 +62,7 @@ export const writingCommands: readonly string[] = [
 
 /** These ask no server, but pass its flags on to the commands that they suggest. */
 const passingOn = ["snapshots", "show", "release"];
+const restoring = ["restore", "undo", "stream restore"];
 const online = ["backup", "restore", "undo", "check", "site move"];
 const offline = [
   "status",
@@ -176,11 +179,13 @@ function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): S
   let placeholder: readonly string[] = [];
   const isSupplied = isOneOf(completed.repository) && repeatsFile(whereabouts);
   if (isOneOf(completed.connection) && lacks("-s", Flag.server, Flag.context, Flag.creds, Flag.agentConfig)) {
+    const needsOtherUser = isOneOf(restoring) && usesBackupUser(command, whereabouts);
     const connection = isSupplied ? [] : connectionFor(command, whereabouts);
-    if (connection !== undefined) typed.push(...connection);
+    if (needsOtherUser) placeholder = [Flag.context, "<context of the restore user>"];
+    else if (connection !== undefined) typed.push(...connection);
     else if (lacksSite) placeholder = contextPlaceholder(account);
     // A command without a repository does not look for the file, and would use the selected context instead.
-    if (first === "stream" && foundFile && connection && !connection.includes(Flag.context))
+    if (first === "stream" && foundFile && !needsOtherUser && connection && !connection.includes(Flag.context))
       typed.push(Flag.agentConfig, foundFile);
   }
   const lacksFile = whereabouts.reliesOnFile && lacks(Flag.agentConfig) && !typed.includes(Flag.agentConfig);
@@ -189,6 +194,13 @@ function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): S
   if (isOneOf(completed.site) && lacksSite)
     typed.push(...siteWordsFor(words, site).filter((word) => !isSupplied || word === Flag.allAccounts));
   return { ...command, words: [...words, ...suggested`${{ typed }}`.words, ...placeholder] };
+}
+
+/** Without a stream, `undo` only lists losses. The flags of a site open accounts with other users. */
+function usesBackupUser(command: SuggestedCommand, whereabouts: Whereabouts): boolean {
+  const { isBackupUser, connection, site = [] } = whereabouts;
+  const onlyLists = command.words[1] === "undo" && streamIndex(command.words) === undefined;
+  return isBackupUser === true && !onlyLists && site.length === 0 && connectionFor(command, whereabouts) === connection;
 }
 
 /** All or nothing: one remaining flag would change how the file's other settings apply. */

@@ -30,6 +30,11 @@ export function suggestConnections(flagsByAccount: ReadonlyMap<string, readonly 
   typed = { ...typed, connectionsByAccount: new Map(entries) };
 }
 
+/** From now on, suggested undos and restores ask for the restore user instead of repeating the typed connection. */
+export function suggestRestoreUser(): void {
+  typed = { ...typed, isBackupUser: true };
+}
+
 /** Gives the commands in a hint the flags of the command that runs. */
 export const suggest = (hint: Hint | string): string => withWhereabouts(hint, typed);
 
