@@ -36,6 +36,7 @@ export const ApiErrorCode = {
   subjectNotReady: 10163,
   subjectInFlight: 10164,
   tooManyRequests: 10167,
+  requiredApiLevel: 10185,
 } as const;
 
 /** The server has not stored a published message, and may take it in a moment. */

@@ -63,10 +63,22 @@ const farAwayMs = 4;
  * const info = await restoreStream(connection, { config, archive: createReadStream("stream.arc.s2") });
  * console.log(info.state.messages);
  */
-export async function restoreStream(connection: Wire, options: RestoreOptions): Promise<StreamInfo> {
+export function restoreStream(connection: Wire, options: RestoreOptions): Promise<StreamInfo> {
+  return restoreOnReceiver(connection, options, (send) => send());
+}
+
+/** Calls `send`, which requests the restore, until it accepts the receiver. Both return the subject for the archive. */
+type ReceiverChoice = (send: () => Promise<string>) => Promise<string>;
+
+/** Like {@link restoreStream}, for a caller that knows the cluster well enough to reject a receiver. */
+export async function restoreOnReceiver(
+  connection: Wire,
+  options: RestoreOptions,
+  choose: ReceiverChoice,
+): Promise<StreamInfo> {
   const { config } = options;
   const api = new JetStreamApi(connection, options);
-  const deliverSubject = await requestRestore(options, api, config);
+  const deliverSubject = await requestRestore(options, api, config, choose);
   const sender = new RestoreSender(connection, deliverSubject, options);
   try {
     const near = (connection.roundTripMs ?? (await connection.rtt())) <= farAwayMs;
@@ -95,11 +107,16 @@ export async function restoreStream(connection: Wire, options: RestoreOptions): 
 const isStalled = hasErrCode(ApiErrorCode.streamRestoreFailed, ApiErrorCode.streamNotAssigned);
 
 /** Requests a restore, and returns the subject for the archive. Asks once more if that answer was lost. */
-async function requestRestore(context: Context, api: JetStreamApi<Wire>, config: StreamConfig): Promise<string> {
+async function requestRestore(
+  context: Context,
+  api: JetStreamApi<Wire>,
+  config: StreamConfig,
+  choose: ReceiverChoice,
+): Promise<string> {
   const { signal } = context;
-  // Only `request` heeds a cancellation, so that a name which we have taken is freed.
+  // Only `send` heeds a cancellation, so that a name which we have taken is freed.
   const waiting = uncancelled(context);
-  const request = async (): Promise<string> => {
+  const send = async (): Promise<string> => {
     if (signal?.aborted) throw restoreCancelled(config.name, signal);
     const subject = `STREAM.RESTORE.${config.name}`;
     const timeoutMs = Math.max(api.timeoutMs, 30_000);
@@ -107,6 +124,7 @@ async function requestRestore(context: Context, api: JetStreamApi<Wire>, config:
     if (!answer.deliver_subject) throw misplaced(config.name);
     return answer.deliver_subject;
   };
+  const request = (): Promise<string> => choose(send);
   try {
     const { resourcesKnown } = timings;
     return await retry(waiting, resourcesKnown, request, hasErrCode(ApiErrorCode.noPeers)).catch(

@@ -113,6 +113,8 @@ export interface VersionRules {
   readonly restoresCollide: boolean;
   /** Deleting that stream blocks the meta group on its servers until they restart (before 2.11.9). */
   readonly hangsAfterCollision: boolean;
+  /** Counts a Raft vote that is flagged as coming from an empty log (2.12). Older servers read it as a refusal. */
+  readonly readsFlaggedVotes: boolean;
   /**
    * A new consumer whose `opt_start_seq` is beyond the stream's end starts at the next message, and keeps its configuration
    * (before 2.11, except 2.10.19 to 2.10.21).
@@ -212,6 +214,7 @@ function rulesOfRelease(version: ServerVersion): VersionRules {
     scaleUpStopsCopies: isAtLeast(version, 2, 10) && !isAtLeast(version, 2, 15, 3),
     restoresCollide: !isAtLeast(version, 2, 12, 5),
     hangsAfterCollision: !isAtLeast(version, 2, 11, 9),
+    readsFlaggedVotes: isAtLeast(version, 2, 12),
     storesClearedRetained: isAtLeast(version, 2, 12, 8),
     numbersQos2Messages: v2,
     namesUsers: isAtLeast(version, 2, 10),

@@ -1,9 +1,10 @@
-import { ignoring } from "../../errors.ts";
+import { ignoring, RelightError } from "../../errors.ts";
 import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import type { AccountInfo, ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { mayBeClustered } from "../../jetstream/clustering.ts";
 import { versionInAccountInfo, versionInStreamInfo } from "../../jetstream/host-versions.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { holderOf, isUnopened } from "../../jetstream/name-holder.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Context, clockOf } from "../../system/context.ts";
@@ -14,7 +15,8 @@ import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { recreateConsumers, recreatedConsumer } from "./publish/recreate-consumers.ts";
 
 // A 2.15 server asks the meta leader to assign the consumers that it has restored, and an older meta leader ignores that.
-// They then exist on that server, but the cluster does not know them, and another transfer would end the same way.
+// They then exist on that server, but the cluster does not know them. `chooseReceiver` avoids that for a replicated stream,
+// unless an election comes during the transfer, or only 2.15 servers can hold the stream.
 // Source: nats-server `server/jetstream_cluster.go` (`requestConsumerAssignment`).
 
 const concurrency = 16;
@@ -25,19 +27,22 @@ const watchMs = 2_000;
 
 /**
  * Makes the cluster assign the restored consumers that its meta leader ignores. Returns the names of those that had to be
- * recreated at their ack floors. Failures are left to the read-back.
+ * recreated at their ack floors. Failures are left to the read-back. With `failsIfIgnored`, it throws RESTORE_MISMATCH
+ * instead if the stream is replicated and no publisher can have reached it.
  */
 export async function assignIgnoredConsumers(
   context: Context,
   api: JetStreamApi,
   prepared: PreparedRestore,
   stream: StreamConfig,
+  { failsIfIgnored }: { readonly failsIfIgnored?: boolean | undefined },
 ): Promise<Set<string>> {
   const { plan, facts } = prepared;
   const late = new Set(lateConsumers(prepared).map(({ name }) => name));
   const sent = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name) && !late.has(name));
   if (sent.length === 0 || !mayBeClustered(api)) return new Set();
   const ignored = await findIgnored(context, api, stream.name, sent);
+  if (ignored.length > 0 && failsIfIgnored && canResend(stream)) throw consumersIgnored(stream.name);
   const consumers: ConsumerFacts[] = [];
   await inParallel(ignored, concurrency, async (consumer) => {
     if (!(await adopt(api, stream, consumer))) consumers.push(consumer);
@@ -45,6 +50,15 @@ export async function assignIgnoredConsumers(
   await recreateConsumers(context, api, stream, { ...facts, consumers }).catch(ignoring());
   return new Set(consumers.map(({ name }) => name));
 }
+
+/** Whether another transfer gives better consumers than recreating them, and loses no publish. Pure. */
+export const canResend = (config: StreamConfig): boolean =>
+  (config.num_replicas ?? 1) > 1 && isUnopened(holderOf({ config }));
+
+export const consumersIgnored = (stream: string): RelightError =>
+  new RelightError("RESTORE_MISMATCH", `the meta leader did not assign the restored consumers of "${stream}"`, {
+    context: { stream, areConsumersIgnored: true },
+  });
 
 /** Asks the current leaders instead of trusting the plan, because an election can happen at any time. */
 async function findIgnored(

@@ -2,6 +2,7 @@ import { RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { mayStraddle215 } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { configToSend, lateConsumers, setInterestRetention } from "../plan/interest-last.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
@@ -14,7 +15,7 @@ import { remarkText, withRemarkCodes } from "../plan/remarks.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { isSentAsV1 } from "../plan/sent-format.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
-import { assignIgnoredConsumers } from "./assign-consumers.ts";
+import { assignIgnoredConsumers, canResend, consumersIgnored } from "./assign-consumers.ts";
 import { confirmJumps, lostConsumerFault, skippedFault } from "./consumer-faults.ts";
 import { type BlockEnds, encryptBlocks } from "./encrypt-blocks.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
@@ -44,6 +45,8 @@ export interface ExecuteOptions extends SendBackupOptions, Context {
    * `best-effort` also accepts the stream if that fails.
    */
   readonly consumerRepair?: "required" | "best-effort" | undefined;
+  /** Fails instead of recreating replicated consumers that the meta leader ignores, so that the caller can send them again. */
+  readonly failsIfIgnored?: boolean | undefined;
 }
 
 /** The backup is verified while it is sent, which updates the plan. Cleanup needs that update even if sending throws. */
@@ -169,7 +172,7 @@ async function transfer(session: Session, attempt: RestoreAttempt, options: Exec
   const { prepared } = attempt;
   const restoredAt = clockOf(options).now();
 
-  const recreated = await assignIgnoredConsumers(uncancelled(options), api, prepared, sentConfig);
+  const recreated = await assignIgnoredConsumers(uncancelled(options), api, prepared, sentConfig, options);
   // Scaling up applies all of `interimConfig`, so it also removes the pin.
   if (isScaledDown) await scaleUp(session, prepared, interimConfig, uncancelled(options));
   else if (isPinned) await retryUntilFound(api, () => api.updateStream(interimConfig), uncancelled(options));
@@ -245,6 +248,11 @@ async function verifyAndRepair(
 ): Promise<ReadBack> {
   const repair: ConsumerRepair = {
     isBestEffort: options.consumerRepair === "best-effort",
+    // An election can also drop an assignment that the previous meta leader had already listed.
+    error:
+      options.failsIfIgnored && canResend(interimConfig) && mayStraddle215(session.api.hostVersion)
+        ? consumersIgnored(interimConfig.name)
+        : undefined,
     recreate: async (names) => {
       for (const name of names) recreated.add(name);
       const consumers = prepared.facts.consumers.filter(({ name }) => names.includes(name));

@@ -1,4 +1,6 @@
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { hasErrCode } from "../../jetstream/api-error.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { messagesInBudget } from "../../jetstream/capture/answer-budget.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
@@ -10,9 +12,10 @@ import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { largestPossible, maxPayloadOf } from "../../jetstream/link-limit.ts";
 import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import { type Patience, until } from "../../system/until.ts";
+import { type Patience, retry, until } from "../../system/until.ts";
 import { countText } from "../../text/text.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { awaitConsumers } from "./await-consumers.ts";
@@ -26,6 +29,8 @@ export interface ReadBack {
 
 export interface ConsumerRepair {
   readonly recreate: (names: readonly string[]) => Promise<void>;
+  /** Thrown instead of recreating, if the caller can do better. */
+  readonly error?: RelightError | undefined;
   /** A consumer that is still missing afterwards is a fault of the result, instead of an error. */
   readonly isBestEffort?: boolean | undefined;
 }
@@ -46,6 +51,7 @@ export async function proveRestored(
   const missing = consumers.flatMap(({ name, outcome }) => (outcome === "missing" ? name : []));
   const hasOtherMismatches = missing.length < mismatches.length;
   if (!repair || hasOtherMismatches) throw mismatch(prepared.plan.stream, result.outcome);
+  if (repair.error) throw repair.error;
   // The second comparison reports any consumer that could not be recreated.
   await repair.recreate(missing).catch(ignoring());
   if (!repair.isBestEffort) return await proveRestored(session, prepared, context);
@@ -108,7 +114,9 @@ async function pollUntilMatching(
     probes++;
     return probes >= maxProbes && !awaitsAssignment(result);
   };
-  return await until(context, probing, probe, isFinal);
+  // A meta election must not fail a complete restore.
+  const isElection = hasErrCode(ApiErrorCode.noQuorumOrUnavailable);
+  return await until(context, probing, () => retry(context, timings.twoElections, probe, isElection), isFinal);
 }
 
 /** Adds a note if the stream has received messages since the restore. */

@@ -1,10 +1,11 @@
 import type { Compress } from "../../formats/s2/s2-encoder.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { defaultInFlight, restoreStream } from "../../jetstream/restore.ts";
+import { chooseReceiver } from "../../jetstream/choose-receiver.ts";
+import { defaultInFlight, type RestoreOptions, restoreOnReceiver } from "../../jetstream/restore.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { BackupDescription } from "../../source/backup-source.ts";
-import { type Context, clockOf } from "../../system/context.ts";
+import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { AdaptiveCompression } from "./adaptive-compression.ts";
 import { type Connections, Turn } from "./connections.ts";
@@ -80,7 +81,7 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
     await turn.take();
     await options.beforeRequest?.();
     const garbage = connection.transient ? undefined : new GarbageNudge();
-    await restoreStream(connection, {
+    const transfer: RestoreOptions = {
       ...session.apiOptions,
       config,
       archive,
@@ -97,7 +98,12 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
         toSend.onProgress?.(bytes);
       },
       onSent: () => archive?.failure ?? toSend.onSent?.(),
-    });
+    };
+    const hasConsumers = toSend.size.facts.consumers.length > 0;
+    const request = { stream: config.name, replicas: config.num_replicas ?? 1, hasConsumers };
+    await restoreOnReceiver(connection, transfer, (send) =>
+      chooseReceiver(uncancelled(options), session.api, { ...request, send }),
+    );
   } catch (error) {
     failure = { error };
   }

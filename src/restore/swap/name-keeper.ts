@@ -1,5 +1,5 @@
 import { nuid } from "@nats-io/nats-core";
-import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { asRelightError, ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { mayBeClustered } from "../../jetstream/clustering.ts";
@@ -98,13 +98,17 @@ export class NameKeeper {
   }
 
   /** The error to end with, if the restore may have met a creation and left a broken stream. */
-  collision(error: unknown): RelightError | undefined {
+  async collision(error: unknown): Promise<RelightError | undefined> {
     const { name } = this.#config;
     const hasCollided =
       isRelightError(error, "STREAM_EXISTS") && error.context.errCode === ApiErrorCode.streamNameInUse;
     if (hasCollided && this.#mayLoseFiles) return createdWithoutFiles(name);
     if (!isUnanswered(error, name) || !this.#mayCollide || !versionRules(this.#api.hostVersion).hangsAfterCollision)
       return undefined;
+    if (asRelightError(error).context.isCollisionFree) return undefined;
+    // An election can swallow the request. The name is then still free, and the next attempt deletes nothing.
+    const names = await this.#api.streamNames().catch(ignoring());
+    if (names && !names.includes(name)) return undefined;
     const cause = "Another client may have created the stream at the same time";
     return new RelightError("TIMEOUT", `the restore of "${name}" timed out. ${cause}. No messages were lost`, {
       cause: error,

@@ -216,8 +216,8 @@ export function afterSetback(facts: Facts): SetbackResponse {
 
 function shouldRetryCreation(facts: Facts, cause: SetbackCause | undefined): boolean {
   if (findVerifiedStream(facts)) return cause === "timeout";
-  // No server accepted the archive.
-  if (cause === "no-receiver") return true;
+  // No server accepted the archive, or the meta leader ignored its consumers.
+  if (cause === "no-receiver" || cause === "consumers") return true;
   // A cluster needs some time to clean up after an interrupted or deleted restore.
   const mayBeCleaningUp = findPlannedFact(facts).isContinued || hasDeleted(facts);
   return mayBeCleaningUp && (cause === "contested" || cause === "timeout");

@@ -154,6 +154,16 @@ describe("the restored stream of a swap", () => {
     assert.equal(unblocked.transfers.length, 1);
   });
 
+  it("is restored once more if the meta leader ignored its consumers, also in a creation", async () => {
+    const ignored = new RelightError("RESTORE_MISMATCH", "ignored", { context: { areConsumersIgnored: true } });
+    for (const isCreation of [false, true]) {
+      const scene = new SwapScene().fail("transfer", ignored, 1);
+      if (isCreation) scene.streams.clear();
+      const { overtaken } = await scene.swap(isCreation ? creation : {}).run();
+      assert.deepEqual([scene.transfers.map(({ failsIfIgnored }) => failsIfIgnored), overtaken], [[true, false], []]);
+    }
+  });
+
   it("is restored again if the update has opened another stream", async () => {
     const scene = new SwapScene();
     await scene
@@ -343,13 +353,31 @@ describe("the placeholder stream of a swap", () => {
     assert.deepEqual(old.only(reserve, unreserve, "transfer").slice(1), [reserve, unreserve, "transfer"]);
   });
 
+  function unansweredRestore({ isNameTaken = false, isCollisionFree = false }): SwapScene {
+    const scene = new SwapScene({}, { version: "2.11.8", isCluster: true });
+    const timeOut = (): never => {
+      if (isNameTaken) scene.put(streamInfo({ subjects: ["_RELIGHT.RESTORED.s"] }));
+      throw new RelightError("TIMEOUT", "timed out", {
+        context: { subject: "$JS.API.STREAM.RESTORE.S", isCollisionFree },
+      });
+    };
+    return scene.on("transfer", timeOut, 1);
+  }
+
+  it("repeats an unanswered restore that has not taken the name, or that a 2.15 meta leader got", async () => {
+    for (const scene of [unansweredRestore({}), unansweredRestore({ isNameTaken: true, isCollisionFree: true })]) {
+      await scene.swap().run();
+      assert.deepEqual(scene.only("transfer", "verify"), ["transfer", "transfer", "verify"]);
+    }
+  });
+
   it("stops the swap if a creation may have collided with it", async () => {
     const inUse = new RelightError("STREAM_EXISTS", "exists", { context: { errCode: ApiErrorCode.streamNameInUse } });
     const recreated = new SwapScene({ storage: "file" });
     const scenes = [
       recreated.once(deletion, () => recreated.once("STREAM.INFO.S", () => recreated.put(rival))),
       new SwapScene({ storage: "file" }).fail("transfer", inUse, 1),
-      new SwapScene({}, { version: "2.11.8", isCluster: true }).fail("transfer", timedOut("STREAM.RESTORE.S"), 1),
+      unansweredRestore({ isNameTaken: true }),
     ];
     for (const scene of scenes) {
       await assert.rejects(scene.swap().run(), { context: { stream: "S", isCollision: true } });

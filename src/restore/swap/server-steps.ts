@@ -30,6 +30,7 @@ import {
   chooseConsumerRepair,
   classifyStalePlan,
   isSwapCancellable,
+  mayResendIgnoredConsumers,
   mayStartWithOneReplica,
   rollbackEvent,
 } from "./swap-conditions.ts";
@@ -190,6 +191,7 @@ export class ServerSteps implements SwapSteps {
       beforeRequest: isStreamed ? freeName : undefined,
       scalesUp: mayStartWithOneReplica(this.facts),
       consumerRepair: chooseConsumerRepair(this.facts),
+      failsIfIgnored: mayResendIgnoredConsumers(this.facts),
     });
     const done = await transfer.catch((error: unknown) => {
       if (isOptimised(prepared) && mayBeFormatError(error)) this.#formatError = error;
@@ -254,7 +256,7 @@ export class ServerSteps implements SwapSteps {
       this.facts.push({ kind: "setback", cause: "no-room", error: thrown });
       return;
     }
-    const collision = this.order.work === "create" ? undefined : this.#nameKeeper.collision(thrown);
+    const collision = this.order.work === "create" ? undefined : await this.#nameKeeper.collision(thrown);
     if (collision) {
       this.facts.push({ kind: "setback", cause: "dangerous", error: collision });
       return;

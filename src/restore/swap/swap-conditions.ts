@@ -41,6 +41,13 @@ export function chooseConsumerRepair(facts: readonly SwapFact[]): ExecuteOptions
   return hasFailed ? "best-effort" : "required";
 }
 
+/**
+ * Whether to repeat a transfer whose consumers the meta leader has ignored. An election during the transfer causes that,
+ * and the next one gets a suitable receiver. If there is none, only recreating the consumers helps, so one repeat is all.
+ */
+export const mayResendIgnoredConsumers = (facts: readonly SwapFact[]): boolean =>
+  !hasGivenUp(facts) && !allOf(facts, "setback").some(({ cause }) => cause === "consumers");
+
 export function classifyStalePlan(facts: readonly ServerFact[], live: LiveStream | undefined): Change {
   if (classifySwapState(facts, live) === "outgrown") return "growth";
   const hasRestoreActivity = since(facts, "planned").some(({ kind }) => kind === "news" || kind === "saved");

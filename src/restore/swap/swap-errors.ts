@@ -22,7 +22,7 @@ export function causeOf(error: unknown): SetbackCause {
   if (isAbort(error) || isRelightError(error, "CANCELLED")) return "cancelled";
   const { code, context } = asRelightError(error);
   if (context.isCollision) return "dangerous";
-  if (context.overtaken) return "consumers";
+  if (context.overtaken || context.areConsumersIgnored) return "consumers";
   if (context.isScaleUp === true) return "no-scale";
   if (code === "STREAM_EXISTS" || code === "SOURCE_CHANGED" || code === "STREAM_NOT_FOUND") return "contested";
   if (context.isMisplaced === true) return "misplaced";

@@ -47,7 +47,7 @@ export interface Saved {
 export type SetbackCause =
   /** Another client changed or recreated the stream. */
   | "contested"
-  /** Another client created a consumer during the restore. */
+  /** Another client created a consumer during the restore, or the meta leader ignored the restored ones. */
   | "consumers"
   /** The stream was restored with one replica, and the others could not be added. */
   | "no-scale"

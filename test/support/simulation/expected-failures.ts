@@ -20,11 +20,6 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["recovery"],
   },
   {
-    cause: "a meta leader before 2.15 ignores restored consumers, and their recreation can change the deliver policy",
-    codes: ["application-refused"],
-    after: ["recreated-in-mixed-cluster"],
-  },
-  {
     cause: "a message before the start sequence, which 2.10 has delivered, is not redelivered after a restore",
     codes: ["skipped-messages"],
     after: ["stuck-before-start"],

@@ -272,9 +272,6 @@ export async function change(
   const buckets = installation.parts.setup.streams.filter(isBucket).map(streamKey);
   if (!installation.parts.agent) await installation.registerRuns(buckets);
   if (JSON.stringify(ran.summary).includes('"maxPayload"')) installation.note("too-large-for-link");
-  const isMixedCluster = new Set(installation.parts.setup.versions).size > 1;
-  if (isMixedCluster && JSON.stringify(ran.summary).includes("was missing after the restore and was recreated"))
-    installation.note("recreated-in-mixed-cluster");
   noteKnownRefusals(installation, ran);
   if (reportsOnlyLostPacks(installation, ran))
     installation.advisedReleases.push(...printedCommands(ran.summary).filter(([verb]) => verb === "release"));
