@@ -1,5 +1,6 @@
 import { ignoring, RelightError } from "../../errors.ts";
 import type { ConsumerFacts } from "../../formats/directory/archive-facts.ts";
+import { gotNoAnswer, isUnansweredList } from "../../jetstream/api-error.ts";
 import type { AccountInfo, ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { mayBeClustered } from "../../jetstream/clustering.ts";
 import { versionInAccountInfo, versionInStreamInfo } from "../../jetstream/host-versions.ts";
@@ -52,10 +53,9 @@ export async function assignIgnoredConsumers(
 }
 
 /** Whether another transfer gives better consumers than recreating them, and loses no publish. Pure. */
-export const canResend = (config: StreamConfig): boolean =>
-  (config.num_replicas ?? 1) > 1 && isUnopened(holderOf({ config }));
+const canResend = (config: StreamConfig): boolean => (config.num_replicas ?? 1) > 1 && isUnopened(holderOf({ config }));
 
-export const consumersIgnored = (stream: string): RelightError =>
+const consumersIgnored = (stream: string): RelightError =>
   new RelightError("RESTORE_MISMATCH", `the meta leader did not assign the restored consumers of "${stream}"`, {
     context: { stream, areConsumersIgnored: true },
   });
@@ -83,7 +83,11 @@ async function findIgnored(
     return clock.monotonic() < watchUntil ? undefined : [];
   };
   const patience = { ...timings.twoElections, everyMs: 5, longestPauseMs: 100 };
-  const ask = () => probe().catch(ignoring("TIMEOUT", "JETSTREAM_UNAVAILABLE"));
+  const ask = () =>
+    probe().catch((error: unknown) => {
+      if (!gotNoAnswer(error) && !isUnansweredList(error)) throw error;
+      return undefined;
+    });
   return (await until(context, patience, ask).catch(ignoring())) ?? [];
 }
 

@@ -2,7 +2,6 @@ import { RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { retryUntilFound } from "../../jetstream/retry-until-found.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { mayStraddle215 } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { configToSend, lateConsumers, setInterestRetention } from "../plan/interest-last.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
@@ -15,7 +14,7 @@ import { remarkText, withRemarkCodes } from "../plan/remarks.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { isSentAsV1 } from "../plan/sent-format.ts";
 import type { WorkerWatch } from "../plan/worker-watch.ts";
-import { assignIgnoredConsumers, canResend, consumersIgnored } from "./assign-consumers.ts";
+import { assignIgnoredConsumers } from "./assign-consumers.ts";
 import { confirmJumps, lostConsumerFault, skippedFault } from "./consumer-faults.ts";
 import { type BlockEnds, encryptBlocks } from "./encrypt-blocks.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
@@ -248,11 +247,6 @@ async function verifyAndRepair(
 ): Promise<ReadBack> {
   const repair: ConsumerRepair = {
     isBestEffort: options.consumerRepair === "best-effort",
-    // An election can also drop an assignment that the previous meta leader had already listed.
-    error:
-      options.failsIfIgnored && canResend(interimConfig) && mayStraddle215(session.api.hostVersion)
-        ? consumersIgnored(interimConfig.name)
-        : undefined,
     recreate: async (names) => {
       for (const name of names) recreated.add(name);
       const consumers = prepared.facts.consumers.filter(({ name }) => names.includes(name));

@@ -1,6 +1,5 @@
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
-import { hasErrCode } from "../../jetstream/api-error.ts";
-import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import { isUnansweredList } from "../../jetstream/api-error.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { messagesInBudget } from "../../jetstream/capture/answer-budget.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
@@ -29,8 +28,6 @@ export interface ReadBack {
 
 export interface ConsumerRepair {
   readonly recreate: (names: readonly string[]) => Promise<void>;
-  /** Thrown instead of recreating, if the caller can do better. */
-  readonly error?: RelightError | undefined;
   /** A consumer that is still missing afterwards is a fault of the result, instead of an error. */
   readonly isBestEffort?: boolean | undefined;
 }
@@ -51,7 +48,6 @@ export async function proveRestored(
   const missing = consumers.flatMap(({ name, outcome }) => (outcome === "missing" ? name : []));
   const hasOtherMismatches = missing.length < mismatches.length;
   if (!repair || hasOtherMismatches) throw mismatch(prepared.plan.stream, result.outcome);
-  if (repair.error) throw repair.error;
   // The second comparison reports any consumer that could not be recreated.
   await repair.recreate(missing).catch(ignoring());
   if (!repair.isBestEffort) return await proveRestored(session, prepared, context);
@@ -92,11 +88,14 @@ async function pollUntilMatching(
   api: JetStreamApi,
   { plan, facts }: PreparedRestore,
 ): Promise<ReadBack> {
+  // A meta election must not fail a complete restore.
+  const isElection = (error: unknown): boolean => mayBeClustered(api) && isUnansweredList(error);
+  const listConsumers = () => retry(context, timings.twoElections, () => api.consumers(plan.stream), isElection);
   const probe = async (): Promise<ReadBack> => {
     const infoRequest = api.streamInfo(plan.stream);
     // Read a queue's consumers after its state, so that their deliveries account for every removed message.
     if (removesAcknowledged(plan.config)) await infoRequest;
-    const listing = plan.expected.consumers.length > 0 ? api.consumers(plan.stream) : { consumers: [] };
+    const listing = plan.expected.consumers.length > 0 ? listConsumers() : { consumers: [] };
     const [{ consumers }, info] = await Promise.all([listing, infoRequest]);
     return { info, outcome: verifyRestored(plan, facts, info, consumers) };
   };
@@ -114,9 +113,7 @@ async function pollUntilMatching(
     probes++;
     return probes >= maxProbes && !awaitsAssignment(result);
   };
-  // A meta election must not fail a complete restore.
-  const isElection = hasErrCode(ApiErrorCode.noQuorumOrUnavailable);
-  return await until(context, probing, () => retry(context, timings.twoElections, probe, isElection), isFinal);
+  return await until(context, probing, probe, isFinal);
 }
 
 /** Adds a note if the stream has received messages since the restore. */

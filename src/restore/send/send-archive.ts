@@ -1,6 +1,5 @@
 import type { Compress } from "../../formats/s2/s2-encoder.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { chooseReceiver } from "../../jetstream/choose-receiver.ts";
 import { defaultInFlight, type RestoreOptions, restoreOnReceiver } from "../../jetstream/restore.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -8,6 +7,7 @@ import type { BackupDescription } from "../../source/backup-source.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { AdaptiveCompression } from "./adaptive-compression.ts";
+import { chooseReceiver } from "./choose-receiver.ts";
 import { type Connections, Turn } from "./connections.ts";
 import { PaddedArchive } from "./padded-archive.ts";
 

@@ -1,16 +1,16 @@
 import { headers } from "@nats-io/nats-core";
-import { ignoring, isRelightError, RelightError } from "../errors.ts";
-import type { Context } from "../system/context.ts";
-import { pause, until } from "../system/until.ts";
-import { gotNoAnswer } from "./api-error.ts";
-import { ApiErrorCode } from "./api-error-codes.ts";
-import type { AccountInfo, ApiErrorBody } from "./api-types.ts";
-import { versionInAccountInfo } from "./host-versions.ts";
-import type { JetStreamApi } from "./jetstream-api.ts";
-import { isAtLeast } from "./server-version.ts";
-import { timings } from "./timings.ts";
-import { isUnusedName } from "./unused-name.ts";
-import { mayStraddle215, versionRules } from "./version-rules.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { isUnansweredList } from "../../jetstream/api-error.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import type { AccountInfo, ApiErrorBody } from "../../jetstream/api-types.ts";
+import { versionInAccountInfo } from "../../jetstream/host-versions.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { isAtLeast } from "../../jetstream/server-version.ts";
+import { timings } from "../../jetstream/timings.ts";
+import { isUnusedName } from "../../jetstream/unused-name.ts";
+import { mayStraddle215, versionRules } from "../../jetstream/version-rules.ts";
+import type { Context } from "../../system/context.ts";
+import { pause, until } from "../../system/until.ts";
 
 // The meta leader picks a random replica to receive the archive of a replicated stream. During an upgrade to 2.15, two
 // of its choices fail:
@@ -75,7 +75,7 @@ async function withdraw(context: Context, api: JetStreamApi, stream: string): Pr
       await api.request(`STREAM.DELETE.${stream}`, undefined, { timeoutMs: probeMs });
       return true;
     } catch (error) {
-      if (!gotNoAnswer(error)) return true;
+      if (!isUnansweredList(error)) return true;
     }
     // An election may have swallowed the deletion. If it has not, the name may be another client's by now.
     await until(context, timings.twoElections, async () => (await isMetaLeader215(api)) !== undefined);

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import type { MsgHdrs } from "@nats-io/nats-core";
-import { FakeServer, streamInfo, timedOut } from "../../test/support/swap-model/fake-server.ts";
-import { ApiErrorCode } from "./api-error-codes.ts";
+import { FakeServer, streamInfo, timedOut } from "../../../test/support/swap-model/fake-server.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import { chooseReceiver, type RestoreRequest } from "./choose-receiver.ts";
 
 const apiLevels = { "2.10": undefined, "2.14": 4, "2.15": 5 } as const;
