@@ -31,7 +31,7 @@ const order: Readonly<Record<string, string>> = {
   "restore/send": "positions copies publish compare",
   "restore/merge": "report consumers append keys",
   "restore/site": "shards",
-  source: "merge tail",
+  source: "merge compare tail",
   system: "workers files",
   web: "ui server",
   "web/server": "activity changes documents access http",

@@ -57,6 +57,8 @@ export interface BackupDescription {
   readonly storedBytes: number;
   /** The last sequence that is certainly older than a time in nanoseconds since 1970, or 0. */
   readonly lastBefore?: ((time: bigint) => number) | undefined;
+  /** No message was stored later, by the server's clock; nanoseconds since 1970. */
+  readonly storedBy?: bigint | undefined;
   /** How the stream may differ from what the server had, as sentences. */
   readonly warnings: readonly string[];
   /** Consumers that the backup does not have exactly where they were. */

@@ -16,7 +16,7 @@ import { countUnrecordedAcks, storedState } from "../repository/snapshots/carrie
 import { isDamage, keyOf, unlessDamaged } from "../repository/snapshots/latest-entries.ts";
 import { slicesOf } from "../repository/snapshots/segment-outline.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
-import type { StoredConsumer } from "../repository/snapshots/stream-record.ts";
+import type { StoredConsumer, StreamRecord } from "../repository/snapshots/stream-record.ts";
 import { countText } from "../text/text.ts";
 import type { BackupDescription, BackupSource, ConsumerOutcome } from "./backup-source.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
@@ -141,6 +141,7 @@ export class RepositorySource implements BackupSource {
       live,
       storedBytes: reader.storedBytesFrom(this.firstSequence),
       lastBefore: lastBeforeIn(reader, all),
+      storedBy: this.state.next ? undefined : backupTimeNs(record),
       tail,
       warnings: restoreWarnings(this.state, reader),
       lastDelivered: new Map(record.consumers.map(({ name, delivered }) => [name, delivered.stream_seq])),
@@ -213,6 +214,10 @@ export class RepositorySource implements BackupSource {
     this.#onLost(lost);
   }
 }
+
+/** By the server's clock where the record has it. The extra millisecond covers a time that was rounded down. Pure. */
+export const backupTimeNs = ({ takenAt, serverTime = takenAt }: StreamRecord): bigint =>
+  BigInt(Date.parse(serverTime) + 1) * 1_000_000n;
 
 export function damageHint({ entry, restoredParts }: StreamState): Hint {
   const salvage = hintWith`Use restore with ${Flag.salvage} to recover the readable messages (not supported by undo). To list the affected snapshots, run: ${suggested`relight verify --read-data`}`;

@@ -1,5 +1,6 @@
 import type { ComparedBackup } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
+import type { MessageCounts } from "../../source/compare/count-messages.ts";
 import type { LossReport } from "../plan/loss-report.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
@@ -11,6 +12,8 @@ export interface EndedStream {
   readonly sources: readonly BackupSource[];
   /** How many messages, keys or objects came back. */
   readonly returned: number;
+  /** What the comparison of a swap has found, before the live stream was deleted. */
+  readonly counts?: MessageCounts | undefined;
   /** Some keys or objects could not be written. */
   readonly hasFailures?: boolean | undefined;
   /** Of a creation or a replacement, also of one that the killed run before this one has finished. */

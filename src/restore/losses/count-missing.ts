@@ -56,7 +56,7 @@ export async function countMissing(
   const { returning, removed } = await findMerge(older, live, {
     select,
     leaveOut,
-    comparesAll,
+    hasOtherMerge: comparesAll,
     signal,
     limits: { config, now: Date.parse(info.ts ?? "") || clockOf(context).now() },
     mayHaveNewTimes: config.storage === "memory" && !versionRules(session.api.hostVersion).memorySnapshots,

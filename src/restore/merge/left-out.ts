@@ -13,8 +13,7 @@ import { type LeftOut, selected } from "../../source/merge/merge-histories.ts";
 import { drain } from "../../source/read-edited.ts";
 import { type Context, currentDate } from "../../system/context.ts";
 import { fieldOf } from "../send/publish/acted-upon-headers.ts";
-import { findAppended, type KnownAppends } from "./append/earlier-appends.ts";
-import { findRedundantCopies } from "./append/redundant-copies.ts";
+import { findAppendedJobs, type KnownAppends } from "./append/earlier-appends.ts";
 import { nanosecondsOf } from "./keys/plan-keys.ts";
 import { serverNow } from "./keys/prepare-keys.ts";
 import type { LiveHistory } from "./live-history.ts";
@@ -26,8 +25,6 @@ export interface LackingMessages {
   readonly alignment: Alignment;
   readonly live: LiveHistory | undefined;
   readonly appends: KnownAppends | undefined;
-  /** The repository records an append to this stream, so its backups may contain copies. */
-  readonly mayHaveCopies: boolean;
   /** What earlier restores have brought back from these backups. */
   readonly parts: readonly RestoredPart[];
 }
@@ -38,19 +35,10 @@ export async function findOmittedMessages(
   session: Session,
   given: LackingMessages,
 ): Promise<LeftOut[]> {
-  const { older, lacking, alignment, live, appends } = given;
-  const search = { older, lacking, fork: alignment.fork };
-  const find = async (known: KnownAppends | undefined): Promise<SequenceRanges> =>
-    live && known ? await findAppended(context, known, { ...search, live }) : new SequenceRanges();
-  const appended = await find(appends && { ...appends, originals: [] });
-  const gone = appends?.originals.length ? (await find(appends)).difference(appended) : new SequenceRanges();
-  const finished = gone.union((await findFinished(context, given)).difference(appended));
-  const lost = { source: older.source, sequences: lacking.difference(appended).difference(finished) };
-  // If the stream is missing, another of its backups may have the originals.
-  const redundant = given.mayHaveCopies ? await findRedundantCopies(context, lost, live ?? lost) : new SequenceRanges();
+  const { older, lacking, appends } = given;
+  const appended = await findAppendedJobs(context, appends?.originals ?? [], older, lacking);
   return [
-    { why: "appended", sequences: appended.union(redundant) },
-    { why: "gone", sequences: finished },
+    { why: "gone", sequences: appended.union(await findFinished(context, given)) },
     { why: "fired", sequences: await findFired(context, session, given) },
   ];
 }

@@ -38,6 +38,8 @@ export interface MergeOrder {
 export interface MergeFacts {
   readonly situation: MergeSituation;
   readonly backups: readonly BackupSource[];
+  /** The backups and the streams that an interrupted merge has saved, as they were opened, oldest first. */
+  readonly inputs: readonly History[];
   readonly live: LiveHistory | undefined;
   /** The live stream, renumbered if its origin will be. Empty if there is no live stream. */
   readonly newer: History;
@@ -52,7 +54,7 @@ export interface MergeFacts {
   readonly config: StreamConfig;
   readonly steps: Pick<
     MergeSteps,
-    "renumbering" | "taken" | "warnings" | "isSettled" | "firstCreated" | "endBeforeLoss"
+    "renumbering" | "taken" | "warnings" | "isSettled" | "firstCreated" | "endBeforeLoss" | "omitted" | "isByContent"
   >;
   /** The stream is restored by publishing, which gives its messages new timestamps. */
   readonly isPublished: boolean;
@@ -63,9 +65,9 @@ export interface MergeFacts {
   /** An earlier append has left its journal on the server. */
   readonly hasReceipts: boolean;
   /** That append was interrupted. */
+  readonly isAppendBegun: boolean;
   /** The safety backup will have the timers of the live consumers' pending messages. */
   readonly savesTimers: boolean;
-  readonly isAppendBegun: boolean;
   /** For a mirror. It is read after the mirror, so one that only keeps up is never ahead of it. */
   readonly originLastSequence?: number | undefined;
   /** The merge that an earlier run left unfinished. Undefined if this run has deleted the stream itself. */
@@ -74,4 +76,6 @@ export interface MergeFacts {
   readonly warnings: { readonly workers: readonly string[]; readonly controllers: readonly string[] };
   /** Milliseconds since 1970. */
   readonly now: number;
+  /** The server's clock minus this host's, in ms. */
+  readonly skewMs: number;
 }

@@ -7,20 +7,20 @@ import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { align } from "../../source/merge/align.ts";
 import { copiedAgain } from "../../source/merge/copied-again.ts";
-import { type Extended, extendByTwins, type TwinOptions } from "../../source/merge/extend-by-twins.ts";
+import { type Extended, extendByMirrors, type MirrorOptions } from "../../source/merge/extend-by-mirrors.ts";
 import { followEarlierMerges } from "../../source/merge/follow-earlier-merges.ts";
 import { renumberedMirror, renumberedSources } from "../../source/merge/follow-renumbering.ts";
 import { firstFrom, type History, openHistory } from "../../source/merge/history.ts";
 import { applyMerge, findMerge, type Merge, type MergeOptions } from "../../source/merge/merge-histories.ts";
 import type { EarlierRenumbering, Renumbering } from "../../source/merge/renumbering.ts";
 import type { Shifts } from "../../source/merge/shifts.ts";
-import { RepositorySource } from "../../source/repository-source.ts";
+import { backupTimeNs, RepositorySource } from "../../source/repository-source.ts";
 import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";
 import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
 import { highestSeen } from "../plan/plan-copies.ts";
 import type { LiveHistory } from "./live-history.ts";
-import { highestBackedUp, openLive, openOrigin, type Relatives, twinsOf } from "./relatives.ts";
+import { highestBackedUp, mirrorInputs, openLive, openOrigin, type Relatives } from "./relatives.ts";
 
 export interface MergeStepsOptions {
   readonly config: StreamConfig;
@@ -33,7 +33,7 @@ export interface MergeStepsOptions {
   /** A sequence means the same message in all backups, also if a cluster has changed the stream's creation time. */
   readonly isOneHistory: boolean;
   /** See `AlignOptions`. */
-  readonly comparesAll: boolean;
+  readonly hasOtherMerge: boolean;
   /** The moment that is restored; nanoseconds since 1970. Undefined: all that was lost comes back. */
   readonly until: bigint | undefined;
   /** The consumers that an unfinished merge has planned. */
@@ -70,6 +70,12 @@ export class MergeSteps {
   /** The creation time in the first backup. */
   firstCreated: string | undefined;
   readonly warnings: string[] = [];
+  /** The backups as they were opened, oldest first. */
+  readonly backups: History[] = [];
+  /** How many messages the steps have left out, because the request excludes them or a source has copied them again. */
+  readonly omitted = { excluded: 0, copied: 0 };
+  /** A step has recognised messages by their content, because a restore has changed their times. */
+  isByContent = false;
   /** False: the stream is still copying what its backup has, so the plan is outdated once it has copied more. */
   isSettled = true;
   /** An earlier step has shifted the sequences of either side. */
@@ -111,10 +117,12 @@ export class MergeSteps {
   ): Promise<History | undefined> {
     let merged: History | undefined;
     for (const source of sources) {
-      const newer = await this.following(await openHistory(source, this.#options.signal));
+      const backup = await openHistory(source, this.#options.signal);
+      this.backups.push(backup);
+      const newer = await this.following(backup);
       this.firstCreated ??= newer.description.created;
       const mayHaveNewTimes = this.#options.isRestoredSince && isPublished(newer);
-      const backedUpAt = merged && (await backupTimeNs(source));
+      const backedUpAt = merged && (await readBackupTime(source));
       const options = { mayHaveNewTimes, backedUpAt, isRestored: this.#options.isOneHistory };
       merged = merged ? applyMerge(await this.find(merged, newer, "backup", options), newer) : newer;
     }
@@ -126,13 +134,14 @@ export class MergeSteps {
     mergedSoFar: History,
     newer: History,
     step: Step,
-    options: MergeOptions & Pick<TwinOptions, "backedUpAt"> = {},
+    options: MergeOptions & Pick<MirrorOptions, "backedUpAt"> = {},
   ): Promise<Merge> {
-    const { config, relatives, until, consumers, keepOrder, comparesAll, signal } = this.#options;
-    // A twin is a mirror, or the origin of a mirror. It may have lost messages that no backup has. It is usable only
-    // until a step renumbers messages, because it keeps the original sequences.
-    const twins = twinsOf(this.#session, { config, older: mergedSoFar, newer }, relatives, signal);
-    const { history: older, taken } = await extendByTwins(mergedSoFar, newer, this.#hasRenumbered ? [] : twins, {
+    const { config, relatives, until, consumers, keepOrder, hasOtherMerge, signal } = this.#options;
+    // A mirror, or the origin of a mirror, may have lost messages that no backup has. It is usable only until a step
+    // renumbers messages, because it keeps the original sequences.
+    const mirrors = mirrorInputs(this.#session, { config, older: mergedSoFar, newer }, relatives, signal);
+    const { history: older, taken } = await extendByMirrors(mergedSoFar, newer, this.#hasRenumbered ? [] : mirrors, {
+      signal,
       ...options,
       until,
       staysWithin: step !== "last",
@@ -143,8 +152,10 @@ export class MergeSteps {
     const after = await this.#lastReservedSequence(older, newer, step, { ...options, inherited });
     const isCopy = config.mirror !== undefined || Boolean(config.sources?.length);
     const hasCopies = isCopy || isCopied(relatives);
-    const merging = { ...options, consumers, keepOrder, comparesAll, hasCopies, inherited, signal, after };
+    const merging = { ...options, consumers, keepOrder, hasOtherMerge, hasCopies, inherited, signal, after };
     const merge = await this.#withoutDuplicates(await findMerge(older, newer, merging), newer, merging);
+    this.omitted.excluded += merge.excluded;
+    this.isByContent ||= merge.isByContent === true;
     const olderShift = merge.alignment.older.last;
     const newerShift = merge.alignment.newer.last;
     const renumbersNewer = renumbersMessages(merge, newer);
@@ -256,6 +267,7 @@ export class MergeSteps {
       );
     }
     if (again.sequences.count === 0) return merge;
+    this.omitted.copied += again.sequences.count;
     return await findMerge({ ...older, sequences: older.sequences.difference(again.sequences) }, newer, options);
   }
 }
@@ -266,11 +278,9 @@ export const renumbersMessages = ({ alignment }: Merge, newer: History): boolean
 
 const isCopied = ({ copies, backedUp }: Relatives): boolean => copies.length + backedUp.length > 0;
 
-/** By the server's clock where the record has it. The extra millisecond covers a time that was rounded down. */
-async function backupTimeNs(backup: BackupSource): Promise<bigint | undefined> {
+async function readBackupTime(backup: BackupSource): Promise<bigint | undefined> {
   if (!(backup instanceof RepositorySource)) return undefined;
-  const { takenAt, serverTime = takenAt } = await backup.repository.readRecord(backup.state.entry.record);
-  return BigInt(Date.parse(serverTime) + 1) * 1_000_000n;
+  return backupTimeNs(await backup.repository.readRecord(backup.state.entry.record));
 }
 
 async function isContinuedBy(older: History, live: History, options: MergeOptions = {}): Promise<boolean> {

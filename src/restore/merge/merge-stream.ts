@@ -1,7 +1,7 @@
 import { limitNames, limitOf } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { followsLiveMessages, verifyMerge } from "../../source/merge/merge-histories.ts";
-import { clockOf, type EventContext } from "../../system/context.ts";
+import { followsLiveMessages } from "../../source/merge/merge-histories.ts";
+import { type Context, clockOf, type EventContext } from "../../system/context.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
 import { killedSwapGaps } from "../plan/plain-publishes.ts";
 import { refusal } from "../plan/prepare-restore.ts";
@@ -50,7 +50,7 @@ export async function mergeStream(
   const { session } = job;
   const clock = clockOf(context);
   const startedAt = clock.now();
-  const planner = new SwapPlanner(session, request);
+  const planner = new SwapPlanner(context, session, request);
   const swapped = await new Swap(context, job, planner.firstOrder()).run();
 
   const { planned, content } = planner;
@@ -85,14 +85,16 @@ export async function mergeStream(
 class SwapPlanner {
   planned: PlannedMerge;
   content: MergedContent;
+  readonly #context: Context;
   readonly #session: Session;
   readonly #request: MergeRequest;
 
-  constructor(session: Session, request: MergeRequest) {
+  constructor(context: Context, session: Session, request: MergeRequest) {
+    this.#context = context;
     this.#session = session;
     this.#request = request;
     this.planned = request.planned;
-    this.content = new MergedContent(session, this.planned);
+    this.content = new MergedContent(context, session, this.planned);
   }
 
   firstOrder(): SwapOrder {
@@ -101,7 +103,7 @@ class SwapPlanner {
 
   async #orderAfter(change: Change): Promise<SwapOrder> {
     this.planned = await replanAndCheck(this.#request, this.planned, change);
-    this.content = new MergedContent(this.#session, this.planned);
+    this.content = new MergedContent(this.#context, this.#session, this.planned);
     // The swap reports growth after it has blocked publishers, so the stream cannot outgrow the new plan too.
     return this.#buildOrder({ canGrow: change !== "growth" });
   }
@@ -122,15 +124,12 @@ class SwapPlanner {
   }
 }
 
-/** A new plan gets the same checks as the first, because the swap deletes the live stream on the strength of it. */
+/** A new plan may be refused like the first, because the swap deletes the live stream on the strength of it. */
 async function replanAndCheck(request: MergeRequest, previous: PlannedMerge, change: Change): Promise<PlannedMerge> {
   // "foreign": another client has deleted, recreated or reconfigured the stream, so the operator must review it again.
   if (previous.live && change === "foreign") throw outdatedSwapError(previous.config.name);
   const planned = await request.planFromCurrentState(change);
   if (planned.prepared.plan.action === "refuse") throw refusal(planned.prepared);
-  // A stream that has only grown needs nothing more from the backups, which are verified already.
-  const needsVerification = planned.work === "swap" && planned.live && change !== "growth";
-  if (needsVerification) await verifyMerge(planned.merge, {});
   if (!previous.live || planned.work !== "swap") return planned;
   // A blocked stream is planned from the previous plan's configuration, which already has the changes of settings.
   const plan = { ...planned.prepared.plan, changes: previous.prepared.plan.changes };

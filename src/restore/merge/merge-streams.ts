@@ -1,8 +1,7 @@
-import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import { asRelightError, ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { holderOf } from "../../jetstream/name-holder.ts";
 import type { ConsumerMove } from "../../repository/restores/consumer-move.ts";
-import { verifyMerge } from "../../source/merge/merge-histories.ts";
 import { clockOf, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
@@ -146,19 +145,17 @@ export class StreamMerges implements Work {
   }
 
   /**
-   * Verifies that the backups are intact and that the server would accept each restore. Returns the swaps that pass. A
-   * missing stream needs no check: nothing is deleted, and its backup is verified while it is sent.
+   * Verifies that each merged stream passes the comparison, and that the server would accept its restore. Returns the swaps
+   * that pass. A missing stream is compared just before it is sent, because nothing is deleted for it.
    */
   async #verifySwaps(swaps: readonly PlannedMerge[]): Promise<PlannedMerge[]> {
-    const { session, context } = this.#job;
+    const { session } = this.#job;
     const passed = new Set(swaps);
     await inParallel(swaps.filter(deletesLiveStream), concurrency, async (planned) => {
-      const { merge, prepared } = planned;
+      const { prepared } = planned;
       const { stream } = prepared.plan;
-      const totalBytes = merge.older.description.storedBytes;
-      const onRead = (bytes: number): void => context.onEvent?.({ kind: "checking", stream, bytes, totalBytes });
       try {
-        await verifyMerge(merge, { signal: context.signal, onRead });
+        await this.#compareAhead(planned);
         // The server may have discarded what an interrupted run had sent. The swap then plans again.
         await requireRestorable(session, prepared).catch((error: unknown) => {
           if (!planned.unfinished || !isRelightError(error, "STREAM_NOT_FOUND")) throw error;
@@ -169,6 +166,21 @@ export class StreamMerges implements Work {
       }
     });
     return [...passed];
+  }
+
+  /** Does the bulk of the comparison while publishers still run. It also finds damage in the backups. */
+  async #compareAhead({ check, merged, live, merge, config }: PlannedMerge): Promise<void> {
+    if (!live || check.counts) return;
+    const { context } = this.#job;
+    const totalBytes = merge.older.description.storedBytes;
+    const onProgress = (fraction: number): void =>
+      context.onEvent?.({
+        kind: "checking",
+        stream: config.name,
+        bytes: Math.round(fraction * totalBytes),
+        totalBytes,
+      });
+    await check.require(context, { merged, live: [live] }, onProgress);
   }
 
   /** Writes the journal entries, and starts the safety backups so that little is left to save once publishers wait. */
@@ -198,6 +210,8 @@ export class StreamMerges implements Work {
     await this.#verifySpace(approved);
     // A mirror or source may have been saved and deleted ahead of its origin. Its restore must not be cancelled.
     const { away: savedEarly, ...request } = await this.#related.prepare(stream, (name) => this.#ready.has(name));
+    // A plan that `prepare` has renewed is compared again when its stream is saved, and a failure is rolled back then.
+    if (request.planned.work === "swap") await this.#compareAhead(request.planned).catch(ignoring());
     const merging = mergeStream(savedEarly ? uncancelled(context) : context, this.#swapJob, request);
     let { planned, done } = await merging.finally(() => this.#swapJob.safety.forget(stream));
     if (!done) {
@@ -326,7 +340,8 @@ export class StreamMerges implements Work {
     const { name, retention = "limits" } = planned.config;
     const receipts = planned.hasReceipts ? await readReceipts(uncancelled(context), session, name) : undefined;
     const merged = mergedStream(planned, { ...done, appended: receipts?.appended }, this.#swapJob.journal, choices);
-    const ended = { plan: planned.prepared.plan, sources: planned.backups, returned: merged.returned };
+    const { counts } = planned.check;
+    const ended = { plan: planned.prepared.plan, sources: planned.backups, returned: merged.returned, counts };
     await this.#job.conclude(ended, merged);
     if (!receipts) return [];
     // Without a repository, the next merge searches the stream for the appended messages. That fails in a queue.

@@ -4,7 +4,7 @@ import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { History } from "../../source/merge/history.ts";
 import { applyMerge, findMerge, type Merged, searchedStream } from "../../source/merge/merge-histories.ts";
-import type { Context } from "../../system/context.ts";
+import { type Context, uncancelled } from "../../system/context.ts";
 import { earlyDeliveryText } from "../plan/early-deliveries.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
 import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
@@ -19,7 +19,7 @@ import { noHistory } from "./live-history.ts";
 import { checkLostPositions } from "./lost-positions.ts";
 import { renumbersMessages } from "./merge-steps.ts";
 import { MergedCopies } from "./merged-copies.ts";
-import type { PlannedMerge } from "./planned-merge.ts";
+import { needsCheck, type PlannedMerge } from "./planned-merge.ts";
 
 /** A stream that has left, and the merged stream with it. */
 export interface MergedStep {
@@ -30,11 +30,13 @@ export interface MergedStep {
 /** What a merge restores: the backups, then each stream that has had the name. */
 export class MergedContent implements SwapContent {
   readonly copies: MergedCopies;
+  readonly #context: Context;
   readonly #session: Session;
   readonly #planned: PlannedMerge;
   readonly #steps = new Map<TakenStream, MergedStep>();
 
-  constructor(session: Session, planned: PlannedMerge) {
+  constructor(context: Context, session: Session, planned: PlannedMerge) {
+    this.#context = uncancelled(context);
     this.#session = session;
     this.#planned = planned;
     this.copies = new MergedCopies(session.api, planned);
@@ -53,15 +55,15 @@ export class MergedContent implements SwapContent {
     return this.#steps.get(taken);
   }
 
-  async prepare({ taken, findLatecomer }: Sending): Promise<PreparedRestore> {
+  async prepare({ taken, findLatecomer, isSent }: Sending): Promise<PreparedRestore> {
     const {
       config: own,
       prepared: { target, options, live },
     } = this.#planned;
-    const merged = await this.#mergedWith(taken);
+    const merged = isSent ? this.#planned.merged : await this.#checkedWith(taken);
     const source = withLatecomers(merged, async () => {
       const latecomer = await findLatecomer();
-      return latecomer && { merged: await this.#mergedWith(latecomer.taken), remove: latecomer.remove };
+      return latecomer && { merged: await this.#checkedWith(latecomer.taken), remove: latecomer.remove };
     });
     const config = closedConfig(own, target.version, taken.length > 0 ? target.account : undefined);
     // Newer messages may push returning ones out, and the restore must allow for that.
@@ -100,13 +102,19 @@ export class MergedContent implements SwapContent {
     return this.#planned.config;
   }
 
-  async #mergedWith(taken: readonly TakenStream[]): Promise<Merged> {
-    let { merged } = this.#planned;
+  /** The merged stream, once it has passed the comparison. The swap deletes the taken streams only after this. */
+  async #checkedWith(taken: readonly TakenStream[]): Promise<Merged> {
+    const planned = this.#planned;
+    let { merged } = planned;
+    const live: History[] = [];
     for (const [at, one] of taken.entries()) {
-      const step = this.#steps.get(one) ?? (await this.#step(one, at === 0 && this.#planned.live ? undefined : merged));
+      const isPlanned = at === 0 && planned.live !== undefined;
+      const step = this.#steps.get(one) ?? (await this.#step(one, isPlanned ? undefined : merged));
       this.#steps.set(one, step);
       merged = step.merged;
+      if (isPlanned || !one.info.config.mirror) live.push(step.history);
     }
+    if (taken.length > 0 || needsCheck(planned)) await planned.check.require(this.#context, { merged, live });
     return merged;
   }
 

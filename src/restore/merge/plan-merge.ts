@@ -20,6 +20,7 @@ import { planAppend } from "./append/plan-append.ts";
 import { appendCaseOf, chooseMergeMethod } from "./choose-merge-method.ts";
 import { timersLostInAppend, timersLostInSwap, timersLostWithPosition } from "./consumers/predict-timers.ts";
 import { decideMerge, type MergeDecision } from "./decide-merge.ts";
+import { MergeCheck, type MergeInputs } from "./merge-check.ts";
 import type { MergeFacts, MergeOrder, PlanMergeOptions } from "./merge-facts.ts";
 import type { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, purgedUnseen, spanOf, summaryOf, withMoveDuplicates } from "./merge-summary.ts";
@@ -93,7 +94,7 @@ function buildDefaultPlan(
     work === "swap"
       ? withMirrorAheadCheck(planWithSwap(draft, prepared), facts.originLastSequence, target.version)
       : planWithoutSwap(draft, prepared);
-  return toPlannedMerge(draft, { ...prepared, plan });
+  return toPlannedMerge(draft, { ...prepared, plan }, new MergeCheck(checkedInputs(draft, options)));
 }
 
 /** `difference` is everything that the backups have and the live stream lacks. */
@@ -132,7 +133,26 @@ function withLostTimers({ facts, target, additions, work }: Draft, prepared: Pre
   return withContent({ ...prepared, backup }, prepared.content);
 }
 
-function toPlannedMerge(draft: Draft, prepared: PreparedRestore): PlannedMerge {
+/** The reasons for which the plan leaves messages out. The comparison accepts no more than these. */
+function checkedInputs({ facts, additions }: Draft, { cut }: RestoreOptions): MergeInputs {
+  const { inputs, live, config, steps, difference, skewMs } = facts;
+  const removedBy = (...limits: readonly string[]): number =>
+    difference.removed.reduce((sum, { limit, messages }) => sum + (limits.includes(limit) ? messages : 0), 0);
+  const leftOut = difference.leftOut.reduce(
+    (sum, { why, sequences }) => sum + (why === "appended" ? 0 : sequences.count),
+    0,
+  );
+  const claims = {
+    ...steps.omitted,
+    finished: leftOut + difference.returning.count - additions.returning.count,
+    superseded: removedBy("max_msgs_per_subject"),
+    limit: removedBy("max_msgs", "max_bytes"),
+  };
+  const select = cut?.select;
+  return { backups: inputs, planned: live, config, claims, select, skewMs, ignoresTimes: steps.isByContent };
+}
+
+function toPlannedMerge(draft: Draft, prepared: PreparedRestore, check: MergeCheck): PlannedMerge {
   const { facts, order, additions } = draft;
   const consumerNeedsNoMove = facts.moved?.way === "none";
   return {
@@ -149,6 +169,7 @@ function toPlannedMerge(draft: Draft, prepared: PreparedRestore): PlannedMerge {
     live: facts.live,
     merge: additions,
     merged: draft.resultingStream,
+    check,
     unfinished: order.unfinished,
     copies: order.relatives.copies,
     copiesInRun: order.relatives.backedUp.map(({ config }) => config.name),

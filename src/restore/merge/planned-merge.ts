@@ -8,6 +8,7 @@ import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { PlannedAppend } from "./append/plan-append.ts";
 import type { MergeDecision } from "./decide-merge.ts";
 import type { LiveHistory } from "./live-history.ts";
+import type { MergeCheck } from "./merge-check.ts";
 
 /** A planned merge. Nothing has been changed yet. */
 export interface PlannedMerge extends BegunSwap {
@@ -26,6 +27,8 @@ export interface PlannedMerge extends BegunSwap {
   readonly live: LiveHistory | undefined;
   readonly merge: Merge;
   readonly merged: Merged;
+  /** Compares the result with the inputs. */
+  readonly check: MergeCheck;
   readonly unfinished: UnfinishedMerge | undefined;
   /** The live streams that copy from it. */
   readonly copies: readonly LiveCopy[];
@@ -43,3 +46,12 @@ export interface PlannedMerge extends BegunSwap {
 /** When a killed merge began that has left the stream blocked or missing; RFC 3339. Pure. */
 export const awaySince = ({ unfinished, live }: PlannedMerge): string | undefined =>
   !live || holderOf(live.info).stage ? unfinished?.since : undefined;
+
+/**
+ * Whether the merged stream has to be compared with its inputs. A single backup that is restored whole under a free name is
+ * its own result, and the restore reads it back from the server. Pure.
+ */
+export const needsCheck = ({ live, backups, unfinished, merge }: PlannedMerge): boolean =>
+  live !== undefined ||
+  backups.length + (unfinished?.saved.length ?? 0) > 1 ||
+  merge.returning.count < merge.older.sequences.count;

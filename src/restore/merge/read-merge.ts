@@ -15,7 +15,7 @@ import type { ConsumerMoves } from "../../repository/restores/consumer-move.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { History } from "../../source/merge/history.ts";
 import { emptyMerge, type Merge } from "../../source/merge/merge-histories.ts";
-import { RepositorySource, repositoryStates } from "../../source/repository-source.ts";
+import { repositoryStates } from "../../source/repository-source.ts";
 import { clockOf } from "../../system/context.ts";
 import type { LastRestore } from "../journal/swap-journal.ts";
 import { raisedLimits } from "../plan/choices.ts";
@@ -36,7 +36,7 @@ import { findRecreatedConsumers } from "./recreated-consumers.ts";
 import { originLastSequence, type Relatives } from "./relatives.ts";
 
 /** The live stream and the older history, before they are compared. */
-interface MergeSides extends LiveSide, OlderSide, Pick<MergeFacts, "newer" | "currentConfig" | "config"> {
+interface MergeSides extends LiveSide, OlderSide, Pick<MergeFacts, "newer" | "currentConfig" | "config" | "skewMs"> {
   readonly info: StreamInfo | undefined;
 }
 
@@ -48,7 +48,6 @@ interface PastRestores {
   readonly isPartlyRestored: boolean;
   readonly appends: KnownAppends | undefined;
   readonly isAppendBegun: boolean;
-  readonly mayHaveCopies: boolean;
 }
 
 /**
@@ -77,6 +76,7 @@ export async function readMerge(
   return {
     situation,
     backups,
+    inputs: sides.inputs,
     live,
     newer,
     difference,
@@ -99,6 +99,7 @@ export async function readMerge(
     // A stream that this run has deleted ahead of its origin has a journal entry too, but was not interrupted.
     interrupted: options.elsewhere?.wasTakenAway(stream) ? undefined : order.unfinished,
     now: clockOf(options).now(),
+    skewMs: sides.skewMs,
   };
 }
 
@@ -109,6 +110,7 @@ async function readSides(
   options: PlanMergeOptions,
 ): Promise<MergeSides> {
   const info = await fetchLeaderInfo(session, order.config.name, options);
+  const skewMs = info?.ts ? Date.parse(info.ts) - clockOf(options).now() : 0;
   const holder = holderOf(info);
   refuseForeignLeftover(holder, order);
   const live = info && !isUnfilled(holder) ? await liveHistory(session, info, options.signal) : undefined;
@@ -121,7 +123,7 @@ async function readSides(
   // An append keeps the limits of the live stream, except that it can lift max_age.
   const limits = raisedLimits(options.append ? { liftMaxAge: options.liftMaxAge } : options);
   const config = { ...(options.config ?? currentConfig), ...limits };
-  return { ...liveSide, ...olderSide, info, newer, currentConfig, config };
+  return { ...liveSide, ...olderSide, info, newer, currentConfig, config, skewMs };
 }
 
 /** A half-restored stream that no merge accounts for may belong to a restore that is still running. */
@@ -181,10 +183,6 @@ async function readPastRestores(
     isPartlyRestored: repositoryStates(backups).some(({ restoredParts }) => restoredParts !== undefined),
     appends,
     isAppendBegun: appends?.receipts?.isUnfinished ?? false,
-    mayHaveCopies: await options.appends.isRecorded(
-      stream,
-      backups.find((backup) => backup instanceof RepositorySource)?.repository,
-    ),
   };
 }
 
@@ -192,7 +190,7 @@ async function readPastRestores(
 async function findLostContent(
   session: Session,
   { info, live, older, newer, backups, config, steps, hasSaved, isPublished }: MergeSides,
-  { appends, mayHaveCopies, isRestored, lastRestore }: PastRestores,
+  { appends, isRestored, lastRestore }: PastRestores,
   options: PlanMergeOptions,
 ): Promise<Merge> {
   // The undo of a consumer has the live stream on both sides.
@@ -216,7 +214,6 @@ async function findLostContent(
         alignment,
         live,
         appends,
-        mayHaveCopies,
         parts,
       }),
     limits: { config: limits, now: Date.parse(info?.ts ?? "") || clockOf(options).now() },

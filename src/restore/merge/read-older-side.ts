@@ -29,6 +29,8 @@ export interface OlderSide extends Pick<MergeFacts, "backups" | "isPublished"> {
   readonly older: History;
   /** An interrupted merge has saved a live stream, and may have deleted it. */
   readonly hasSaved: boolean;
+  /** The backups and the saved streams as they were opened, oldest first. */
+  readonly inputs: readonly History[];
 }
 
 /**
@@ -60,7 +62,7 @@ export async function readOlderSide(
     earlierRenumberings,
     isRestoredSince: isRestoredSince(backups, options.journal.lastRestore(config.name)),
     isOneHistory: options.missed !== undefined,
-    comparesAll: wasMergedWithout(backups, options.journal.lastRestore(config.name)),
+    hasOtherMerge: wasMergedWithout(backups, options.journal.lastRestore(config.name)),
     until,
     consumers,
     keepOrder,
@@ -81,7 +83,7 @@ export async function readOlderSide(
   const isBlockedAfterSave = live !== undefined && holder.stage !== undefined && hasSaved;
   const mayLackConsumers = holder.stage === "restored" || isBlockedAfterSave;
   const older = mayLackConsumers ? { ...history, comingBack: new Set(consumerNames(history)) } : history;
-  return { backups, steps, older, hasSaved, isPublished };
+  return { backups, steps, older, hasSaved, isPublished, inputs: [...steps.backups, ...saved] };
 }
 
 /** Puts the backups of an interrupted merge first. This run's copy of one is preferred: it knows why it was chosen. */

@@ -3,7 +3,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { highestCopied, isCreatedSince } from "../../source/merge/copied-again.ts";
-import type { Twin } from "../../source/merge/extend-by-twins.ts";
+import type { MirrorInput } from "../../source/merge/extend-by-mirrors.ts";
 import { firstFrom, type History, openHistory } from "../../source/merge/history.ts";
 import { selected } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
@@ -65,12 +65,12 @@ export async function originLastSequence(
 }
 
 /** The streams that may have what a backup lacks: the stream's mirrors, and the origin of a mirror. Pure. */
-export function twinsOf(
+export function mirrorInputs(
   session: Session,
   { config, older, newer }: { readonly config: StreamConfig; readonly older: History; readonly newer: History },
   relatives: Relatives,
   signal: AbortSignal | undefined,
-): Twin[] {
+): MirrorInput[] {
   const live = relatives.copies
     .filter(({ info, home }) => !home && filtersOf(info.config))
     .map(

@@ -21,7 +21,13 @@ export function movedFrom(history: History, fork: number, by: number): History {
   const older = new Shifts();
   const newer = older.with(fork, by);
   const alignment = { relation: "went-back", fork, older, newer, overlapsInTime: false } as const;
-  const nothing = { returning: new SequenceRanges(), removed: [], leftOut: [], comingBack: new Set<string>() };
+  const nothing = {
+    returning: new SequenceRanges(),
+    removed: [],
+    leftOut: [],
+    excluded: 0,
+    comingBack: new Set<string>(),
+  };
   const unacknowledged = new Map(history.consumers.map(({ name }) => [name, new SequenceRanges()]));
   return applyMerge({ ...nothing, older: history, alignment, unacknowledged }, history);
 }

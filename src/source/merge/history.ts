@@ -22,10 +22,8 @@ export interface History {
   readonly consumers: readonly ArchivedConsumer[];
   /** A merged history: its consumers that were lost with an earlier stream. */
   readonly comingBack?: ReadonlySet<string>;
-  /** A merged history whose times step back: they ascend again from this sequence. */
-  readonly ascendsFrom?: number | undefined;
-  /** A merged history: the last message that each backup but the newest has contributed. */
-  readonly earlierEnds?: readonly number[] | undefined;
+  /** A merged history in which a later sequence can have an earlier time. */
+  readonly stepsBack?: boolean | undefined;
   /** A merged history: what the positions of its consumers no longer show. */
   readonly past?: ReadonlyMap<string, ConsumerPast>;
 }
@@ -104,25 +102,10 @@ export function firstFrom(
 
 /** The first message that was stored at or after a time. Times ascend. */
 export async function firstSince(history: History, time: bigint): Promise<Stamp | undefined> {
-  const { source, description } = history;
+  const { source, description, sequences } = history;
   // An archive is always read from its start, so one pass is quicker than a search.
   if (description.archive)
     return await firstOf((take, kernels) => source.read(take, { kernels, select: { after: time } }));
-  return (await around(history, time)).since;
-}
-
-/** The last message before a time, and the first one since. A live stream may have removed listed ones between them. */
-export async function around(
-  history: History,
-  time: bigint,
-): Promise<{ readonly before: Stamp | undefined; readonly since: Stamp | undefined }> {
-  const { description, sequences, lastSequence } = history;
-  if (description.archive) {
-    const since = await firstSince(history, time);
-    const { last } = sequences.upTo((since?.sequence ?? lastSequence + 1) - 1);
-    return { before: last > 0 ? await firstFrom(history, last) : undefined, since };
-  }
-  let before: Stamp | undefined;
   let since: Stamp | undefined;
   // A record tells the segment, so the search gallops from there, and reads no other.
   const near = description.lastBefore && Math.max(sequences.first, description.lastBefore(time));
@@ -133,19 +116,17 @@ export async function around(
     const middle: number =
       near === undefined || near > high || since ? half : Math.min(high, Math.max(near, 2 * low - near));
     const stamp = await firstFrom(history, middle);
-    if (stamp && stamp.time < time) {
-      before = stamp;
-      low = stamp.sequence + 1;
-    } else {
+    if (stamp && stamp.time < time) low = stamp.sequence + 1;
+    else {
       since = stamp ?? since;
       high = middle - 1;
     }
   }
-  return { before, since };
+  return since;
 }
 
 /** Identifies a message whose sequence or time a restore may have changed. Pure. */
-export const hashContent = ({ subject, payload }: { readonly subject: string; readonly payload: Uint8Array }): string =>
+const hashContent = ({ subject, payload }: { readonly subject: string; readonly payload: Uint8Array }): string =>
   createHash("sha256").update(`${subject} `).update(payload).digest("base64");
 
 /** Each takes about 100 bytes of memory. */

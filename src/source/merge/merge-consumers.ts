@@ -51,6 +51,8 @@ export interface ConsumersCase {
   /** The names of the consumers that only the older history has, and that come back. */
   readonly comingBack: ReadonlySet<string>;
   readonly returning: SequenceRanges;
+  /** See `Match`. */
+  readonly elsewhere?: SequenceRanges | undefined;
   readonly sequences: SequenceRanges;
   readonly lastSequence: number;
   /** By consumer. One that is not listed was created after the plan. */
@@ -81,7 +83,8 @@ export function mergeConsumers(stream: ConsumersCase): MergedConsumers {
     // A pending message that is not restored can make the server discard the whole state.
     const waiting = alignment.older.placeAll(pendingOf(state ?? fresh)).intersection(stream.sequences);
     const timers = readTimers(consumer, stream.sequences, alignment.older);
-    const moved = state && stateAt(consumer, alignment.older.place(state.delivered.stream), waiting, timers);
+    const position = state ? returningPosition(state, stream) : 0;
+    const moved = state && stateAt(consumer, position, waiting.upTo(position), timers);
     // The merge of earlier backups has chosen its position.
     const { redelivered, goesBack } = older.past?.get(name) ?? {};
     const order = { ...(redelivered && { redelivered }), ...(goesBack && { goesBack }) };
@@ -118,6 +121,17 @@ export function mergeConsumers(stream: ConsumersCase): MergedConsumers {
     return consumer !== undefined && !keepsTimers(state, mergedTimers(consumer, before.get(name), wanted, stream));
   };
   return { consumers, outcomes, past, lostTimers: consumers.filter(losesTimers).map(({ name }) => name) };
+}
+
+/**
+ * Where a consumer resumes that only the older history has. If the newer one has one of its unfinished messages in another
+ * order, that may lie anywhere among the newer messages, so the consumer goes back to the first of them.
+ */
+function returningPosition(state: ConsumerState, { alignment, newer, elsewhere }: ConsumersCase): number {
+  const position = alignment.older.place(state.delivered.stream);
+  const needsMovedMessage = elsewhere !== undefined && elsewhere.last > effectiveFloor(state);
+  if (!needsMovedMessage || newer.sequences.count === 0) return position;
+  return Math.min(position, alignment.newer.place(newer.sequences.first) - 1);
 }
 
 /** Whether one of the `wanted` messages may have had a timer that the older history lacks. Pure. */

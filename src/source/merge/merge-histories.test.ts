@@ -1,95 +1,19 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import * as fc from "fast-check";
-import { ignoring } from "../../errors.ts";
-import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
-import { factsOfSequences } from "../../formats/directory/archive-facts.ts";
-import { redelivered } from "../../formats/filestore/consumer-state.ts";
-import { PendingColumns } from "../../formats/filestore/pending-columns.ts";
-import { Kernels } from "../../formats/kernels/kernels.ts";
-import { MessageBatches, messagesOf } from "../../formats/message-batches.ts";
+import {
+  historyOf,
+  type Modelled,
+  type Moment,
+  messagesIn,
+  outlineOf,
+  parseHistory,
+} from "../../../test/support/model-history.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { BackupSource } from "../backup-source.ts";
-import { drain } from "../read-edited.ts";
-import { align } from "./align.ts";
-import { extendByTwins } from "./extend-by-twins.ts";
+import { extendByMirrors } from "./extend-by-mirrors.ts";
 import { followEarlierMerges } from "./follow-earlier-merges.ts";
 import type { History } from "./history.ts";
 import { applyMerge, findMerge, mergeHistories } from "./merge-histories.ts";
-
-interface Modelled {
-  readonly sequence: number;
-  /** Also its time, and its payload. */
-  readonly id: number;
-}
-
-interface Moment {
-  readonly created: number;
-  readonly messages: readonly Modelled[];
-  readonly last: number;
-  /** The consumer has acknowledged up to this sequence. */
-  readonly floor: number;
-  /** But not this one. */
-  readonly pending?: number | undefined;
-  /** Its delivery count. Default: `floor`. */
-  readonly deliveries?: number | undefined;
-  /** Its settings. Without them, it has a filter. */
-  readonly config?: object | undefined;
-}
-
-function historyOf(moment: Moment): History {
-  const { created, messages, last, floor, pending, deliveries = floor, config = { filter_subject: "s.0" } } = moment;
-  const at = { consumer: deliveries, stream: floor };
-  const ackFloor = pending ? { consumer: pending - 1, stream: pending - 1 } : at;
-  const waiting = new PendingColumns(pending ? 1 : 0);
-  if (pending) waiting.add(pending, pending, 0n);
-  const state = { delivered: at, ackFloor, pending: waiting.build(), redelivered: redelivered([]) };
-  const consumers = [{ name: "C", config: { durable_name: "C", ack_policy: "explicit", ...config }, state }];
-  const sequences = SequenceRanges.from(messages.map(({ sequence }) => [sequence, sequence]));
-  const facts = factsOfSequences(sequences, { last_seq: last }, []);
-  const description = {
-    config: { name: "S" },
-    created: new Date(created).toISOString(),
-    facts,
-    storedBytes: 0,
-    warnings: [],
-    inexact: [],
-  };
-  const source: BackupSource = {
-    stream: "S",
-    location: "model",
-    close: async () => {},
-    describe: async () => description,
-    consumers: async () => consumers,
-    async *read(take, { kernels = Kernels.create() }) {
-      const batches = new MessageBatches(kernels, take);
-      for (const { sequence, id } of messages) {
-        batches.add({
-          sequence,
-          time: BigInt(id),
-          subject: `s.${id % 2}`,
-          headers: new Uint8Array(),
-          payload: Buffer.from(`${id}`),
-        });
-        if (id % 3 > 0) continue;
-        batches.flush();
-        yield;
-      }
-      batches.flush();
-      return { lastSequence: last, lastTime: 0n };
-    },
-  };
-  return { source, description, sequences, lastSequence: last, consumers };
-}
-
-async function messagesIn({ source }: History): Promise<Modelled[]> {
-  const found: Modelled[] = [];
-  const take = (batch: EntryBatch): void => {
-    for (const { sequence, payload } of messagesOf(batch)) found.push({ sequence, id: Number(Buffer.from(payload)) });
-  };
-  await drain(source.read(take, {}));
-  return found;
-}
 
 describe("a restored stream whose messages have new timestamps", () => {
   const streamOf = (created: number, ids: readonly number[]): History =>
@@ -195,7 +119,7 @@ describe("merged histories", () => {
     // The second stream had 11 to 15, and the live one is the third.
     const live = streamOf(1, [11, 12, 13, 14, 15]);
     const mirror = { stream: "M", lastSequence: 5, open: async () => streamOf(0, [1, 2, 3, 14, 15]) };
-    const { history } = await extendByTwins(backup, live, [mirror], { staysWithin: false });
+    const { history } = await extendByMirrors(backup, live, [mirror], { staysWithin: false });
     const merged = await messagesIn(applyMerge(await findMerge(history, live), live));
     assert.deepEqual(
       merged.map(({ id }) => id),
@@ -208,7 +132,7 @@ describe("merged histories", () => {
     const takenFrom = async (mirrored: readonly number[]): Promise<number> => {
       const mirror = { stream: "M", lastSequence: mirrored.length, open: async () => streamOf(0, mirrored) };
       const options = { staysWithin: true, backedUpAt: 10n };
-      return (await extendByTwins(backup, afterRollback, [mirror], options)).history.sequences.count - 4;
+      return (await extendByMirrors(backup, afterRollback, [mirror], options)).history.sequences.count - 4;
     };
     assert.equal(await takenFrom([1, 2, 11, 12, 13, 14]), 0);
     assert.equal(await takenFrom([1, 2, 3, 4, 5, 14]), 1);
@@ -218,7 +142,9 @@ describe("merged histories", () => {
   it("MG-11: take no message from a mirror that the backup has under an earlier sequence", async () => {
     const renumbered = streamOf(0, [0, 0, 0, 1, 2, 3, 4]);
     const mirror = { stream: "M", lastSequence: 7, open: async () => renumbered };
-    const { history } = await extendByTwins(streamOf(0, [1, 2, 3]), streamOf(9, []), [mirror], { staysWithin: false });
+    const { history } = await extendByMirrors(streamOf(0, [1, 2, 3]), streamOf(9, []), [mirror], {
+      staysWithin: false,
+    });
     assert.deepEqual(
       (await messagesIn(history)).map(({ id }) => id),
       [1, 2, 3, 4],
@@ -475,16 +401,8 @@ describe("merged histories", () => {
 });
 
 describe("MG-61: histories that have different messages at a sequence before the ones that they share", () => {
-  /** "3:13 4:14" has the ids 13 and 14 at the sequences 3 and 4. */
-  function parse(created: number, outline: string): History {
-    const messages = outline.split(" ").map((pair) => {
-      const [sequence = 0, id = 0] = pair.split(":").map(Number);
-      return { sequence, id };
-    });
-    return historyOf({ created, messages, last: messages.at(-1)?.sequence ?? 0, floor: 0 });
-  }
+  const parse = parseHistory;
   const idsIn = async (history: History): Promise<string> => (await messagesIn(history)).map(({ id }) => id).join();
-  const refused = { code: "RESTORE_REFUSED", message: /different order/ };
 
   // The second queue had finished 11 and 12 at its backup, and the rollback has revived them.
   const revived = [parse(1, "1:1 2:2"), parse(2, "3:13 4:14 5:15"), parse(2, "1:11 2:12 3:13 4:16")] as const;
@@ -495,72 +413,46 @@ describe("MG-61: histories that have different messages at a sequence before the
     assert.equal(await idsIn(await mergeHistories(rolledBackTwice)), "1,2,3,4,5");
   });
 
-  it("are refused if a worker takes one of the revived jobs while they are read", async () => {
+  it("keep the others if a worker takes one of the revived jobs while they are read", async () => {
     const [first, second, listed] = revived;
     const live = { ...listed, source: parse(2, "2:12 3:13 4:16").source };
-    await assert.rejects(mergeHistories([first, second, live]), refused);
+    assert.equal(await idsIn(await mergeHistories([first, second, live])), "1,2,12,13,14,15,16");
   });
 
   it("are refused if a copy would have to follow", async () => {
-    await assert.rejects(mergeHistories(revived, { hasCopies: true }), refused);
+    await assert.rejects(mergeHistories(revived, { hasCopies: true }), /mirrors and sources cannot follow/);
   });
 
   it("keep all of them if the merge of an earlier backup has put its own between them", async () => {
     const histories = [parse(1, "1:1 2:2 3:5 4:6 5:7"), parse(1, "1:1 2:2 3:3 4:4 5:7")] as const;
-    assert.equal(await idsIn(await mergeHistories(histories, { comparesAll: true })), "1,2,3,4,5,6,7");
+    assert.equal(await idsIn(await mergeHistories(histories)), "1,2,3,4,5,6,7");
   });
 
-  it("are refused if times that step back would hide a duplicate", async () => {
-    const histories = [parse(1, "1:1 2:2"), parse(1, "5:5 6:6 7:1 8:7")] as const;
-    await assert.rejects(mergeHistories(histories, { comparesAll: true }), refused);
+  it("have a message once that the live stream has in another order", async () => {
+    const merged = await mergeHistories([parse(1, "1:1 2:2"), parse(1, "5:5 6:6 7:1 8:7")]);
+    assert.equal(await outlineOf(merged), "5:5 6:6 7:1 8:2 9:7");
   });
 
-  it("have each message once after any accidents, or are refused, in whichever order they are undone", async () => {
-    const accidents = fc.array(
-      fc.record({
-        accident: fc.constantFrom("purge", "create-again", "go-back", "go-back"),
-        /** Shares of the last sequence: where a rollback ends and begins, and how far workers get afterwards. */
-        shares: fc.tuple(...Array.from({ length: 3 }, () => fc.constantFrom(0, 0.3, 0.6, 1))),
-        published: fc.nat(6),
-      }),
-      { minLength: 3, maxLength: 4 },
-    );
-    const orders = fc.constantFrom("together", "newest-first", "oldest-first");
-    const property = fc.property(accidents, orders, async (all, order) => {
-      let now: Moment = { created: 1, messages: [], last: 0, floor: 0 };
-      let everStored: Modelled[] = [];
-      let id = 0;
-      const moments = all.map(({ accident, shares: [end = 0, start = 0, finished = 0], published }) => {
-        const keptLast = { purge: now.last, "go-back": Math.floor(end * now.last), "create-again": 0 }[accident];
-        const added = Array.from({ length: published }, (_, at) => ({ sequence: keptLast + at + 1, id: ++id }));
-        everStored = [...everStored.filter(({ sequence }) => sequence <= keptLast), ...added];
-        const last = keptLast + published;
-        const removed = Math.max(accident === "purge" ? keptLast : start * keptLast, finished * (last - 1));
-        const created = now.created + (accident === "create-again" ? 1 : 0);
-        now = { created, messages: everStored.filter(({ sequence }) => sequence > removed), last, floor: 0 };
-        return now;
-      });
-      const undoEach = async (backups: readonly Moment[]): Promise<History> => {
-        let live = historyOf(now);
-        for (const backup of backups) {
-          const merged = await mergeHistories([historyOf(backup), live], { comparesAll: true });
-          live = historyOf({ ...now, messages: await messagesIn(merged), last: merged.lastSequence });
-        }
-        return live;
-      };
-      const backups = moments.slice(0, -1);
-      const merged =
-        order === "together"
-          ? await mergeHistories(moments.map(historyOf) as [History])
-          : await undoEach(order === "oldest-first" ? backups : backups.toReversed()).catch(
-              ignoring("RESTORE_REFUSED"),
-            );
-      if (!merged) return;
-      const ids = (messages: readonly Modelled[]): number[] => messages.map((one) => one.id).sort((a, b) => a - b);
-      assert.deepEqual(ids(await messagesIn(merged)), [...new Set(ids(moments.flatMap(({ messages }) => messages)))]);
+  it("rewind a consumer of the backup to an unfinished message that is live in another order", async () => {
+    const live = { ...parse(2, "1:4 2:1 3:2 4:3"), consumers: [] };
+    const backup = historyOf({
+      created: 1,
+      messages: await messagesIn(parse(1, "1:1 2:2 3:3 4:4")),
+      last: 9,
+      floor: 3,
     });
-    await fc.assert(property, { seed: 61, numRuns: process.env.RELIGHT_LONG ? 3_000 : 80 });
+    const { consumers } = await mergeHistories([backup, live]);
+    assert.equal(consumers[0]?.state?.delivered.stream, 0);
   });
+});
+
+it("MG-01: a purge renumbers nothing if the clock has stepped back, or equal messages have the same time", async () => {
+  assert.equal(
+    await outlineOf(await mergeHistories([parseHistory(1, "1:5 2:6"), parseHistory(1, "3:4")])),
+    "1:5 2:6 3:4",
+  );
+  const equal = await mergeHistories([parseHistory(1, "1:7 2:7 3:7"), parseHistory(1, "2:7 4:8")]);
+  assert.equal(await outlineOf(equal), "1:7 2:7 3:7 4:8");
 });
 
 it("MG-06: a full stream's merge counts the newer messages that older ones displace, also if times step back", async () => {
@@ -571,22 +463,4 @@ it("MG-06: a full stream's merge counts the newer messages that older ones displ
   assert.deepEqual(await displacedBy(streamOf(0, [1, 2, 3]), streamOf(1, [11, 12, 13])), [[2, undefined]]);
   assert.deepEqual(await displacedBy(streamOf(0, [1, 2, 3, 4, 5]), streamOf(0, [1, 2, 3])), [[1, 1]]);
   assert.deepEqual(await displacedBy(streamOf(1, [11, 12, 13]), streamOf(0, [1, 2, 3])), [[2, 2]]);
-});
-
-it("the comparison of two histories ends also if their times do not ascend", async () => {
-  const times = fc.shuffledSubarray([1, 2, 3, 4, 5, 6, 7, 8], { minLength: 3 });
-  const ends = fc.property(times, times, async (olderIds, newerIds) => {
-    let reads = 0;
-    const [older, newer] = [olderIds, newerIds].map((ids): History => {
-      const messages = ids.map((id, at) => ({ sequence: at + 1, id }));
-      const history = historyOf({ created: 1, messages, last: ids.length, floor: 0 });
-      const read: BackupSource["read"] = (take, options) => {
-        assert.ok(++reads < 1_000, "it reads without end");
-        return history.source.read(take, options);
-      };
-      return { ...history, source: { ...history.source, read } };
-    }) as [History, History];
-    await align(older, newer).catch(ignoring("RESTORE_REFUSED"));
-  });
-  await fc.assert(ends, { seed: 1, numRuns: 300, endOnFailure: true });
 });

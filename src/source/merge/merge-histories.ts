@@ -1,4 +1,3 @@
-import type { ReadOptions } from "../../archive/read/message-source.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { consumerFacts, factsOfSequences } from "../../formats/directory/archive-facts.ts";
 import { MessageFilter, type MessageSelection } from "../../formats/edit/message-filter.ts";
@@ -28,6 +27,11 @@ export interface Merge {
   readonly returning: SequenceRanges;
   readonly removed: readonly RemovedAgain[];
   readonly leftOut: readonly LeftOut[];
+  /** How many lacking messages the request does not select. */
+  readonly excluded: number;
+  /** See `Match`. */
+  readonly elsewhere?: SequenceRanges | undefined;
+  readonly isByContent?: boolean | undefined;
   /** Consumers that only the older history has, and that come back. */
   readonly comingBack: ReadonlySet<string>;
   readonly unacknowledged: ReadonlyMap<string, SequenceRanges>;
@@ -71,14 +75,16 @@ export interface Merged extends History {
 /** Finds what `older` has and `newer` lacks. Throws what {@link align} throws. */
 export async function findMerge(older: History, newer: History, options: MergeOptions = {}): Promise<Merge> {
   const { select, limits, signal } = options;
-  const alignment = await align(older, newer, options);
+  const { present, appended, elsewhere, isByContent, ...alignment } = await align(older, newer, options);
   const { relation } = alignment;
   const staying = alignment.newer.placeAll(newer.sequences);
-  let lacking = older.sequences.difference(alignment.older.placedIn(staying, older.sequences));
+  let lacking = older.sequences.difference(present);
   if (options.only) lacking = lacking.intersection(options.only);
   if (select) lacking = await selected(older, lacking, select, signal);
-  const leftOut = ((await options.leaveOut?.(older, lacking, alignment)) ?? []).filter(
-    (one) => one.sequences.count > 0,
+  const excluded = older.sequences.count - present.count - lacking.count;
+  const omitted = (await options.leaveOut?.(older, lacking, alignment)) ?? [];
+  const leftOut = [{ why: "appended", sequences: appended } as const, ...omitted].filter(
+    ({ sequences }) => sequences.count > 0,
   );
   for (const { sequences } of leftOut) lacking = lacking.difference(sequences);
   const all = { older, alignment, returning: alignment.older.placeAll(lacking) };
@@ -87,7 +93,7 @@ export async function findMerge(older: History, newer: History, options: MergeOp
         ...limits,
         returning: all.returning,
         returningBytes: bytesOf(older, lacking.count),
-        timesAscend: !alignment.overlapsInTime && older.ascendsFrom === undefined,
+        timesAscend: !alignment.overlapsInTime && !older.stepsBack,
         staying,
         stayingBytes: bytesOf(newer, staying.count),
         read: (only, take) => drain(readParts(partsOf(all, newer), take, { only, signal })),
@@ -114,6 +120,9 @@ export async function findMerge(older: History, newer: History, options: MergeOp
     returning,
     removed,
     leftOut,
+    excluded,
+    elsewhere,
+    isByContent,
     comingBack: new Set(gone.map(({ name }) => name)),
     startsAtFloors: options.mayHaveNewTimes,
     keepOrder: options.keepOrder,
@@ -134,6 +143,7 @@ export const emptyMerge = (stream: History): Merge => ({
   returning: new SequenceRanges(),
   removed: [],
   leftOut: [],
+  excluded: 0,
   comingBack: new Set(),
   unacknowledged: new Map(),
 });
@@ -166,6 +176,7 @@ export function applyMerge(merge: Merge, newer: History): Merged {
     inexact: [],
     lostTimers,
     tail: older.description.tail,
+    storedBy: laterBound(older.description.storedBy, newer.description.storedBy),
   };
   const source: BackupSource = {
     stream: older.source.stream,
@@ -178,13 +189,10 @@ export function applyMerge(merge: Merge, newer: History): Merged {
     },
     close: async () => void (await Promise.all([older.source.close(), newer.source.close()])),
   };
-  const ascendsFrom = alignment.overlapsInTime
-    ? alignment.newer.place(alignment.fork)
-    : older.ascendsFrom && alignment.older.place(older.ascendsFrom);
-  const earlierEnds = [...(older.earlierEnds ?? []).map((end) => alignment.older.place(end)), returning.last];
+  const stepsBack = alignment.overlapsInTime || older.stepsBack;
   const { comingBack } = merge;
   const history = { source, description, sequences, lastSequence, consumers };
-  return { ...history, outcomes, past, comingBack, ascendsFrom, earlierEnds };
+  return { ...history, outcomes, past, comingBack, stepsBack };
 }
 
 /** Whether a message comes back behind one that stays, as after the purge of a subject. Limits remove that one first. Pure. */
@@ -200,10 +208,6 @@ export async function mergeHistories(
   for (const newer of later) merged = applyMerge(await findMerge(merged, newer, options), newer);
   return merged;
 }
-
-/** Reads the messages that come back, and keeps none. Throws what the source throws. */
-export const verifyMerge = (merge: Merge, options: Pick<ReadOptions, "signal" | "onRead">): Promise<void> =>
-  drain(readParts(returningParts(merge), () => {}, options));
 
 type Placed = Pick<Merge, "older" | "alignment" | "returning">;
 
@@ -237,6 +241,11 @@ export const searchedStream = (history: History, signal?: AbortSignal): Searched
   sequences: history.sequences,
   select: (among, subjects) => selected(history, among, { subjects }, signal),
 });
+
+const laterBound = (a: bigint | undefined, b: bigint | undefined): bigint | undefined => {
+  if (a === undefined || b === undefined) return undefined;
+  return a > b ? a : b;
+};
 
 const share = ({ sequences }: History, count: number, whole: number): number =>
   Math.round((whole * count) / Math.max(1, sequences.count));

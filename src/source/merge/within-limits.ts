@@ -91,10 +91,17 @@ export const sumDisplaced = (removed: readonly RemovedAgain[]): number =>
 
 const nanoseconds = (ms: number): bigint => BigInt(Math.round(ms)) * 1_000_000n;
 
-async function overAge({ config, returning, firstSince, now }: LimitsCase): Promise<SequenceRanges> {
-  if (!Number.isFinite(limitOf(config.max_age))) return new SequenceRanges();
-  const young = await firstSince(nanoseconds(now) - BigInt(config.max_age ?? 0));
-  return young === undefined ? returning : returning.upTo(young - 1);
+async function overAge({ config, returning, firstSince, read, now }: LimitsCase): Promise<SequenceRanges> {
+  const found = new SequenceRanges();
+  if (!Number.isFinite(limitOf(config.max_age))) return found;
+  const oldestAllowed = nanoseconds(now) - BigInt(config.max_age ?? 0);
+  const young = await firstSince(oldestAllowed);
+  // The search assumes that times ascend, which they need not after an earlier merge. So each message is checked.
+  await read(young === undefined ? returning : returning.upTo(young - 1), ({ rows, count }) => {
+    for (let row = 0; row < count; row++)
+      if ((rows.timestamp[row] as bigint) < oldestAllowed) found.append(rows.sequence[row] as number);
+  });
+  return found;
 }
 
 async function expired({ config, returning, read, now }: LimitsCase): Promise<SequenceRanges> {

@@ -11,6 +11,7 @@ import { maxPayloadOf } from "../../../jetstream/link-limit.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import { timings } from "../../../jetstream/timings.ts";
 import { type Appended, joinAppended } from "../../../repository/restores/appended.ts";
+import { findTwins } from "../../../source/merge/find-twins.ts";
 import { type History, readOnly } from "../../../source/merge/history.ts";
 import { type Context, clockOf, type EventContext, throwIfCancelled } from "../../../system/context.ts";
 import { pause } from "../../../system/until.ts";
@@ -24,7 +25,7 @@ import { againHint, outdatedSwapError, withOutcome } from "../../swap/swap-error
 import { serverNow } from "../keys/prepare-keys.ts";
 import { AppendWindow } from "./append-window.ts";
 import { type Appending, appendedHeaders } from "./appended-message.ts";
-import { type EarlierAppends, findAppended } from "./earlier-appends.ts";
+import { type EarlierAppends, findAppendedJobs } from "./earlier-appends.ts";
 import { type Admitted, admit, hasCapacityLimits, readHeld } from "./live-capacity.ts";
 import { type PlannedAppend, storedSize } from "./plan-append.ts";
 import { appendedAt, Receipts } from "./receipts.ts";
@@ -134,9 +135,10 @@ async function appendWhatIsLeft(
   earlier.forget();
   const earlierAppends = await earlier.of(context, info);
   const live = await historyOf(info);
-  const left = sequences.difference(
-    await findAppended(context, earlierAppends, { older, lacking: sequences, live, fork: 1 }),
-  );
+  // The plan has compared the earlier messages.
+  const added = { ...live, sequences: live.sequences.above(plannedInfo.state.last_seq) };
+  const lacking = sequences.difference((await findTwins({ ...older, sequences }, added, context)).present);
+  const left = lacking.difference(await findAppendedJobs(context, earlierAppends.originals, older, lacking));
   let restored = sequences.count - left.count;
   // A step has to fit into one message.
   const size = Math.max(1, Math.min(maxInFlight.messages, Math.floor(maxPayloadOf(session.api) / 100)));

@@ -1,16 +1,9 @@
 import { isoTime } from "../../../formats/directory/archive-facts.ts";
 import type { Message } from "../../../formats/message-batches.ts";
 import { messageTtl } from "../../../formats/message-ttl.ts";
-import { parseRfc3339 } from "../../../formats/rfc3339.ts";
+import { originalHeaders, parseOriginalTime } from "../../../source/original-headers.ts";
 import { fieldOf } from "../../send/publish/acted-upon-headers.ts";
 import { userHeaders } from "../keys/entry-headers.ts";
-
-/** What an appended message was before. Servers before 2.11 would find "Nats-Msg-Id" inside a longer name. */
-export const originalHeaders = {
-  sequence: "Relight-Original-Sequence",
-  time: "Relight-Original-Time",
-  id: "Relight-Original-Id",
-} as const;
 
 /** What tells a lost message from all others. Its time lasts through every restore, and its sequence breaks a tie. */
 export type Original = Pick<Message, "sequence" | "time">;
@@ -31,17 +24,12 @@ export function appendedHeaders({ sequence, time, headers }: Message, to: Append
   const fields = {
     "Nats-Msg-Id": `relight-${to.token}-${time}-${sequence}`,
     "Nats-TTL": left,
-    [originalHeaders.sequence]: String(sequence),
-    [originalHeaders.time]: isoTime(time),
+    // The copy of a copy keeps the identity of the first original.
+    [originalHeaders.sequence]: fieldOf(headers, originalHeaders.sequence) ?? String(sequence),
+    [originalHeaders.time]: isoTime(parseOriginalTime(headers) ?? time),
     [originalHeaders.id]: id,
   };
   const lines = Object.entries(fields).flatMap(([name, value]) => (value ? `${name}: ${value}\r\n` : []));
   const own = userHeaders(headers).replace(/^Relight-Original-.*\r\n/gm, "");
   return Buffer.from(`NATS/1.0\r\n${lines.join("")}${own}\r\n`, "latin1");
-}
-
-/** Undefined for a message that was not appended. Pure. */
-export function parseOriginalHeaders(headers: Uint8Array): Original | undefined {
-  const time = parseRfc3339(fieldOf(headers, originalHeaders.time) ?? "");
-  return time === undefined ? undefined : { time, sequence: Number(fieldOf(headers, originalHeaders.sequence)) };
 }

@@ -1,5 +1,4 @@
 import type { EntryBatch } from "../../../formats/archive/archive-sink.ts";
-import { messagesOf } from "../../../formats/message-batches.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../../jetstream/limit-of.ts";
@@ -9,18 +8,15 @@ import type { Repository } from "../../../repository/repository.ts";
 import { type Appended, joinAppended, type OriginalRun } from "../../../repository/restores/appended.ts";
 import { type RestoreRecord, readRestores } from "../../../repository/restores/restore-records.ts";
 import { type History, readOnly } from "../../../source/merge/history.ts";
-import { shifted } from "../../../source/merge/shifts.ts";
 import { drain } from "../../../source/read-edited.ts";
 import type { Context } from "../../../system/context.ts";
 import type { RestoreTarget } from "../../plan/restore-plan.ts";
 import { targetStreams } from "../../plan/target-streams.ts";
-import { type Original, parseOriginalHeaders } from "./appended-message.ts";
+import type { Original } from "./appended-message.ts";
 import { type FoundReceipts, readReceipts } from "./receipts.ts";
 
 /** What is known of the appends to one stream. */
 export interface KnownAppends {
-  /** Where the live stream may have appended messages. Undefined: anywhere after the backup. */
-  readonly spans: SequenceRanges | undefined;
   /** What a queue has got. Its consumers may have taken them since. */
   readonly originals: readonly OriginalRun[];
   /** Set while no repository has the record of an append. */
@@ -58,35 +54,17 @@ export class EarlierAppends {
     // Receipts are removed after their record is written, so they are read first.
     const receipts = mayExist ? await readReceipts(context, this.#session, config.name) : undefined;
     this.#records ??= this.#read();
-    let spans = new SequenceRanges();
     let got: Appended[] = [];
-    const add = (all: readonly Appended[] = []): void => {
-      for (const { at } of all) spans = spans.union(SequenceRanges.from(at));
-      got.push(...all);
-    };
-    for (const { appended, action, renumbered, after } of (await this.#records).get(config.name) ?? []) {
-      add(appended);
-      // A swap keeps what the stream had. It may move the sequences, and a cluster gives it a new creation time.
-      if (renumbered) spans = spans.union(shifted(spans, renumbered.by));
+    for (const { appended = [], action, after } of (await this.#records).get(config.name) ?? []) {
+      got.push(...appended);
+      // A swap keeps what the stream had, but a cluster gives it a new creation time.
       if (action === "merge") got = got.map((one) => ({ ...one, created: after.created }));
     }
-    if (this.#againIfGone) got = [];
-    add(receipts?.appended);
+    got = [...(this.#againIfGone ? [] : got), ...(receipts?.appended ?? [])];
     const isQueue = removesAcknowledged(config);
     const own = got.filter((one) => isQueue && Date.parse(one.created) === Date.parse(created));
     const originals = joinAppended(own.map((one) => ({ ...one, created }))).flatMap((one) => one.originals);
-    return { spans: this.#repository || receipts || isQueue ? spans : undefined, originals, receipts };
-  }
-
-  /**
-   * Whether an append to a stream is recorded, which may be missing now. `origin`: where the backups are from. Another
-   * site, or a history that was set aside, has records of its own. Throws the repository's errors.
-   */
-  async isRecorded(stream: string, origin?: Repository): Promise<boolean> {
-    this.#records ??= this.#read();
-    const foreign = origin && origin !== origin.target ? await readRestores(origin) : [];
-    const records = [...((await this.#records).get(stream) ?? []), ...foreign.filter((one) => one.stream === stream)];
-    return records.some(({ appended = [] }) => appended.length > 0);
+    return { originals, receipts };
   }
 
   async #read(): Promise<ReadonlyMap<string, readonly RestoreRecord[]>> {
@@ -94,73 +72,30 @@ export class EarlierAppends {
   }
 }
 
-interface Lacking {
-  readonly older: History;
-  /** The messages of `older` that the live stream lacks under their sequences. */
-  readonly lacking: SequenceRanges;
-  readonly live: History;
-  /** The first sequence of the live stream that the backup cannot have. */
-  readonly fork: number;
-}
-
-/** Those of the lacking messages that are back already, under other sequences. Throws what reading throws. */
-export async function findAppended(
+/**
+ * The messages among `lacking` that an append has given to a queue. Its workers may have finished them, so the queue no
+ * longer shows that. Throws what reading throws.
+ */
+export async function findAppendedJobs(
   { signal }: Context,
-  { spans, originals }: KnownAppends,
-  { older, lacking, live, fork }: Lacking,
+  originals: readonly OriginalRun[],
+  older: History,
+  lacking: SequenceRanges,
 ): Promise<SequenceRanges> {
   const found = new SequenceRanges();
-  if (lacking.count === 0) return found;
-  const copies = new Map<bigint, number[]>();
-  const noteCopies = (batch: EntryBatch): void => {
-    for (const { headers } of messagesOf(batch)) {
-      const original = parseOriginalHeaders(headers);
-      if (original) copies.set(original.time, [...(copies.get(original.time) ?? []), original.sequence]);
-    }
-  };
-  const places = spans ? live.sequences.intersection(spans) : live.sequences.above(fork - 1);
-  // Reading takes all from the first sequence to the last, and appends may be far apart.
-  for (const [first, last] of spans ?? [[places.first, places.last] as const]) {
-    await drain(readOnly(live.source, places.above(first - 1).upTo(last), noteCopies, { signal }));
-  }
-  // A later backup may have the copies, which then come back themselves.
-  if (spans?.count) await drain(readOnly(older.source, lacking.intersection(spans), noteCopies, { signal }));
-  if (copies.size + originals.length === 0) return found;
-
-  const times = originals.map(([first, last, firstTime, lastTime]) => ({
+  if (originals.length === 0) return found;
+  const runs = originals.map(([first, last, firstTime, lastTime]) => ({
     first: { sequence: first, time: BigInt(firstTime) },
     last: { sequence: last, time: BigInt(lastTime) },
   }));
-  const sharing: Original[] = [];
-  // Few messages share a time. If all of those were appended, their sequences may have moved since.
-  const settle = (): void => {
-    const known = copies.get(sharing[0]?.time ?? 0n) ?? [];
-    for (const one of sharing) {
-      if (known.length >= sharing.length || known.includes(one.sequence) || isInRun(one, times))
-        found.append(one.sequence);
-    }
-    sharing.length = 0;
-  };
   const take = ({ rows, count }: EntryBatch): void => {
     for (let row = 0; row < count; row++) {
-      const one = { sequence: rows.sequence[row] as number, time: rows.timestamp[row] as bigint };
-      if (sharing[0]?.time !== one.time) settle();
-      sharing.push(one);
+      const job = { sequence: rows.sequence[row] as number, time: rows.timestamp[row] as bigint };
+      if (isInRun(job, runs)) found.append(job.sequence);
     }
   };
-  // Read the originals of all copies too. Otherwise a copy of one message would count for another with the same time.
-  await drain(readOnly(older.source, lacking.union(originalsOf(copies, older)), take, { signal }));
-  settle();
-  return found.intersection(lacking);
-}
-
-/** The messages of the backup that the appended copies name as their originals. */
-function originalsOf(copies: ReadonlyMap<bigint, readonly number[]>, older: History): SequenceRanges {
-  const originals = new SequenceRanges();
-  for (const sequence of Float64Array.from([...copies.values()].flat()).sort()) {
-    if (Number.isSafeInteger(sequence) && sequence > originals.last) originals.append(sequence);
-  }
-  return originals.intersection(older.sequences);
+  await drain(readOnly(older.source, lacking, take, { signal }));
+  return found;
 }
 
 const isBefore = (one: Original, other: Original): boolean =>

@@ -1,0 +1,124 @@
+import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
+import { limitNames, limitOf, overwritesMessages, removesAcknowledged } from "../../jetstream/limit-of.ts";
+import {
+  type Counted,
+  type CountOptions,
+  countMessages,
+  type MessageCounts,
+} from "../../source/compare/count-messages.ts";
+import { diffMessages, type Messages } from "../../source/compare/diff-messages.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import { countText } from "../../text/text.ts";
+
+/** What a merge is compared with, and what its plan says it leaves out. */
+export interface MergeInputs extends Pick<CountOptions, "backups" | "config" | "claims" | "select" | "ignoresTimes"> {
+  /** The live stream at the time of the plan. */
+  readonly planned: Messages | undefined;
+  /** The server's clock minus this host's, in ms. */
+  readonly skewMs: number;
+}
+
+/** A merged stream, and the streams that it replaces, oldest first. */
+export interface MergeState {
+  readonly merged: Messages;
+  readonly live: readonly Messages[];
+}
+
+/**
+ * Compares the result of one planned merge with its inputs, before a live stream is deleted:
+ * 1. Every live message is in the result.
+ * 2. No message is in it twice.
+ * 3. Every message of the backups is in it, or absent for a reason.
+ *
+ * The first call reads everything, and is made while publishers still run. Later calls read only what has arrived since,
+ * and fall back to reading everything if that does not prove the rules.
+ */
+export class MergeCheck {
+  readonly #inputs: MergeInputs;
+  #last: (MergeState & { readonly counts: Counted }) | undefined;
+
+  constructor(inputs: MergeInputs) {
+    this.#inputs = inputs;
+  }
+
+  /** Undefined until a comparison has passed. */
+  get counts(): MessageCounts | undefined {
+    return this.#last?.counts;
+  }
+
+  /** Throws RESTORE_REFUSED if a rule is broken, and what `countMessages` throws. */
+  async require(context: Context, state: MergeState, onProgress?: (fraction: number) => void): Promise<MessageCounts> {
+    const counts = (await this.#countGrowth(context, state)) ?? (await this.#countAll(context, state, onProgress));
+    const violations = [
+      counts.dropped > 0 && `drop ${countText(counts.dropped, "live message")}`,
+      counts.doubled > 0 && `store ${countText(counts.doubled, "message")} twice`,
+      counts.absent.missing.messages > 0 &&
+        `leave out ${countText(counts.absent.missing.messages, "backed-up message")}`,
+    ].filter(Boolean);
+    if (violations.length === 0) {
+      this.#last = { ...state, counts };
+      return counts;
+    }
+    const { name: stream } = this.#inputs.config;
+    const { dropped, doubled, absent } = counts;
+    throw new RelightError("RESTORE_REFUSED", `the merge of "${stream}" would ${violations.join(" and ")}`, {
+      context: { stream, dropped, doubled, missing: absent.missing.messages },
+      hint: `Rerun the command, in case the stream has changed since the plan. If it fails again, restore the backup to a separate stream with ${Flag.ifExists} side-by-side.`,
+    });
+  }
+
+  #countAll(context: Context, { merged, live }: MergeState, onProgress?: (fraction: number) => void): Promise<Counted> {
+    // The plan has counted on live messages that workers or limits have removed since.
+    const removed = (live[0] && this.#inputs.planned?.sequences.difference(live[0].sequences).count) ?? 0;
+    const { finished = 0, superseded = 0, limit = 0, ...others } = this.#inputs.claims ?? {};
+    return countMessages(merged, {
+      ...this.#inputs,
+      claims: { ...others, finished: finished + removed, superseded: superseded + removed, limit: limit + removed },
+      now: clockOf(context).now() + this.#inputs.skewMs,
+      signal: context.signal,
+      live,
+      onProgress,
+    });
+  }
+
+  /** Undefined unless the result differs from the last one by exactly what the live streams have gained and removed. */
+  async #countGrowth({ signal }: Context, { merged, live }: MergeState): Promise<Counted | undefined> {
+    const last = this.#last;
+    if (!last || live.length < last.live.length) return undefined;
+    const changes = live.map((stream, index) => changeSince(last.live[index], stream));
+    const change = changeSince(last.merged, merged);
+    const removed = changes.reduce((sum, one) => sum + one.removed, 0);
+    if (change.removed !== removed || [change, ...changes].some(({ inserted }) => inserted > 0)) return undefined;
+    // Otherwise somebody has purged the stream again, and the backups may have those messages.
+    if (removed > 0 && !this.#removesMessages()) return undefined;
+
+    const tails = changes.map(({ tail }) => tail);
+    const { ignoresTimes } = this.#inputs;
+    const diff = await diffMessages(change.tail, tails, { ignoresTimes, signal });
+    const added = diff.result.read.count;
+    const isSame = added === diff.inputs.reduce((sum, { read }) => sum + read.count, 0);
+    // A message that is younger than all of the backups cannot be one of theirs.
+    const isNew = diff.result.oldest > last.counts.newestInBackups;
+    const isProven = isSame && isNew && diff.doubled === 0 && diff.inputs.every(({ absent }) => absent.count === 0);
+    return isProven ? { ...last.counts, messages: merged.sequences.count } : undefined;
+  }
+
+  #removesMessages(): boolean {
+    const { config } = this.#inputs;
+    const hasLimit = limitNames.some((name) => Number.isFinite(limitOf(config[name])));
+    return hasLimit || removesAcknowledged(config) || overwritesMessages(config) || config.allow_msg_ttl === true;
+  }
+}
+
+function changeSince(
+  before: Messages | undefined,
+  { source, sequences }: Messages,
+): { readonly removed: number; readonly inserted: number; readonly tail: Messages } {
+  const end = before?.sequences.last ?? 0;
+  return {
+    removed: before?.sequences.difference(sequences).count ?? 0,
+    inserted: before ? sequences.upTo(end).difference(before.sequences).count : 0,
+    tail: { source, sequences: sequences.above(end) },
+  };
+}
