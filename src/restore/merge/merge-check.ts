@@ -19,6 +19,8 @@ export interface MergeInputs extends Pick<CountOptions, "backups" | "config" | "
   readonly skewMs: number;
 }
 
+type OnProgress = CountOptions["onProgress"];
+
 /** A merged stream, and the streams that it replaces, oldest first. */
 export interface MergeState {
   readonly merged: Messages;
@@ -48,17 +50,24 @@ export class MergeCheck {
   }
 
   /** Throws RESTORE_REFUSED if a rule is broken, and what `countMessages` throws. */
-  async require(context: Context, state: MergeState, onProgress?: (fraction: number) => void): Promise<MessageCounts> {
-    const counts = (await this.#countGrowth(context, state)) ?? (await this.#countAll(context, state, onProgress));
-    const violations = [
-      counts.dropped > 0 && `drop ${countText(counts.dropped, "live message")}`,
-      counts.doubled > 0 && `store ${countText(counts.doubled, "message")} twice`,
-      counts.absent.missing.messages > 0 &&
-        `leave out ${countText(counts.absent.missing.messages, "backed-up message")}`,
-    ].filter(Boolean);
+  async require(context: Context, state: MergeState): Promise<MessageCounts> {
+    const counts = (await this.#countGrowth(context, state)) ?? (await this.#countAll(context, state));
+    this.#accept(state, counts);
+    return counts;
+  }
+
+  /** The same, but a broken rule is ignored if the live stream is no longer the one that the plan has seen. */
+  async requireUnlessChanged(context: Context, state: MergeState, onProgress: OnProgress): Promise<void> {
+    const counts = await this.#countAll(context, state, onProgress);
+    const isUnchanged = state.live.every(({ sequences }) => this.#inputs.planned?.sequences.equals(sequences));
+    if ((isUnchanged && counts.vanished === 0) || violationsOf(counts).length === 0) this.#accept(state, counts);
+  }
+
+  #accept(state: MergeState, counts: Counted): void {
+    const violations = violationsOf(counts);
     if (violations.length === 0) {
       this.#last = { ...state, counts };
-      return counts;
+      return;
     }
     const { name: stream } = this.#inputs.config;
     const { dropped, doubled, absent } = counts;
@@ -68,7 +77,7 @@ export class MergeCheck {
     });
   }
 
-  #countAll(context: Context, { merged, live }: MergeState, onProgress?: (fraction: number) => void): Promise<Counted> {
+  #countAll(context: Context, { merged, live }: MergeState, onProgress?: OnProgress): Promise<Counted> {
     // The plan has counted on live messages that workers or limits have removed since.
     const removed = (live[0] && this.#inputs.planned?.sequences.difference(live[0].sequences).count) ?? 0;
     const { finished = 0, superseded = 0, limit = 0, ...others } = this.#inputs.claims ?? {};
@@ -110,6 +119,12 @@ export class MergeCheck {
     return hasLimit || removesAcknowledged(config) || overwritesMessages(config) || config.allow_msg_ttl === true;
   }
 }
+
+const violationsOf = ({ dropped, doubled, absent: { missing } }: MessageCounts): string[] => [
+  ...(dropped > 0 ? [`drop ${countText(dropped, "live message")}`] : []),
+  ...(doubled > 0 ? [`store ${countText(doubled, "message")} twice`] : []),
+  ...(missing.messages > 0 ? [`leave out ${countText(missing.messages, "backed-up message")}`] : []),
+];
 
 function changeSince(
   before: Messages | undefined,

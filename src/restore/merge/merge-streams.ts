@@ -7,7 +7,7 @@ import { inParallel } from "../../system/in-parallel.ts";
 import type { RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
 import { type StreamRestoreResult, toRestoreError } from "../job/restore-result.ts";
 import { withReadOnlyHint } from "../journal/safety/require-writable.ts";
-import { placeFields } from "../journal/safety/saved-stream.ts";
+import { placeFields, type SavedStream } from "../journal/safety/saved-stream.ts";
 import { killedSwapGaps } from "../plan/plain-publishes.ts";
 import { receivingStreams } from "../plan/receiving-streams.ts";
 import { roomForSwap, smallRoomBytes } from "../plan/required-space.ts";
@@ -24,6 +24,7 @@ import type { PlannedAppend } from "./append/plan-append.ts";
 import { keptReceiptsNote, readReceipts, removeReceipts } from "./append/receipts.ts";
 import { appendToStream } from "./append-to-stream.ts";
 import { withAppendOffer } from "./choose-merge-method.ts";
+import { compareAhead } from "./compare-ahead.ts";
 import { resetConsumer, withSwapOffer } from "./consumers/reset-consumer.ts";
 import { mergeStream } from "./merge-stream.ts";
 import { endsLoss, lacksOnlyExpired, type MergeEnd, mergedStream } from "./merged-stream.ts";
@@ -80,8 +81,8 @@ export class StreamMerges implements Work {
     const pending = this.#planned.filter(hasWork);
     await this.#verifySpaceForSmallMerges(pending);
     await this.#job.log.announce(pending.map(({ config }) => config.name));
-    const swaps = await this.#verifySwaps(pending.filter((planned) => !isInPlace(planned)));
-    if (swaps.length > 0) await this.#beginSwaps(swaps);
+    const restorable = await this.#verifySwaps(pending.filter((planned) => !isInPlace(planned)));
+    const swaps = restorable.length > 0 ? await this.#compareSwaps(restorable, await this.#beginSwaps(restorable)) : [];
 
     const ready = [...swaps, ...pending.filter(isInPlace)];
     for (const { config } of ready) this.#ready.add(config.name);
@@ -144,10 +145,7 @@ export class StreamMerges implements Work {
     });
   }
 
-  /**
-   * Verifies that each merged stream passes the comparison, and that the server would accept its restore. Returns the swaps
-   * that pass. A missing stream is compared just before it is sent, because nothing is deleted for it.
-   */
+  /** Verifies that the server would accept the restore of each stream that is to be deleted. Returns the swaps that pass. */
   async #verifySwaps(swaps: readonly PlannedMerge[]): Promise<PlannedMerge[]> {
     const { session } = this.#job;
     const passed = new Set(swaps);
@@ -155,7 +153,6 @@ export class StreamMerges implements Work {
       const { prepared } = planned;
       const { stream } = prepared.plan;
       try {
-        await this.#compareAhead(planned);
         // The server may have discarded what an interrupted run had sent. The swap then plans again.
         await requireRestorable(session, prepared).catch((error: unknown) => {
           if (!planned.unfinished || !isRelightError(error, "STREAM_NOT_FOUND")) throw error;
@@ -168,23 +165,31 @@ export class StreamMerges implements Work {
     return [...passed];
   }
 
-  /** Does the bulk of the comparison while publishers still run. It also finds damage in the backups. */
-  async #compareAhead({ check, merged, live, merge, config }: PlannedMerge): Promise<void> {
-    if (!live || check.counts) return;
-    const { context } = this.#job;
-    const totalBytes = merge.older.description.storedBytes;
-    const onProgress = (fraction: number): void =>
-      context.onEvent?.({
-        kind: "checking",
-        stream: config.name,
-        bytes: Math.round(fraction * totalBytes),
-        totalBytes,
-      });
-    await check.require(context, { merged, live: [live] }, onProgress);
+  /**
+   * Does the bulk of each comparison while publishers still run, which also finds damage in the backups. Returns the swaps
+   * that pass. A missing stream is compared just before it is sent, because nothing is deleted for it.
+   */
+  async #compareSwaps(
+    swaps: readonly PlannedMerge[],
+    saved: ReadonlyMap<string, SavedStream>,
+  ): Promise<PlannedMerge[]> {
+    const passed = new Set(swaps);
+    await inParallel(swaps.filter(deletesLiveStream), concurrency, async (planned) => {
+      const { plan } = planned.prepared;
+      try {
+        await compareAhead(this.#job.context, planned, saved.get(plan.stream));
+      } catch (error) {
+        passed.delete(planned);
+        this.#swapJob.safety.forget(plan.stream);
+        if (!planned.unfinished) await this.#swapJob.journal.withdraw(plan.stream);
+        this.#job.fail(plan.stream, error, plan);
+      }
+    });
+    return [...passed];
   }
 
   /** Writes the journal entries, and starts the safety backups so that little is left to save once publishers wait. */
-  async #beginSwaps(swaps: readonly PlannedMerge[]): Promise<void> {
+  async #beginSwaps(swaps: readonly PlannedMerge[]): Promise<ReadonlyMap<string, SavedStream>> {
     const { session, context } = this.#job;
     const { journal, safety } = this.#swapJob;
     // A stream that an interrupted run has left closed has no publishers to spare, and the server may still discard it.
@@ -195,7 +200,8 @@ export class StreamMerges implements Work {
     const liveStreams = infos.filter((info) => info !== undefined);
     try {
       await journal.begin(swaps);
-      await safety.saveAhead(context, liveStreams);
+      const saved = await safety.saveAhead(context, liveStreams);
+      return new Map(saved.map((stream) => [stream.source.stream, stream]));
     } catch (error) {
       for (const { config, unfinished } of swaps) if (!unfinished) await journal.withdraw(config.name);
       throw withReadOnlyHint(toRestoreError(error, context.signal));
@@ -210,8 +216,9 @@ export class StreamMerges implements Work {
     await this.#verifySpace(approved);
     // A mirror or source may have been saved and deleted ahead of its origin. Its restore must not be cancelled.
     const { away: savedEarly, ...request } = await this.#related.prepare(stream, (name) => this.#ready.has(name));
-    // A plan that `prepare` has renewed is compared again when its stream is saved, and a failure is rolled back then.
-    if (request.planned.work === "swap") await this.#compareAhead(request.planned).catch(ignoring());
+    // A renewed plan is compared again when its stream is saved, and a failure is rolled back then.
+    const isRenewed = request.planned.check !== approved.check && deletesLiveStream(request.planned);
+    if (isRenewed) await compareAhead(context, request.planned, undefined).catch(ignoring());
     const merging = mergeStream(savedEarly ? uncancelled(context) : context, this.#swapJob, request);
     let { planned, done } = await merging.finally(() => this.#swapJob.safety.forget(stream));
     if (!done) {

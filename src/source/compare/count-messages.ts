@@ -48,6 +48,8 @@ export interface MessageCounts {
 export interface Counted extends MessageCounts {
   /** No message of the backups has a later original time; seconds since 1970. */
   readonly newestInBackups: number;
+  /** How many messages the result had listed, and no longer had when it was read. */
+  readonly vanished: number;
 }
 
 /**
@@ -85,6 +87,7 @@ export async function countMessages(result: Messages, options: CountOptions): Pr
   }
   return {
     absent,
+    vanished,
     messages: diff.result.read.count,
     dropped: diff.inputs.slice(0, live.length).reduce((sum, input) => sum + input.absent.count, 0),
     doubled: diff.doubled,
