@@ -14,7 +14,7 @@ export interface LossReportJson {
 
 /** Data that a backup has, and the server has not. */
 export interface DataInBackupJson
-  extends Omit<PlainDataInBackup, "isOpen" | "isOfWholeBucket" | "copyCommand" | "expiresAt"> {
+  extends Omit<PlainDataInBackup, "isOpen" | "isWanted" | "isOfWholeBucket" | "copyCommand" | "expiresAt"> {
   /** With `history` or `limits`: the command that restores the backup under another name, and so blocks nobody. */
   readonly copy_command?: string | undefined;
   /** With `history`: when `max_age` would have removed all of the backup; RFC 3339. The next backup then ends the loss. */
@@ -23,6 +23,8 @@ export interface DataInBackupJson
   readonly whole_bucket?: boolean | undefined;
   /** It keeps a loss open: `status` shows that, and retention keeps the backup. */
   readonly open: boolean;
+  /** The request asked for this data, so the exit code is 3. */
+  readonly wanted?: boolean | undefined;
 }
 
 /** The time between a stream's last backup and its loss. What the stream received then may be gone. */
@@ -39,9 +41,10 @@ export interface DataGapJson extends Omit<DataGap, "atLeast" | "hasNoBackup" | "
 
 export const lossReportJson = ({ back, onlyInBackup, inNoBackup }: PlainLossReport): LossReportJson => ({
   back,
-  only_in_backup: onlyInBackup.map(({ isOpen, isOfWholeBucket, copyCommand, expiresAt, ...one }) => ({
+  only_in_backup: onlyInBackup.map(({ isOpen, isWanted, isOfWholeBucket, copyCommand, expiresAt, ...one }) => ({
     ...one,
     open: isOpen,
+    wanted: isWanted,
     whole_bucket: isOfWholeBucket,
     copy_command: copyCommand,
     expires_at: expiresAt,

@@ -5,6 +5,7 @@ import type { StreamInfo } from "../jetstream/api-types.ts";
 import { hasFaults } from "../restore/job/restore-result.ts";
 import type { Fault } from "../restore/plan/fault.ts";
 import type { KeysOutcome } from "../restore/plan/keys-plan.ts";
+import { lacksWantedData } from "../restore/plan/loss-report.ts";
 import type { StreamRestoreResult } from "../restore/restore-streams.ts";
 import type { ConsumerOutcome } from "../source/backup-source.ts";
 import { type ErrorJson, errorJson, type FailedJson, type Result } from "./error-json.ts";
@@ -108,6 +109,9 @@ export function exitCodeOfRestore(results: readonly StreamRestoreResult[]): Exit
     exitCodeOf(
       results.flatMap((result) => ("error" in result ? [result.error] : [])),
       results.length,
-    ) || (results.some(hasFaults) ? ExitCode.incomplete : ExitCode.ok)
+    ) ||
+    (results.some((result) => hasFaults(result) || lacksWantedData(result.lossReport))
+      ? ExitCode.incomplete
+      : ExitCode.ok)
   );
 }

@@ -1,6 +1,7 @@
 import { ExitCode } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { fewMerges } from "../../restore/merge/report/many-merges.ts";
+import { lacksWantedData } from "../../restore/plan/loss-report.ts";
 import type { AccountEvent, RestoredAccount } from "../../restore/site/restore-account.ts";
 import type { RestoredAccounts, SiteEvent } from "../../restore/site/restore-all-accounts.ts";
 import type { ShardEnd } from "../../restore/site/shards/restore-shard.ts";
@@ -32,8 +33,8 @@ type RunEnd = Pick<RestoredAccount, "lost" | "late" | "expired" | "isPartial" | 
   WithFallback;
 
 /** `alone`: the exit code of its streams, if it is no shard. */
-export const exitCodeOfEnd = ({ shard, isPartial }: RunEnd, alone: ExitCode): ExitCode =>
-  (shard?.exitCode ?? alone) || (isPartial ? ExitCode.incomplete : ExitCode.ok);
+export const exitCodeOfEnd = ({ shard, isPartial, lossReport }: RunEnd, alone: ExitCode): ExitCode =>
+  (shard?.exitCode ?? alone) || (isPartial || lacksWantedData(lossReport) ? ExitCode.incomplete : ExitCode.ok);
 
 /** Renders `relight restore` into one account. A merge of many streams gets one plan and one result. */
 export function accountRenderer(

@@ -39,7 +39,7 @@ export function buildRecoveryOutcome(status: RecoveryOutcome["status"], run: End
   const { begun, seconds, steps, tally, checks, leftovers, plan, ledger, audit } = run;
   const deviations = tally.deviations.map(({ step, error }) => ({ step, text: error.message, hint: error.hint }));
   const reported = withoutDuplicates([...checks, ...deviations, ...leftovers]);
-  const left = [...reported, ...unreportedMissingData(run, reported)];
+  const left = [...reported, ...unreportedMissingData(run, reported), ...dataLeftInBackups(run)];
   const failed = failedIds(status, steps, tally);
   const finalStatus = resolveStatus({ status, failed, left, steps });
   return {
@@ -75,6 +75,16 @@ function unreportedMissingData({ missing, steps, plan }: EndedRun, reported: rea
   return missing
     .filter(({ key }) => !reportedKeys.has(key))
     .map(({ key, text, hint }) => ({ step: `missing:${key}`, text, hint }));
+}
+
+/** The summary has the counts and the commands. */
+function dataLeftInBackups({ lossReport }: EndedRun): readonly LeftOver[] {
+  const wanted = lossReport.onlyInBackup.filter(({ isWanted }) => isWanted);
+  return Array.from(new Set(wanted.map(({ account = "", stream }) => `${account}/${stream}`)), (key) => ({
+    step: `incomplete:${key}`,
+    text: `some messages of ${key} were not restored and are only in a backup`,
+    hint: 'Run the command under "Not restored" in the summary.',
+  }));
 }
 
 /** The failed steps that did not stop the run, and the one that did, if any. */

@@ -1,6 +1,6 @@
 import type { ComparedBackup } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import type { MessageCounts } from "../../source/compare/count-messages.ts";
+import type { Absences } from "../../source/compare/count-messages.ts";
 import type { LossReport } from "../plan/loss-report.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
@@ -12,8 +12,8 @@ export interface EndedStream {
   readonly sources: readonly BackupSource[];
   /** How many messages, keys or objects came back. */
   readonly returned: number;
-  /** What the comparison of a swap has found, before the live stream was deleted. */
-  readonly counts?: MessageCounts | undefined;
+  /** Of a merge: what the stream lacks of the sources, by comparison. Undefined: that has failed. */
+  readonly absent?: Absences | undefined;
   /** Some keys or objects could not be written. */
   readonly hasFailures?: boolean | undefined;
   /** Of a creation or a replacement, also of one that the killed run before this one has finished. */
@@ -26,6 +26,8 @@ export interface ReviewedStream {
   /** Undefined for a restore under another name, unless the stream of that name has lost messages. */
   readonly report: LossReport | undefined;
   readonly compared: readonly ComparedBackup[];
+  /** The sources still have data that the operator wanted, so they must not be recorded as restored in full. */
+  readonly isIncomplete?: boolean | undefined;
   /** Set if the backups are another stream's, and the target has losses of its own. */
   readonly comparedInTarget?: readonly ComparedBackup[] | undefined;
 }

@@ -128,10 +128,12 @@ export class RestoreJob implements AsyncDisposable {
    * also records the restore and that comparison in the repository.
    */
   async conclude(ended: EndedStream, restored?: LoggedStream): Promise<void> {
-    const { report, compared, comparedInTarget } = (await this.review?.of(ended, restored !== undefined)) ?? {};
+    const reviewed = await this.review?.of(ended, restored !== undefined);
+    const { report, compared, comparedInTarget, isIncomplete } = reviewed ?? {};
     this.#reports.set(ended.plan.stream, report);
     if (!restored) return;
-    this.log.add({ ...restored, compared: compared?.length ? compared : undefined, comparedInTarget });
+    const backups = isIncomplete ? [] : restored.backups;
+    this.log.add({ ...restored, backups, compared: compared?.length ? compared : undefined, comparedInTarget });
   }
 
   /** Notes periods in which a swap may have lost plain publishes, for the reports of their streams. */

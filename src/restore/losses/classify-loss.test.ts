@@ -3,16 +3,17 @@ import { describe, it } from "node:test";
 import { classifyLoss, givenUpByTime } from "./classify-loss.ts";
 
 describe("RP-85: a loss after a restore", () => {
-  const whole = { isRead: true, isAfterChosenEnd: false, isPart: false };
+  const whole = { isCounted: true, leftCount: 0, isAfterChosenEnd: false, isPart: false };
 
-  it("is over without a comparison only if its whole backup came back, or an earlier end was chosen", () => {
+  it("is over only if the counts show that its whole backup came back, or an earlier end was chosen", () => {
     assert.equal(classifyLoss(whole), "back");
-    assert.equal(classifyLoss({ ...whole, isRead: false }), "compare");
+    assert.equal(classifyLoss({ ...whole, leftCount: 1 }), "incomplete");
+    assert.equal(classifyLoss({ ...whole, isCounted: false }), "compare");
     assert.equal(classifyLoss({ ...whole, isPart: true }), "compare");
-    assert.equal(classifyLoss({ ...whole, isAfterChosenEnd: true }), "given-up");
-    assert.equal(classifyLoss({ ...whole, isAfterChosenEnd: true, isPart: true }), "compare");
-    assert.equal(classifyLoss({ isRead: false, isAfterChosenEnd: true, isPart: false }), "given-up");
-    assert.equal(classifyLoss({ isRead: false, isAfterChosenEnd: true, isPart: true }), "compare");
+    for (const isCounted of [true, false]) {
+      assert.equal(classifyLoss({ ...whole, isCounted, isAfterChosenEnd: true }), "given-up");
+      assert.equal(classifyLoss({ ...whole, isCounted, isAfterChosenEnd: true, isPart: true }), "compare");
+    }
   });
 
   const losses = ["30", "20", "10"].map((backup) => ({ backup, isRead: false }));

@@ -1,7 +1,9 @@
 /** What a restore has asked for, as far as it concerns the last backup before one loss. */
 export interface LossCase {
-  /** The restore has read all of that backup. */
-  readonly isRead: boolean;
+  /** The restore has read all of that backup, and has counted what the stream lacks of it. */
+  readonly isCounted: boolean;
+  /** How many wanted messages that count has found absent. */
+  readonly leftCount: number;
   /** The restore ends at a time or a sequence that a person has chosen, and that backup goes on after it. */
   readonly isAfterChosenEnd: boolean;
   /** The restore has taken only some subjects, keys or sequences, or could not write all keys. */
@@ -9,16 +11,17 @@ export interface LossCase {
 }
 
 /**
- * `back`: the restore has verified on the server that all of the backup is there. `given-up`: what it lacks is newer
- * than the chosen end. `compare`: only a comparison with the server can tell.
+ * `back`: the counts show that the stream has all that is wanted of the backup. `incomplete`: they show that it has not.
+ * `given-up`: what it lacks is newer than the chosen end. `compare`: it takes another comparison with the server to tell.
  */
-export type LossVerdict = "back" | "given-up" | "compare";
+export type LossVerdict = "back" | "incomplete" | "given-up" | "compare";
 
 /** Pure. */
-export function classifyLoss({ isRead, isAfterChosenEnd, isPart }: LossCase): LossVerdict {
+export function classifyLoss({ isCounted, leftCount, isAfterChosenEnd, isPart }: LossCase): LossVerdict {
   if (isPart) return "compare";
   if (isAfterChosenEnd) return "given-up";
-  return isRead ? "back" : "compare";
+  if (!isCounted) return "compare";
+  return leftCount > 0 ? "incomplete" : "back";
 }
 
 /** The losses of a stream, and the point in time that a restore has chosen. */

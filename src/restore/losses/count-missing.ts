@@ -1,12 +1,15 @@
 import { bucketKind } from "../../archive/read/bucket-content.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
+import { headerFields, headerValues } from "../../formats/header-block.ts";
+import type { Message } from "../../formats/message-batches.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { RestoredPart } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import { type History, openHistory } from "../../source/merge/history.ts";
-import { findMerge, type MergeOptions, mergeHistories } from "../../source/merge/merge-histories.ts";
-import { sumDisplaced } from "../../source/merge/within-limits.ts";
+import { type ComparedBackup, countMessages } from "../../source/compare/count-messages.ts";
+import { openHistory } from "../../source/merge/history.ts";
 import { repositoryStates } from "../../source/repository-source.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { prepareKeys } from "../merge/keys/prepare-keys.ts";
@@ -14,7 +17,8 @@ import { inParts } from "../merge/left-out.ts";
 import { liveHistory } from "../merge/live-history.ts";
 import { deletionsIn } from "../merge/plan-bucket.ts";
 import { entryWord } from "../plan/keys-plan.ts";
-import type { DataUnit } from "../plan/loss-report.ts";
+import { RoomCounter } from "./count-room.ts";
+import type { Missing } from "./report-losses.ts";
 
 export interface Comparison {
   readonly stream: string;
@@ -22,44 +26,85 @@ export interface Comparison {
   readonly backups: readonly BackupSource[];
   /** Only these messages count. The others were given up. */
   readonly select: MessageSelection | undefined;
-  /** These have come back, although a queue or an append may no longer show them under their sequences. */
+  /** These have come back, although a queue may no longer show them. */
   readonly parts: readonly RestoredPart[];
-  /** The restore has read other backups, whose messages may have taken the sequences of these. */
-  readonly comparesAll: boolean;
 }
 
 /**
- * Counts what a backup has and the server lacks: all that an undo would bring back. So it leaves out what the stream's
- * limits would remove, and keys that were written again. Throws what reading the backups and the stream throws.
+ * Counts what a backup has and the server lacks. It leaves out keys that were written again, and what the stream's limits
+ * would remove, except for a backlog that has expired. Throws what reading the backups and the stream throws.
  */
-export async function countMissing(
-  context: Context,
-  session: Session,
-  { stream, backups, select, parts, comparesAll }: Comparison,
-): Promise<{ readonly count: number; readonly unit: DataUnit }> {
-  const { signal } = context;
+export async function countMissing(context: Context, session: Session, comparison: Comparison): Promise<Missing> {
+  const { stream, backups, select } = comparison;
   const info = await session.api.streamInfo(stream);
   const { config } = info;
   const kind = config.mirror ? undefined : bucketKind(config);
-  if (kind) {
-    const states = repositoryStates(backups);
-    const wanted = { backups: backups.map((source) => ({ source })), deletions: deletionsIn(states), select };
-    const { plan } = await prepareKeys(session.api, stream, { ...wanted, signal, dedicate: session.dedicate });
-    return { count: plan.keys.filter(({ action }) => action !== "expired").length, unit: entryWord(kind) };
+  if (!kind) {
+    const ignoresTimes = config.storage === "memory" && !versionRules(session.api.hostVersion).memorySnapshots;
+    const { lost, absent } = await compare(context, session, { ...comparison, info, ignoresTimes });
+    const expired = absent.expired.unprocessed;
+    return {
+      count: lost + expired + absent.ttl.unprocessed,
+      unit: "message",
+      ...(expired > 0 && { hasExpired: true }),
+    };
   }
-  const histories = await Array.fromAsync(backups, (source) => openHistory(source, signal));
-  const older = await mergeHistories(histories as [History, ...History[]], { signal });
-  const leaveOut: MergeOptions["leaveOut"] = async (history, lacking) => [
-    { why: "gone", sequences: await inParts(context, history, lacking, parts) },
-  ];
+  const states = repositoryStates(backups);
+  const wanted = { backups: backups.map((source) => ({ source })), deletions: deletionsIn(states), select };
+  const { signal } = context;
+  const { plan } = await prepareKeys(session.api, stream, { ...wanted, signal, dedicate: session.dedicate });
+  const count = plan.keys.filter(({ action }) => action !== "expired").length;
+  const revisions = count === 0 ? await countLostRevisions(context, session, comparison) : 0;
+  return revisions > 0 ? { count: revisions, unit: "message", isRevisions: true } : { count, unit: entryWord(kind) };
+}
+
+/**
+ * Counts the values that a bucket's history has room for and lacks. A merge into a live bucket writes only the last value
+ * of each key. Throws what reading the backups and the bucket throws.
+ */
+export async function countLostRevisions(context: Context, session: Session, comparison: Comparison): Promise<number> {
+  const info = await session.api.streamInfo(comparison.stream);
+  const { config } = info;
+  const keepsHistory = bucketKind(config) === "key-value" && limitOf(config.max_msgs_per_subject) > 1;
+  if (!keepsHistory || config.mirror) return 0;
+  const isValue = ({ headers }: Message): boolean =>
+    ["KV-Operation", "Nats-Marker-Reason"].every((name) => headerValues(headerFields(headers), name).length === 0);
+  return (await compare(context, session, { ...comparison, info, ignoresTimes: true, isWanted: isValue })).lost;
+}
+
+interface StreamComparison extends Comparison {
+  readonly info: StreamInfo;
+  readonly ignoresTimes: boolean;
+  readonly isWanted?: (message: Message) => boolean;
+}
+
+async function compare(context: Context, session: Session, comparison: StreamComparison) {
+  const { signal } = context;
+  const { info, select, parts, ignoresTimes, isWanted } = comparison;
+  const { config } = info;
+  const backups = await Array.fromAsync(comparison.backups, (source) => openHistory(source, signal));
+  const wanted = new Map<ComparedBackup, ComparedBackup["sequences"]>();
+  for (const backup of backups) {
+    const selected = backup.sequences
+      .above((select?.firstSequence ?? 1) - 1)
+      .upTo(select?.lastSequence ?? backup.lastSequence);
+    wanted.set(backup, selected.difference(await inParts(context, backup, selected, parts)));
+  }
   const live = await liveHistory(session, info, signal);
-  const { returning, removed } = await findMerge(older, live, {
+  const room = new RoomCounter(config);
+  const { absent } = await countMessages(live, {
+    backups,
+    config,
     select,
-    leaveOut,
-    hasOtherMerge: comparesAll,
+    ignoresTimes,
     signal,
-    limits: { config, now: Date.parse(info.ts ?? "") || clockOf(context).now() },
-    mayHaveNewTimes: config.storage === "memory" && !versionRules(session.api.hostVersion).memorySnapshots,
+    planned: live,
+    now: Date.parse(info.ts ?? "") || clockOf(context).now(),
+    onAbsent: (message, reason, backup) => {
+      if (!wanted.get(backup)?.has(message.sequence) || isWanted?.(message) === false) return false;
+      if (reason === "missing") room.add(message);
+      return true;
+    },
   });
-  return { count: returning.count + sumDisplaced(removed), unit: "message" };
+  return { absent, lost: await room.countLost(live, ignoresTimes, signal) };
 }

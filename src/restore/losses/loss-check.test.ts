@@ -4,6 +4,7 @@ import { refuse } from "../../../test/support/memory-jetstream/memory-jetstream.
 import { MergeScene, outcomeText } from "../../../test/support/memory-jetstream/merge-scene.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
+import { noAbsences } from "../../source/compare/count-messages.ts";
 import type { EndedStream } from "../job/loss-review.ts";
 import { RestoreJob } from "../job/restore-job.ts";
 import type { Choices } from "../plan/choices.ts";
@@ -42,7 +43,7 @@ async function review(scene: MergeScene, source: BackupSource, { choices, restor
   const check = new LossCheck(job, await readKnownBackups(job, [source]), await observeTarget(server.session));
   restore?.();
   const { report, compared, comparedInTarget } = await check.of(
-    { plan: planOf(scene), sources: [source], returned: 0, ...ended },
+    { plan: planOf(scene), sources: [source], returned: 0, absent: noAbsences(), ...ended },
     true,
   );
   const reasons = report?.onlyInBackup.map(({ reason }) => reason);
@@ -106,7 +107,10 @@ describe("the check after a restore that leaves 15 of 25 messages on the server"
     }
   });
 
-  it("trusts a restore that has read and verified all of that backup", async () => {
+  it("closes the loss by the counts of the merge, and not because its backup was read", async () => {
+    const absent = { ...noAbsences(), missing: { messages: 3, unprocessed: 0, lastSequence: 25 } };
+    assert.deepEqual((await review(scene, scene.source(last), { absent })).missing, [3]);
+    assert.deepEqual((await review(scene, scene.source(last), { absent: undefined })).missing, [10]);
     assert.deepEqual((await review(scene, scene.source(last))).compared, []);
     // A later backup of an unchanged stream has the same record.
     const repeated = scene.source({ ...last, takenAt: new Date().toISOString() });
@@ -182,7 +186,7 @@ describe("the check after a restore that leaves 15 of 25 messages on the server"
 
   it("counts a part as restored only if it was read and the stream cannot show it", async () => {
     const choices = { cut: { select: { firstSequence: 22 } } };
-    const plan = planOf(scene, { merge: { way: "append" } });
+    const plan = planOf(scene, { config: { ...scene.stream.config, retention: "workqueue" } });
     assert.deepEqual((await review(scene, scene.source(last), { choices })).missing, [10]);
     assert.deepEqual((await review(scene, scene.source(early), { choices, plan })).missing, [10]);
     const [record] = (await review(scene, scene.source(last), { choices, plan })).compared;
@@ -231,6 +235,12 @@ describe("a loss", () => {
     scene.configure({ max_msgs: 15 });
     scene.stream.messages = messages.slice(0, 15);
     assert.deepEqual((await review(scene, scene.source(early))).missing, [10]);
+  });
+
+  it("counts the revisions that a limit per subject would have kept, and no others", async () => {
+    const { scene, early } = await afterPurge({ max_msgs_per_subject: 20 });
+    scene.publish(16, "orders.b");
+    assert.deepEqual((await review(scene, scene.source(early))).missing, [15 + 4]);
   });
 
   it("is not accepted by a merge to a time before an earlier loss", async () => {
@@ -331,10 +341,12 @@ describe("a loss", () => {
   it("counts an appended part as restored, unless the stream was replaced since", async () => {
     const { scene, early } = await afterPurge();
     await scene.undo({ append: true, cut: { select: { subjects: ["orders.b"] } } });
+    assert.deepEqual((await review(scene, scene.source(early))).missing, [15]);
+    scene.stream.remove(...scene.stream.messages.map(({ sequence }) => sequence));
     const plan = planOf(scene, { config: { ...scene.stream.config, retention: "workqueue" } });
-    assert.deepEqual((await review(scene, scene.source(early), { plan })).missing, [15]);
+    assert.deepEqual((await review(scene, scene.source(early), { plan })).missing.at(-1), 15);
     const replaced = { plan: { ...plan, action: "replace", merge: undefined }, done: {} } as const;
-    assert.deepEqual((await review(scene, scene.source(early), replaced)).missing, [25]);
+    assert.deepEqual((await review(scene, scene.source(early), replaced)).missing.at(-1), 25);
   });
 
   it("is opened for the history of a stream that a tail replaces", async () => {

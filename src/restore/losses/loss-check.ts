@@ -9,13 +9,14 @@ import { isSetAside, RepositorySource, repositoryStates } from "../../source/rep
 import { currentDate } from "../../system/context.ts";
 import type { EndedStream, LossReview, ReviewedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
-import { emptyReport, joinReports, type LossReport, uncheckedReport } from "../plan/loss-report.ts";
+import { emptyReport, joinReports, type LossReport, lacksWantedData, uncheckedReport } from "../plan/loss-report.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import { findLosses, findTargetLosses, type KnownBackups, type Loss } from "./find-losses.ts";
 import { type LeftHistory, leftHistory, lossOfHistory } from "./left-history.ts";
+import { countLeftInBackup, type LeftInBackup } from "./left-in-backup.ts";
 import { type ComparedLoss, LossComparer } from "./loss-comparer.ts";
-import { type Missing, reportLosses, type StreamFacts, withTargetLosses } from "./report-losses.ts";
+import { hadLoss, type Missing, reportLosses, type StreamFacts, withTargetLosses } from "./report-losses.ts";
 
 /** How the restored stream relates to the backups in the repository. */
 interface RestoreOrigin {
@@ -36,6 +37,8 @@ interface Comparison {
   readonly priorLosses: readonly ComparedLoss[];
   /** What a partial restore has omitted from its own backup, unless one of `priorLosses` counts that. */
   readonly omitted: Missing | undefined;
+  /** What the stream lacks of the backups that were read. Undefined: none was read, or the comparison has failed. */
+  readonly left: LeftInBackup | undefined;
   /** Set if only the tail was restored. */
   readonly tail: LeftHistory["tail"] | undefined;
   /** The history that a tail restore has omitted is recorded as a new loss. */
@@ -92,7 +95,7 @@ export class LossCheck implements LossReview {
       return { ...reviewed, report: joinReports([report, uncheckedReport(stream, suggested`relight status`)]) };
 
     // Without sources, no loss counts as restored, or as given up by a time in the other stream's history.
-    const comparer = new LossComparer(this.#job, { ...ended, sources: [] }, undefined);
+    const comparer = new LossComparer(this.#job, { ...ended, sources: [] });
     const losses = await comparer.compareAll(found, before);
     const newestSource = sources.at(-1);
     const facts = {
@@ -112,18 +115,39 @@ export class LossCheck implements LossReview {
     const report = await this.#buildReport(ended, origin, comparison, isRecorded);
 
     // The undo of a consumer is about no loss, so it reports only if it has come across a loss.
-    const isConsumerUndo = ended.plan.merge?.moved?.isAlone === true || this.#job.choices.missed !== undefined;
-    const isWorthReporting = !isConsumerUndo || report.onlyInBackup.length > 0;
+    const isWorthReporting = !this.#isConsumerUndo(ended) || report.onlyInBackup.length > 0;
     // The delivery of a backlog must not close another loss, even if max_age has passed for its messages.
     const records = this.#job.choices.missed ? [] : comparison.records;
-    return { report: isWorthReporting ? report : undefined, compared: this.#withLossTime(records, report) };
+    return {
+      report: isWorthReporting ? report : undefined,
+      compared: this.#withLossTime(records, report),
+      // No record of a comparison keeps the loss of another site or account open.
+      isIncomplete: !origin.isLocal && lacksWantedData(report),
+    };
+  }
+
+  #isConsumerUndo({ plan }: EndedStream): boolean {
+    return plan.merge?.moved?.isAlone === true || this.#job.choices.missed !== undefined;
+  }
+
+  /** Whether the request is for all that the stream has lost, and not for a part, a point in time or a consumer. */
+  #wantsAll(ended: EndedStream): boolean {
+    const { cut, start, bucket, ifExists } = this.#job.choices;
+    const isSkipped = ifExists === "skip" && !ended.done;
+    const hasChosenTime = repositoryStates(ended.sources).some(({ chosenAt }) => chosenAt !== undefined);
+    const isPart = cut?.select || start || bucket?.keys?.length || bucket?.to;
+    return !(isPart || isSkipped || hasChosenTime || this.#isConsumerUndo(ended));
   }
 
   async #compare(ended: EndedStream, origin: RestoreOrigin): Promise<Comparison> {
     const streamBeforeRestore = this.#streamBeforeRestore(ended);
     const searchResult = await this.#findPriorLosses(ended, origin, streamBeforeRestore);
     const history = await leftHistory(this.#job, ended);
-    const comparer = new LossComparer(this.#job, ended, history);
+    const lossCount = searchResult?.length ?? 0;
+    // The keys of an intact bucket are rewritten and purged all day, which is no loss of its history.
+    const isIntactBucket = ended.plan.keys && !hadLoss({ ...ended, before: streamBeforeRestore }, lossCount);
+    const left = isIntactBucket ? undefined : await countLeftInBackup(this.#job, ended);
+    const comparer = new LossComparer(this.#job, ended, history, left);
     const priorLosses = await comparer.compareAll(searchResult ?? [], streamBeforeRestore);
     const records = priorLosses.flatMap((loss) => comparer.toRecord(loss) ?? []);
 
@@ -135,6 +159,7 @@ export class LossCheck implements LossReview {
       isChecked: searchResult !== undefined && this.#backups.kind !== "unreadable",
       priorLosses,
       omitted,
+      left,
       tail: history?.tail,
       isHistoryNewLoss: historyRecord !== undefined,
       records,
@@ -157,6 +182,8 @@ export class LossCheck implements LossReview {
       losses: comparison.priorLosses,
       isRecorded,
       leftInSource: comparison.omitted,
+      left: comparison.left,
+      wantsAll: this.#wantsAll(ended),
       tail: comparison.tail,
       isHistoryOpen: isRecorded && origin.isLocal && comparison.isHistoryNewLoss,
       isChecked: comparison.isChecked,

@@ -12,11 +12,11 @@ import { isBackupDamaged } from "../choose/is-backup-damaged.ts";
 import type { EndedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { nanosecondsOf } from "../merge/keys/plan-keys.ts";
-import { countDisplaced } from "../plan/count-displaced.ts";
 import { classifyLoss, givenUpByTime } from "./classify-loss.ts";
 import { countMissing } from "./count-missing.ts";
 import type { Loss } from "./find-losses.ts";
 import { type LeftHistory, startOf, withHistory } from "./left-history.ts";
+import { type LeftInBackup, sumLeft } from "./left-in-backup.ts";
 import type { JudgedLoss, Missing } from "./report-losses.ts";
 
 export type ComparedLoss = JudgedLoss & Loss;
@@ -35,8 +35,10 @@ export class LossComparer {
   readonly #omittedHistory: LeftHistory | undefined;
   /** Limits the restore by subject, sequence or time. */
   readonly #filter: MessageSelection | undefined;
+  readonly #left: LeftInBackup | undefined;
 
-  constructor(job: RestoreJob, ended: EndedStream, history: LeftHistory | undefined) {
+  constructor(job: RestoreJob, ended: EndedStream, history?: LeftHistory, left?: LeftInBackup) {
+    this.#left = left;
     this.#job = job;
     this.#ended = ended;
     this.#omittedHistory = history;
@@ -54,12 +56,12 @@ export class LossComparer {
     const givenUpBackupTimes = this.#findGivenUpBackupTimes(losses, streamBeforeRestore);
     const filterHasEnd = this.#filter?.before !== undefined || this.#filter?.lastSequence !== undefined;
     const isPart = this.#isPartialRestore();
-    const displacedCount = countDisplaced(this.#ended.plan);
+    const leftCount = this.#left ? sumLeft(this.#left) : 0;
     return await Array.fromAsync(losses, async (loss): Promise<ComparedLoss> => {
       const isAfterChosenEnd = givenUpBackupTimes.includes(loss.backup) || (loss.isRead && filterHasEnd);
-      const verdict = classifyLoss({ isRead: loss.isRead, isAfterChosenEnd, isPart });
-      if (verdict === "back" && displacedCount > 0)
-        return { ...loss, verdict: "compare", missing: { count: displacedCount, unit: "message" }, lacksRoom: true };
+      const isCounted = loss.isRead && this.#left !== undefined;
+      const verdict = classifyLoss({ isCounted, leftCount, isAfterChosenEnd, isPart });
+      if (verdict === "incomplete") return { ...loss, verdict, missing: { count: leftCount, unit: "message" } };
       if (verdict !== "compare") return { ...loss, verdict };
       return {
         ...loss,
@@ -107,8 +109,10 @@ export class LossComparer {
     if (!missing || missing.count === 0) return { backups: backupTimes, missing: 0 };
 
     const tailFirstSequence = startOf(this.#ended.sources);
-    const restoredSelection =
-      tailFirstSequence > 0 ? { ...this.#filter, firstSequence: tailFirstSequence } : this.#filter;
+    // The next undo of a queue must not restore the jobs that workers have finished since this one.
+    const afterLeft = verdict === "incomplete" && !this.#left?.missing ? (this.#left?.lastSequence ?? 0) + 1 : 0;
+    const firstSequence = Math.max(tailFirstSequence, afterLeft);
+    const restoredSelection = firstSequence > 0 ? { ...this.#filter, firstSequence } : this.#filter;
     const tail = this.#omittedHistory?.tail;
     const isOnlyDamageMissing = isRead && this.#hasSkippedDamage() && !this.#hasOmittedReadableData();
     return {
@@ -151,15 +155,15 @@ export class LossComparer {
   ): Promise<Missing> {
     const { context, session } = this.#job;
     const parts = this.#hiddenParts(backups, isRead);
-    const comparison = { stream: this.#ended.plan.stream, backups, select, parts, comparesAll: !isRead };
+    const comparison = { stream: this.#ended.plan.stream, backups, select, parts };
     const missing = await countMissing(context, session, comparison).catch(ignoring());
     return missing ?? { count: null, unit: "message" };
   }
 
-  /** Restored parts that a comparison cannot see: a queue deletes finished jobs, and an append uses new sequences. */
+  /** Restored parts that a comparison cannot see: a queue deletes finished jobs. */
   #hiddenParts(backups: readonly BackupSource[], isRead: boolean): readonly RestoredPart[] {
     const { config, merge } = this.#ended.plan;
-    if (!removesAcknowledged(config) && merge?.way !== "append") return [];
+    if (!removesAcknowledged(config)) return [];
     // Only a merge keeps what earlier restores have written.
     const earlierParts = merge ? repositoryStates(backups).flatMap(({ restoredParts = [] }) => restoredParts) : [];
     return isRead && this.#filter ? [...earlierParts, toRestoredPart(this.#filter)] : earlierParts;

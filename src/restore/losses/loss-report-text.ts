@@ -59,8 +59,9 @@ function backItems(all: readonly DataBack[]): readonly ReportItem[] {
 
 function inBackupItems(all: readonly PlainDataInBackup[], fullListHint: string): readonly ReportItem[] {
   const { failed = [], others = [] } = Object.groupBy(all, ({ reason }) => (reason === "failed" ? reason : "others"));
-  // What keeps an alarm open must not be among those that are cut off.
-  others.sort((a, b) => Number(b.isOpen) - Number(a.isOpen));
+  // What sets the exit code or keeps an alarm open must not be among those that are cut off.
+  const urgency = ({ isWanted, isOpen }: PlainDataInBackup): number => (isWanted ? 2 : 0) + Number(isOpen);
+  others.sort((a, b) => urgency(b) - urgency(a));
   const site = others.find((one) => one.site)?.site;
   const more = [...new Set(others.slice(shownStreams).map(nameOf))];
   return [
@@ -90,6 +91,8 @@ function inBackupItems(all: readonly PlainDataInBackup[], fullListHint: string):
 function reminderText({ reason, expiresAt }: PlainDataInBackup): string {
   if (reason === "rewritten")
     return "Relight will show a warning until you restore the set-aside snapshot or discard it with relight release.";
+  if (reason === "revisions" || reason === "ttl")
+    return "Relight will report data loss until you accept the loss with relight release.";
   const expiry = expiresAt ? `, or until max_age expires the messages on ${timeText(expiresAt)}` : "";
   return reason === "history"
     ? `Relight will show a warning until you restore the older messages or discard them with relight release${expiry}.`
@@ -128,6 +131,21 @@ function inBackupSentences({
       return [
         `${amount} did not fit within the stream's limits`,
         copyCommand ? `${toGet}, raise the limits with "nats stream edit" and run` : `${toGet} to a separate stream`,
+      ];
+    case "expired":
+      return [
+        `${count === null ? amount : countText(count, "unprocessed message")} exceeded max_age and ${are} only in ${place}`,
+        `${toGet} and remove max_age`,
+      ];
+    case "ttl":
+      return [
+        `${count === null ? amount : countText(count, "unprocessed message")} exceeded the per-message TTL and ${are} only in ${place}`,
+        "To export the messages of the backup",
+      ];
+    case "revisions":
+      return [
+        `${count === null ? "earlier revisions" : countText(count, "earlier revision")} ${are} only in ${place}. An existing bucket receives only the latest value of each key`,
+        "To restore the history to a separate bucket",
       ];
     case "lowered":
       return [

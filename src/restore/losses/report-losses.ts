@@ -8,12 +8,17 @@ import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import type { EndedStream } from "../job/loss-review.ts";
 import { allKeysPattern, uncertainReason } from "../merge/keys/deleted-by-accident.ts";
-import { countDisplaced } from "../plan/count-displaced.ts";
 import { entryWord } from "../plan/keys-plan.ts";
 import type { DataGap, DataInBackup, LossReport } from "../plan/loss-report.ts";
 import type { LossVerdict } from "./classify-loss.ts";
+import type { LeftInBackup } from "./left-in-backup.ts";
 
-export type Missing = Pick<DataInBackup, "count" | "unit">;
+export interface Missing extends Pick<DataInBackup, "count" | "unit"> {
+  /** Some of the messages are older than `max_age`. */
+  readonly hasExpired?: true | undefined;
+  /** The bucket has all its keys, and lacks earlier values. */
+  readonly isRevisions?: true | undefined;
+}
 
 export interface JudgedLoss {
   /** The time of the last backup before it; RFC 3339. */
@@ -32,8 +37,6 @@ export interface JudgedLoss {
   readonly verdict: LossVerdict;
   /** What the comparison with the server has found. */
   readonly missing?: Missing | undefined;
-  /** `missing` counts messages that the stream's limits have no room for. */
-  readonly lacksRoom?: boolean | undefined;
   /** An earlier restore has brought back this tail of that backup. */
   readonly earlierTail?: TailOfBackup | undefined;
   /** The restore has left out the oldest messages of that backup. */
@@ -48,6 +51,10 @@ export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "do
   readonly losses: readonly JudgedLoss[];
   /** What a cut has left in a backup that precedes no loss. */
   readonly leftInSource: Missing | undefined;
+  /** What the stream lacks of the backups that were read. Undefined: none was read, or the comparison has failed. */
+  readonly left: LeftInBackup | undefined;
+  /** The request is for all that the stream has lost. */
+  readonly wantsAll: boolean;
   /** Set if the restore has left out nothing but history. */
   readonly tail?: TailOfBackup | undefined;
   /** The record of the restore makes `leftInSource` an open loss. */
@@ -95,7 +102,8 @@ export function reportLosses(facts: StreamFacts): LossReport {
   const { plan, returned: count } = facts;
   const { stream, keys } = plan;
   const unit = keys ? entryWord(keys.kind) : "message";
-  const parts = [lacking, withoutRoom, lowered, rewritten, replaced, unclear, unchecked].flatMap((find) => find(facts));
+  const finders = [lacking, leftOut, lowered, rewritten, replaced, unclear, unchecked];
+  const parts = finders.flatMap((find) => find(facts));
   return {
     back: [{ stream, count, unit }],
     onlyInBackup: parts.map((one) => ({ stream, count: null, unit, backup: null, isOpen: false, ...one })),
@@ -111,7 +119,7 @@ export function withTargetLosses(report: LossReport, facts: TargetFacts): LossRe
   const undo = suggested`relight undo ${typedName} ${{ typed: site ? [Flag.site, site] : [] }}`;
   const lacked = losses.flatMap(({ backup, missing, isDamaged }): DataInBackup | [] => {
     if (!missing || missing.count === 0) return [];
-    const part = { stream, ...missing, backup, isOpen: true };
+    const part = { stream, count: missing.count, unit: missing.unit, backup, isOpen: true };
     return isDamaged ? { ...part, reason: "damaged", command: null } : { ...part, reason: "missing", command: undo };
   });
   const ownGaps = (config.mirror || config.sealed ? [] : losses).map(
@@ -131,8 +139,11 @@ const includesGap = (outer: DataGap, inner: DataGap): boolean =>
 type Part = Pick<DataInBackup, "reason" | "command"> & Partial<DataInBackup>;
 
 /** Whether the stream had lost something. Otherwise what it lacks is the work of its limits and its applications. */
-const hadLoss = ({ losses, plan, returned, before }: StreamFacts): boolean =>
-  losses.length > 0 ||
+export const hadLoss = (
+  { plan, returned, before }: Pick<StreamFacts, "plan" | "returned" | "before">,
+  lossCount: number,
+): boolean =>
+  lossCount > 0 ||
   !before ||
   plan.merge?.found === "created-anew" ||
   (plan.action === "merge" && returned > 0 && !plan.keys?.to);
@@ -151,17 +162,16 @@ function lacking(facts: StreamFacts): Part[] {
     const { backup, verdict, missing, isRead, seenAt, isPartlyRestored, isOfTail, earlierTail } = loss;
     const isGivenUp = verdict === "given-up";
     const isOpen = !isGivenUp && (facts.isRecorded || seenAt !== undefined || isPartlyRestored === true);
+    const wanted = facts.wantsAll && { isWanted: true as const };
     // An undo would fail.
-    if (loss.isDamaged && missing?.count !== 0) return { reason: "damaged", backup, isOpen, command: null };
+    if (loss.isDamaged && missing?.count !== 0) return { reason: "damaged", backup, isOpen, command: null, ...wanted };
     if (isGivenUp) return { reason: "later", backup, command: suggested`relight undo ${typedName} --at ${backup}` };
-    if (!missing || missing.count === 0 || loss.lacksRoom) return [];
-    const part: Part = {
-      reason: "missing",
-      ...missing,
-      backup,
-      isOpen,
-      command: uncertainKeysCommand(facts) ?? suggested`relight undo ${typedName}`,
-    };
+    if (!missing || missing.count === 0 || verdict === "incomplete") return [];
+    const { count, unit, hasExpired, isRevisions } = missing;
+    const counted = { count, unit, backup, isOpen, ...wanted };
+    if (isRevisions) return { ...counted, reason: "revisions", command: restoreCommand(facts, backup, "side-by-side") };
+    const undo = suggested`relight undo ${typedName} ${{ typed: hasExpired ? [Flag.liftMaxAge] : [] }}`;
+    const part: Part = { ...counted, reason: "missing", command: uncertainKeysCommand(facts) ?? undo };
     const unreadTail = isRead ? undefined : earlierTail;
     return asHistory(facts, asRead(part, isRead), isOfTail ? facts.tail : unreadTail);
   });
@@ -173,7 +183,8 @@ function lacking(facts: StreamFacts): Part[] {
       facts,
       asRead({
         reason: "missing",
-        ...leftInSource,
+        count: leftInSource.count,
+        unit: leftInSource.unit,
         backup,
         isOpen: facts.isHistoryOpen ?? false,
         command: restoreCommand(facts, backup, "merge"),
@@ -211,31 +222,86 @@ function restoreCommand({ source, typedName }: StreamFacts, time: string | null,
     : suggested`relight restore ${moment} ${typedName} --if-exists ${how} ${{ typed }}`;
 }
 
-/** What an unchanged `max_age` removes would be gone without the loss too, and so would overwritten values. */
+const withFlag = (command: SuggestedCommand, flag: string): SuggestedCommand => ({
+  ...command,
+  words: [...command.words, flag],
+});
+
+/** What the stream lacks of the backups that were read. Without a loss, limits and consumers have removed it as usual. */
+function leftOut(facts: StreamFacts): Part[] {
+  const { left, losses, plan, source, typedName } = facts;
+  // A stream that has diverged from the backup has lost messages, also if no loss is recorded in this account.
+  const isLost = hadLoss(facts, losses.length) || plan.merge?.found === "went-back" || source.isSetAside === true;
+  const limited = isLost ? withoutRoom(facts) : [];
+  const backup = backupTime(facts);
+  const isUncounted = !left && (plan.merge ?? facts.done) && !losses.some(({ isRead }) => isRead);
+  if (isUncounted && facts.wantsAll) {
+    const command = withFlag(restoreCommand(facts, backup, "merge"), Flag.dryRun);
+    return [...limited, { reason: "unchecked", command, isWanted: true }];
+  }
+  // The comparison after a partial restore has counted these messages already.
+  if (!left || losses.some(({ isRead, verdict }) => isRead && verdict === "compare")) return limited;
+
+  const incomplete = losses.filter(({ verdict }) => verdict === "incomplete");
+  const isOpen = incomplete.some(({ seenAt }) => facts.isRecorded || seenAt !== undefined);
+  const partOf = (reason: Part["reason"], count: number, command: SuggestedCommand): Part[] =>
+    count > 0 ? [{ reason, count, unit: "message", backup, isOpen, command, isWanted: true }] : [];
+  // Only an open loss tells a queue's lost jobs from finished ones. An undo would take back only the newest loss.
+  const mergeAll = suggested`relight restore latest ${typedName} --if-exists merge`;
+  const again = isOpen ? mergeAll : restoreCommand(facts, backup, "merge");
+  const missing = partOf("missing", left.missing, again);
+  if (!isLost) return missing;
+  const copy = restoreCommand(facts, backup, "side-by-side");
+  const withExpired = withFlag(isOpen || !removesAcknowledged(plan.config) ? again : copy, Flag.liftMaxAge);
+  // A server drops a message whose TTL is over from any stream.
+  const read =
+    backup === null
+      ? suggested`relight archive export ${source.location}`
+      : suggested`relight export ${source.state?.chosenAt ?? backup} ${typedName} ${{ typed: source.sites ? [Flag.site, source.sites.from] : [] }}`;
+  const isExpiryListed = limited.length > 0 && listsMaxAge(facts);
+  const isLimitWanted = left.limit > 0 || (isExpiryListed && left.expired > 0);
+  return [
+    ...missing,
+    ...limited.map((part) => (isLimitWanted ? { ...part, isWanted: true as const } : part)),
+    ...partOf("expired", isExpiryListed ? 0 : left.expired, withExpired),
+    ...partOf("ttl", left.ttl, read),
+    ...partOf("revisions", left.revisions, copy),
+  ];
+}
+
+/** What an unchanged `max_age` removes would be gone without the loss too, unless it has made an undo fail. */
+function listsMaxAge({ plan, isRecorded, losses }: StreamFacts): boolean {
+  const isRefused = plan.action === "skip" && !isRecorded && losses.some(({ isRead }) => isRead);
+  return isRefused || (plan.merge?.otherSettings?.includes("max_age") ?? false);
+}
+
 function withoutRoom(facts: StreamFacts): Part[] {
   const { removedAgain = [], otherSettings = [] } = facts.plan.merge ?? {};
-  const isRefused = facts.plan.action === "skip" && !facts.isRecorded && facts.losses.some(({ isRead }) => isRead);
   const count = removedAgain
-    .filter(
-      ({ limit }) =>
-        limit === "max_msgs" ||
-        limit === "max_bytes" ||
-        otherSettings.includes(limit) ||
-        (limit === "max_age" && isRefused),
+    .filter(({ limit }) =>
+      limit === "max_age"
+        ? listsMaxAge(facts)
+        : limit === "max_msgs" || limit === "max_bytes" || otherSettings.includes(limit),
     )
     .reduce((sum, { messages }) => sum + messages, 0);
-  // A stream that has diverged from the backup has lost messages, also if no loss is recorded in this account.
-  const hasDiverged = facts.plan.merge?.found === "went-back";
-  if (count === 0 || !(hadLoss(facts) || hasDiverged || facts.source.isSetAside)) return [];
+  if (count === 0) return [];
   const backup = backupTime(facts);
   const copyCommand = restoreCommand(facts, backup, "side-by-side");
   const { losses, isRecorded, source, typedName } = facts;
   // A merge that has room for nothing is not recorded, so it resolves no loss.
-  const unresolved = losses.filter(({ isRead, lacksRoom }) => lacksRoom || (isRead && !isRecorded));
-  const isListedAsRestored = isRecorded && countDisplaced(facts.plan) === 0;
+  const unresolved = losses.filter(({ isRead, verdict }) => verdict === "incomplete" || (isRead && !isRecorded));
+  const isListedAsRestored = isRecorded && !facts.left?.limit;
   if ((source.isLostInOtherAccount || source.isSetAside) && !isListedAsRestored)
     return [
-      { reason: "limits", count, backup, isOpen: true, command: restoreCommand(facts, "latest", "merge"), copyCommand },
+      {
+        reason: "limits",
+        count,
+        backup,
+        isOpen: true,
+        isWanted: true,
+        command: restoreCommand(facts, "latest", "merge"),
+        copyCommand,
+      },
     ];
   if (unresolved.length === 0 || !source.canUndo) return [{ reason: "limits", count, backup, command: copyCommand }];
   const isOpen = isRecorded || unresolved.some(({ seenAt }) => seenAt !== undefined);
@@ -243,7 +309,7 @@ function withoutRoom(facts: StreamFacts): Part[] {
   const command = isExpired
     ? suggested`relight undo ${typedName} --lift-max-age`
     : suggested`relight undo ${typedName}`;
-  return [{ reason: "limits", count, backup, isOpen, command, copyCommand }];
+  return [{ reason: "limits", count, backup, isOpen, isWanted: true, command, copyCommand }];
 }
 
 function lowered({ source: { state }, typedName }: StreamFacts): Part[] {
@@ -256,7 +322,11 @@ const typedKeys = 10;
 
 function rewritten(facts: StreamFacts): Part[] {
   const { plan, source, typedName } = facts;
-  if (!plan.keys?.rewritten || !(hadLoss(facts) || source.isSetAside || source.isLostInOtherAccount)) return [];
+  if (
+    !plan.keys?.rewritten ||
+    !(hadLoss(facts, facts.losses.length) || source.isSetAside || source.isLostInOtherAccount)
+  )
+    return [];
   const { count, names } = plan.keys.rewritten;
   const backup = backupTime(facts);
   // A star in the name of an object would select others too.
@@ -302,8 +372,7 @@ function unchecked(facts: StreamFacts): Part[] {
   // Only the backups of its own site tell whether a stream that exists has lost something.
   const isSkipped = !(done ?? plan.merge ?? plan.keys) && !source.canUndo;
   if (!isSkipped) return [];
-  const { words, behind } = restoreCommand(facts, backupTime(facts), "merge");
-  return [{ reason: "unchecked", command: { words: [...words, Flag.dryRun], behind } }];
+  return [{ reason: "unchecked", command: withFlag(restoreCommand(facts, backupTime(facts), "merge"), Flag.dryRun) }];
 }
 
 function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
@@ -316,7 +385,7 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
     return [{ from: source.oldest ?? source.lastTime, until: facts.endedAt, messages: null, endsAtRestore: true }];
   const unknownWrites = keys?.to &&
     keys.unknownWrites && { from: keys.unknownWrites.since, until: keys.to, messages: null };
-  if (!hadLoss(facts)) return unknownWrites ? [unknownWrites] : [];
+  if (!hadLoss(facts, losses.length)) return unknownWrites ? [unknownWrites] : [];
   const hasNone = keys ? !keys.to && !keys.unknownWrites : merge?.inNoBackup === 0;
   const counted = merge?.inNoBackup ?? null;
   if (losses.length === 0) {
@@ -331,7 +400,7 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
     if (isCounted && hasNone) return [];
     const isDated = audit !== undefined && !audit.isRepeated && audit.at > from;
     const gap = { from, until: lostBy(facts, from, isDated ? audit.at : seenAt), messages: isCounted ? counted : null };
-    if (!isCounted || verdict !== "back" || counted !== null) return gap;
+    if (!isCounted || verdict === "compare" || verdict === "given-up" || counted !== null) return gap;
     const atLeast = audit?.jobs?.minUnsaved ?? 0;
     const atMost = audit?.jobs?.maxUnsaved;
     if (atMost === atLeast) return atMost === 0 ? [] : { ...gap, messages: atMost };

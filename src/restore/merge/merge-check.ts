@@ -14,7 +14,7 @@ import { countText } from "../../text/text.ts";
 /** What a merge is compared with, and what its plan says it leaves out. */
 export interface MergeInputs extends Pick<CountOptions, "backups" | "config" | "claims" | "select" | "ignoresTimes"> {
   /** The live stream at the time of the plan. */
-  readonly planned: Messages | undefined;
+  readonly planned: CountOptions["planned"];
   /** The server's clock minus this host's, in ms. */
   readonly skewMs: number;
 }
@@ -77,18 +77,29 @@ export class MergeCheck {
     });
   }
 
+  /**
+   * Counts what a stream lacks of the backups, for a merge that deletes nothing. `removedSince`: how many messages that
+   * came after the plan are gone again. Throws what `countMessages` throws.
+   */
+  count(context: Context, stream: Messages, removedSince = 0): Promise<MessageCounts> {
+    const removed = removedSince + (this.#inputs.planned?.sequences.difference(stream.sequences).count ?? 0);
+    return countMessages(stream, this.#options(context, removed));
+  }
+
   #countAll(context: Context, { merged, live }: MergeState, onProgress?: OnProgress): Promise<Counted> {
     // The plan has counted on live messages that workers or limits have removed since.
     const removed = (live[0] && this.#inputs.planned?.sequences.difference(live[0].sequences).count) ?? 0;
+    return countMessages(merged, { ...this.#options(context, removed), live, onProgress });
+  }
+
+  #options(context: Context, removed: number): CountOptions {
     const { finished = 0, superseded = 0, limit = 0, ...others } = this.#inputs.claims ?? {};
-    return countMessages(merged, {
+    return {
       ...this.#inputs,
       claims: { ...others, finished: finished + removed, superseded: superseded + removed, limit: limit + removed },
       now: clockOf(context).now() + this.#inputs.skewMs,
       signal: context.signal,
-      live,
-      onProgress,
-    });
+    };
   }
 
   /** Undefined unless the result differs from the last one by exactly what the live streams have gained and removed. */

@@ -26,6 +26,7 @@ import { appendToStream } from "./append-to-stream.ts";
 import { withAppendOffer } from "./choose-merge-method.ts";
 import { compareAhead } from "./compare-ahead.ts";
 import { resetConsumer, withSwapOffer } from "./consumers/reset-consumer.ts";
+import { countMerged } from "./count-merged.ts";
 import { mergeStream } from "./merge-stream.ts";
 import { endsLoss, lacksOnlyExpired, type MergeEnd, mergedStream } from "./merged-stream.ts";
 import { mergeTask, needsOnlyRelease, type PlannedMerges } from "./plan-stream-merges.ts";
@@ -139,7 +140,13 @@ export class StreamMerges implements Work {
     }
     await this.#related.end(plan.stream, async () => {
       if (live && needsRecord) await this.#record(planned, live);
-      else await this.#job.conclude({ plan, sources: backups, returned: 0 });
+      else
+        await this.#job.conclude({
+          plan,
+          sources: backups,
+          returned: 0,
+          absent: await countMerged(this.#job, planned),
+        });
       // The earlier run may have been interrupted between opening the stream and ending its journal entry.
       if (unfinished) await this.#swapJob.journal.end(plan.stream);
     });
@@ -347,8 +354,8 @@ export class StreamMerges implements Work {
     const { name, retention = "limits" } = planned.config;
     const receipts = planned.hasReceipts ? await readReceipts(uncancelled(context), session, name) : undefined;
     const merged = mergedStream(planned, { ...done, appended: receipts?.appended }, this.#swapJob.journal, choices);
-    const { counts } = planned.check;
-    const ended = { plan: planned.prepared.plan, sources: planned.backups, returned: merged.returned, counts };
+    const absent = await countMerged(this.#job, planned);
+    const ended = { plan: planned.prepared.plan, sources: planned.backups, returned: merged.returned, absent };
     await this.#job.conclude(ended, merged);
     if (!receipts) return [];
     // Without a repository, the next merge searches the stream for the appended messages. That fails in a queue.

@@ -29,6 +29,8 @@ export interface DataInBackup extends OfStream {
    * `damaged`: the backup cannot be read there. `rewritten`: old values of keys that were written or deleted after the backup.
    * `replaced`: it was in the stream that was replaced. `unclear`: jobs that workers may have finished. `failed`: the
    * restore of the stream has failed. `unchecked`: nothing was compared, as for a skipped stream or after a kill.
+   * `expired`, `ttl`: `max_age` or their own TTL has removed them before a consumer processed them. `revisions`: the
+   * earlier values of a bucket's keys.
    */
   readonly reason:
     | "missing"
@@ -36,6 +38,9 @@ export interface DataInBackup extends OfStream {
     | "later"
     | "damaged"
     | "limits"
+    | "expired"
+    | "ttl"
+    | "revisions"
     | "lowered"
     | "rewritten"
     | "replaced"
@@ -53,6 +58,8 @@ export interface DataInBackup extends OfStream {
   readonly backup: string | null;
   /** It keeps a loss open: `status` shows that, and retention keeps the backup. */
   readonly isOpen: boolean;
+  /** The request asked for this data, so the exit code is 3. */
+  readonly isWanted?: true | undefined;
   /** The command that gets the data. Null: the hint of an error says what to do. */
   readonly command: SuggestedCommand | null;
   /** With `history` or `limits`: the command that restores the backup under another name, and so blocks nobody. */
@@ -129,6 +136,10 @@ export const inAccount = ({ back, onlyInBackup, inNoBackup }: LossReport, accoun
 /** Only then may a result say that everything is whole. Pure. */
 export const isWhole = ({ onlyInBackup, inNoBackup }: LossReport): boolean =>
   onlyInBackup.length + inNoBackup.length === 0;
+
+/** Whether something that the request asked for is still only in a backup. This alone turns a summary into exit code 3. Pure. */
+export const lacksWantedData = (report: LossReport | undefined): boolean =>
+  report?.onlyInBackup.some(({ isWanted }) => isWanted) ?? false;
 
 /** The report of a stream whose restore has failed or was refused. Pure. */
 export const failedReport = (stream: string): LossReport => ({

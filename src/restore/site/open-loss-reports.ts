@@ -3,7 +3,7 @@ import { type UnreleasedLoss, unreleasedLosses } from "../../repository/losses/u
 import type { Repository } from "../../repository/repository.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
-import { emptyReport, type LossReport, uncheckedReport } from "../plan/loss-report.ts";
+import { type DataInBackup, emptyReport, type LossReport, uncheckedReport } from "../plan/loss-report.ts";
 
 /**
  * The open losses of streams that a run has left out or found back, and so has not compared with their backups.
@@ -12,13 +12,14 @@ import { emptyReport, type LossReport, uncheckedReport } from "../plan/loss-repo
 export async function openLossReports(
   repository: Repository,
   keys: readonly string[],
+  wanted: Pick<DataInBackup, "isWanted"> = {},
 ): Promise<ReadonlyMap<string, LossReport>> {
   if (keys.length === 0) return new Map();
   try {
     const latest = await latestEntries(repository);
     const entries = keys.flatMap((key) => latest.get(key) ?? []);
     const losses = unreleasedLosses(entries, await readRestores(repository, { after: entries }));
-    return new Map(losses.map((loss) => [keyOf(loss), reportOf(loss)]));
+    return new Map(losses.map((loss) => [keyOf(loss), reportOf(loss, wanted)]));
   } catch {
     const status = suggested`relight status`;
     return new Map(keys.map((key) => [key, uncheckedReport(key.slice(key.lastIndexOf("/") + 1), status)]));
@@ -26,7 +27,7 @@ export async function openLossReports(
 }
 
 /** One merge brings back all losses of a stream. */
-function reportOf(loss: UnreleasedLoss): LossReport {
+function reportOf(loss: UnreleasedLoss, wanted: Pick<DataInBackup, "isWanted">): LossReport {
   const command = suggested`relight restore latest ${keyOf(loss)} --if-exists merge`;
   const {
     stream,
@@ -34,6 +35,8 @@ function reportOf(loss: UnreleasedLoss): LossReport {
   } = loss;
   return {
     ...emptyReport,
-    onlyInBackup: [{ stream, reason: "missing", count: null, unit: "message", backup, isOpen: true, command }],
+    onlyInBackup: [
+      { stream, reason: "missing", count: null, unit: "message", backup, isOpen: true, command, ...wanted },
+    ],
   };
 }

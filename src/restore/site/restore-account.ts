@@ -212,12 +212,13 @@ async function buildLossReport(
   restore: AccountRestore,
   results: readonly StreamRestoreResult[],
 ): Promise<LossReport | undefined> {
-  const { repository, run, account } = restore;
+  const { repository, request, run, account } = restore;
   const restoredReport = lossReportOf(results);
   if (!restoredReport) return undefined;
   const unsaved = await unsavedReports(restore);
   const goneKeys = run.facts.gone.map(({ stream }) => keyOf({ account, stream }));
-  const goneReports = await openLossReports(repository, goneKeys);
+  const isLatest = request.snapshot === "latest" && request.at === undefined;
+  const goneReports = await openLossReports(repository, goneKeys, isLatest ? { isWanted: true } : {});
   return joinReports([restoredReport, ...goneReports.values(), ...unsaved]);
 }
 

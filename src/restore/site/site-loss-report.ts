@@ -45,7 +45,15 @@ export async function readSiteLosses(
     ({ key, status }) => !reports.has(key) && (status === "back" || status === "restored"),
   );
   const leftOut = [...gone, ...superseded.map(({ entry }) => entry)].map(keyOf);
-  const open = await openLossReports(repository, [...uncompared.map(({ key }) => key), ...leftOut]);
+  // Only `latest` has `lost`. A stream that was gone at a chosen time is left out on purpose.
+  const open = new Map([
+    ...(await openLossReports(
+      repository,
+      uncompared.map(({ key }) => key),
+      { isWanted: true },
+    )),
+    ...(await openLossReports(repository, leftOut, backup.lost && { isWanted: true })),
+  ]);
   const report = siteLossReport({ planned: plan.streams, results, reports, incomplete, open, neverBackedUp, begun });
   const typed = (choices.accountMap ?? []).flatMap((pair) => [Flag.mapAccount, pair.join("=")]);
   const { words } = suggested`${{ typed }}`;

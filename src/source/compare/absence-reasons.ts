@@ -2,6 +2,7 @@ import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
 import { headerFields, headerValues } from "../../formats/header-block.ts";
 import type { Message } from "../../formats/message-batches.ts";
 import { messageTtl } from "../../formats/message-ttl.ts";
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { filtersOf } from "../../jetstream/consumer-filters.ts";
@@ -10,7 +11,8 @@ import { limitOf, overwritesMessages, removesAcknowledged } from "../../jetstrea
 /**
  * Why a stream lacks a message of its backups.
  * - `excluded`: the request does not select it.
- * - `expired`: it is older than `max_age`, or its TTL is over.
+ * - `ttl`: its own time to live is over.
+ * - `expired`: it is older than `max_age`.
  * - `copied`: it came from a source, and the stream has it or will get it under another time.
  * - `finished`: a queue's workers have finished it, or it is a one-time schedule that has fired.
  * - `superseded`: it is an older revision, which a limit per subject or a rollup removes.
@@ -20,6 +22,7 @@ import { limitOf, overwritesMessages, removesAcknowledged } from "../../jetstrea
  */
 export const absenceReasons = [
   "excluded",
+  "ttl",
   "expired",
   "copied",
   "finished",
@@ -61,7 +64,8 @@ export class AbsenceClassifier {
     const config = this.#config;
     const has = (name: string): boolean => headerValues(headerFields(message.headers), name).length > 0;
     const hasCapacity = Number.isFinite(Math.min(limitOf(config.max_msgs), limitOf(config.max_bytes)));
-    if (this.#isExpired(message)) return "expired";
+    const expiry = this.#findExpiry(message);
+    if (expiry) return expiry;
     if (this.#use("copied", () => has("Nats-Stream-Source"))) return "copied";
     if (this.#use("superseded", () => overwritesMessages(config))) return "superseded";
     if (this.#use("limit", () => hasCapacity)) return "limit";
@@ -75,27 +79,59 @@ export class AbsenceClassifier {
     return true;
   }
 
-  #isExpired({ time, headers }: Message): boolean {
+  #findExpiry({ time, headers }: Message): "ttl" | "expired" | undefined {
     const { max_age = 0, allow_msg_ttl } = this.#config;
     const ttl = allow_msg_ttl === true ? messageTtl(headers) : undefined;
-    if (typeof ttl === "bigint" && time + ttl <= this.#nowNs) return true;
-    return max_age > 0 && time + BigInt(max_age) <= this.#nowNs;
+    if (typeof ttl === "bigint" && time + ttl <= this.#nowNs) return "ttl";
+    return max_age > 0 && time + BigInt(max_age) <= this.#nowNs ? "expired" : undefined;
   }
 }
 
-/** Returns a test of whether a durable consumer had not acknowledged a message when it was backed up. Pure. */
-export function backlogTest(consumers: readonly ArchivedConsumer[]): (message: Message) => boolean {
-  const readers = consumers
+/** The consumers of a stream at one time. */
+export interface ConsumersOfStream {
+  readonly consumers: readonly ArchivedConsumer[];
+  readonly sequences: SequenceRanges;
+  /** `created` tells a stream from its successor, whose consumers have counted other deliveries. */
+  readonly description?: { readonly created: string | undefined } | undefined;
+}
+
+/**
+ * Returns a test of whether a message of a backup still waited for a durable consumer, or in a work queue for any worker.
+ * Call it for the absent messages in ascending order.
+ *
+ * `next`: the following backup, or the live stream. A purge or a limit moves a consumer past the messages that it removes,
+ * so only its count of deliveries shows how much of its backlog it has received since the backup.
+ */
+export function backlogTest(
+  backup: ConsumersOfStream,
+  next: ConsumersOfStream | undefined,
+  { retention }: StreamConfig,
+): (message: Message) => boolean {
+  const created = backup.description?.created;
+  const survivors = created !== undefined && created === next?.description?.created ? next.consumers : [];
+  const readers = backup.consumers
     .filter(({ config, state }) => config.durable_name && (state || (config.deliver_policy ?? "all") === "all"))
-    .map(({ config, state }) => ({
-      delivered: state?.delivered.stream ?? 0,
-      pending: new Set(state?.pending.stream),
-      filters: filtersOf(config).map((text) => new SubjectPattern(text)),
-    }));
-  return ({ sequence, subject }) =>
-    readers.some(
-      ({ delivered, pending, filters }) =>
-        (sequence > delivered || pending.has(sequence)) &&
-        (filters.length === 0 || filters.some((filter) => filter.covers(subject))),
-    );
+    .map(({ name, config, state }) => {
+      const later = survivors.find((survivor) => survivor.name === name)?.state?.delivered;
+      const newerMessages = Math.max(0, (later?.stream ?? 0) - backup.sequences.last);
+      const deliveries = (later?.consumer ?? 0) - (state?.delivered.consumer ?? 0);
+      const pending = new Set(state?.pending.stream);
+      return {
+        pending,
+        delivered: state?.delivered.stream ?? 0,
+        receivedSince: deliveries > 0 ? pending.size + deliveries - newerMessages : 0,
+        filters: filtersOf(config).map((text) => new SubjectPattern(text)),
+      };
+    });
+  return ({ sequence, subject }) => {
+    let hasReader = false;
+    let isWaiting = false;
+    for (const reader of readers) {
+      if (reader.filters.length > 0 && !reader.filters.some((filter) => filter.covers(subject))) continue;
+      hasReader = true;
+      const wasUnacknowledged = sequence > reader.delivered || reader.pending.has(sequence);
+      if (wasUnacknowledged && reader.receivedSince-- <= 0) isWaiting = true;
+    }
+    return isWaiting || (!hasReader && retention === "workqueue");
+  };
 }

@@ -71,5 +71,6 @@ it("each absent message counts once, under a reason that the message or the sett
   const claims = { limit: 2, finished: 3, superseded: 6, copied: 6 };
   assert.deepEqual(await reasonsOf({ claims }), { missing: "6/2" });
   const fullQueue = { name: "S", max_msgs: 1, retention: "workqueue" } as const;
-  assert.deepEqual(await reasonsOf({ claims, config: fullQueue }), { limit: "2/0", finished: "3/1", missing: "1/1" });
+  // In a work queue, the jobs that no consumer covers are waiting too.
+  assert.deepEqual(await reasonsOf({ claims, config: fullQueue }), { limit: "2/1", finished: "3/3", missing: "1/1" });
 });

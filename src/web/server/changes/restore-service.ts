@@ -14,6 +14,7 @@ import { defaultNotesDirectory } from "../../../restore/journal/pending/note-fil
 import { type RestoredFrom, restoreWords } from "../../../restore/journal/pending/pending-restore.ts";
 import { PendingRestores } from "../../../restore/journal/pending/pending-restores.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
+import { lacksWantedData } from "../../../restore/plan/loss-report.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import { addressLines } from "../../../restore/plan/stream-address.ts";
 import { restoreFromRepository } from "../../../restore/restore-from-repository.ts";
@@ -207,6 +208,7 @@ export class RestoreService implements AsyncDisposable {
     });
     if (report)
       showSummary(job, report, this.#servers.repositoryOptions, () => this.#servers.connectionOptions({ account }));
+    if (lacksWantedData(report)) notes.push("Action required: some data was not restored and is only in a backup.");
     if (isSeveral) return [severalResult(results), ...notes].join("\n");
     const [result] = results;
     if (result?.status === "skipped") return [`${request.stream} was not changed.`, ...notes].join("\n");
