@@ -214,6 +214,7 @@ interface NotRestored {
   readonly stream: string;
   readonly reason: string;
   readonly open?: boolean;
+  readonly wanted?: boolean;
   readonly command?: string | null;
 }
 
@@ -247,8 +248,10 @@ async function changeUntilDone(installation: Installation, command: Command, man
     const ran = await change(installation, command, manner);
     const openCount = leftForUndo(ran).filter(({ open, reason }) => open && reason !== "limits").length;
     const isToRepeat = command[0] === "restore" && JSON.stringify(ran.summary).includes("Repeat the merge");
-    if (isToRepeat && ran.code === 0) return await change(installation, command, manner);
-    if (command[0] !== "undo" || ran.code !== 0 || openCount === 0 || openCount >= openBefore) return ran;
+    // A command that leaves another loss open has done its own part, and exits with code 3.
+    const hasSucceeded = ran.code === 0 || (ran.code === 3 && notRestored(ran).some(({ wanted }) => wanted));
+    if (isToRepeat && hasSucceeded) return await change(installation, command, manner);
+    if (command[0] !== "undo" || !hasSucceeded || openCount === 0 || openCount >= openBefore) return ran;
     openBefore = openCount;
   }
 }
