@@ -6,7 +6,7 @@ const exitMeanings: Readonly<Record<keyof typeof ExitCode, string>> = {
   failed: "The command failed or was rejected. The message lists any partial results",
   usage: "Invalid command line, context or credentials file. Nothing was changed",
   incomplete:
-    "Incomplete: some streams failed or did not respond, a backup was partially salvaged, a backed-up stream is incomplete after a killed restore, or a cluster requires manual action",
+    "Incomplete: some streams failed or did not respond, requested data is still only in a backup, a backup was partially salvaged, a backed-up stream is incomplete after a killed restore, or a cluster requires manual action",
   noRepository: "Repository not found",
   locked: "Another Relight process is using the same cluster or file",
   wrongKey: "Wrong repository password or key",

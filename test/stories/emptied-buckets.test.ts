@@ -71,7 +71,7 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     await stage.expect(16, "backup", "wiped");
     await jsRequest(stage.nc, "STREAM.DELETE.KV_wiped");
 
-    const merged = await stage.expect(0, "restore", "latest", "wiped", "--if-exists", "merge", "--yes");
+    const merged = await stage.expect(3, "restore", "latest", "wiped", "--if-exists", "merge", "--yes");
     assert.match(merged, /Repeat the merge/);
     assert.match(merged, /20 keys are only in the backup .*\n +relight undo KV_wiped/);
     await stage.expect(0, "backup", "wiped");

@@ -130,7 +130,7 @@ describe("an account that can no longer be reached", () => {
     await limit(1);
     const merge = commandIn(await scene.paste(16, "relight backup"), "restore");
     const { loss_report: report } = JSON.parse(
-      (await scene.paste(0, `${merge} --yes --json`)).trim().split("\n").at(-1) ?? "",
+      (await scene.paste(3, `${merge} --yes --json`)).trim().split("\n").at(-1) ?? "",
     ) as Summary<"restore">;
     const [left = assert.fail("nothing is reported")] = report?.only_in_backup ?? [];
     assert.deepEqual([left.reason, left.count, left.open], ["limits", 20, true]);
