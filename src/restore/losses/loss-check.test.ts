@@ -342,7 +342,7 @@ describe("a loss", () => {
     const { scene, early } = await afterPurge();
     await scene.undo({ append: true, cut: { select: { subjects: ["orders.b"] } } });
     assert.deepEqual((await review(scene, scene.source(early))).missing, [15]);
-    scene.stream.remove(...scene.stream.messages.map(({ sequence }) => sequence));
+    scene.stream.purge();
     const plan = planOf(scene, { config: { ...scene.stream.config, retention: "workqueue" } });
     assert.deepEqual((await review(scene, scene.source(early), { plan })).missing.at(-1), 15);
     const replaced = { plan: { ...plan, action: "replace", merge: undefined }, done: {} } as const;

@@ -326,6 +326,8 @@ describe("the undo of a bucket", () => {
 
   it("resolves the loss only once every key is restored", async () => {
     const scene = await purgedBucket(manyKeys);
+    // With room in its history, the old value of the key that is written meanwhile would keep the loss open.
+    scene.configure({ max_msgs_per_subject: 1 });
     await scene.backUp();
     const missing = async () => (await scene.restores()).at(-1)?.compared?.[0]?.missing;
     await scene.undo({}, { request: { keys: ["k1"] } });
@@ -354,10 +356,13 @@ describe("the undo of a bucket", () => {
     assert.equal((await scene.openLosses()).length, 1);
   });
 
-  it("resolves a loss whose keys were all rewritten, but not in a dry run", async () => {
+  it("resolves a loss whose keys were all rewritten, but not in a dry run or while its history lacks them", async () => {
     const scene = await purgedBucket(manyKeys);
     await scene.backUp();
     scene.put("new", ...manyKeys);
+    const revisions = (await scene.undo()).lossReport?.onlyInBackup.find(({ reason }) => reason === "revisions");
+    assert.deepEqual([revisions?.count, revisions?.isWanted, (await scene.openLosses()).length], [20, true, 1]);
+    scene.configure({ max_msgs_per_subject: 1 });
     for (const dryRun of [true, false]) {
       assert.equal(outcomeText(await scene.undo({ dryRun })), "skipped");
       assert.equal((await scene.openLosses()).length, dryRun ? 1 : 0);
