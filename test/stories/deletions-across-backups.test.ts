@@ -81,7 +81,7 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
     await sleep(200);
     await bucket.delete(51, 53);
     assert.match(
-      await stage.expect(0, "undo", "few", "--yes"),
+      await stage.expect(3, "undo", "few", "--yes"),
       /will report data loss until .*\n +relight undo KV_few --key '>'/,
     );
     assert.match(await stage.expect(3, "undo", "few", "--yes"), /relight undo KV_few --key '>'/);
@@ -102,7 +102,7 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
       await sleep(200);
       await bucket.delete(17, 80);
       if (isReported) await stage.expect(16, "backup", name);
-      await stage.expect(0, "undo", name, "--yes");
+      await stage.expect(3, "undo", name, "--yes");
       assert.deepEqual([await bucket.missing(), await bucket.isLossOpen()], [names(1, 16), true]);
       await stage.expect(0, "undo", name, "--key", ">", "--yes");
       assert.deepEqual([await bucket.missing(), await bucket.isLossOpen()], [[], false]);
@@ -132,7 +132,7 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
     await bucket.delete(51, 80);
     await bucket.put(101, 130);
     await stage.expect(0, "backup", "early");
-    await stage.expect(0, "undo", "early", "--yes");
+    await stage.expect(3, "undo", "early", "--yes");
     assert.deepEqual([await bucket.missing(), await bucket.isLossOpen()], [names(51, 80), true]);
     await stage.expect(0, "undo", "early", "--key", ">", "--yes");
     assert.deepEqual([await bucket.missing(), await bucket.isLossOpen()], [[], false]);
