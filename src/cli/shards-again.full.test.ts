@@ -52,7 +52,7 @@ describe("a stream that a backup has found gone", () => {
     await story.backUp();
     await exits(story, 3, "restore latest --shard 0/2");
     for (const index of [0, 1]) {
-      const { stderr } = await exits(story, 3, `restore latest --if-exists merge --yes --shard ${index}/2`);
+      const { stderr } = await exits(story, 0, `restore latest --if-exists merge --yes --shard ${index}/2`);
       assert.match(stderr, /Skipped deleted streams: S1/);
     }
   });

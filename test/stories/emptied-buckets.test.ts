@@ -56,7 +56,9 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     // A deletion that keeps the script's pace belongs to the accident, and a busy machine makes that pace slow.
     await sleep(deletionMs);
     await bucket.delete("later");
-    await stage.expect(3, "restore", "latest", "users", "docs", "--if-exists", "merge", "--yes");
+    // Depending on that pace, the key is skipped as doubtful, which leaves the loss open.
+    const merged = await stage.run("restore", "latest", "users", "docs", "--if-exists", "merge", "--yes");
+    assert.equal(merged.code, merged.said.includes("possibly deleted on purpose") ? 3 : 0, merged.said);
     assert.deepEqual([await bucket.values(), await store.contents()], [valuesOf(keys), valuesOf(keys)]);
     await stage.expect(0, "backup", "users", "docs");
   });

@@ -217,8 +217,10 @@ async function buildLossReport(
   if (!restoredReport) return undefined;
   const unsaved = await unsavedReports(restore);
   const goneKeys = run.facts.gone.map(({ stream }) => keyOf({ account, stream }));
-  const isLatest = request.snapshot === "latest" && request.at === undefined;
-  const goneReports = await openLossReports(repository, goneKeys, isLatest ? { isWanted: true } : {});
+  // A merge restores deleted streams too, unless a successor has taken their subjects.
+  const wantsDeleted =
+    request.snapshot === "latest" && request.at === undefined && request.options.choices.ifExists !== "merge";
+  const goneReports = await openLossReports(repository, goneKeys, wantsDeleted ? { isWanted: true } : {});
   return joinReports([restoredReport, ...goneReports.values(), ...unsaved]);
 }
 

@@ -45,14 +45,15 @@ export async function readSiteLosses(
     ({ key, status }) => !reports.has(key) && (status === "back" || status === "restored"),
   );
   const leftOut = [...gone, ...superseded.map(({ entry }) => entry)].map(keyOf);
-  // Only `latest` has `lost`. A stream that was gone at a chosen time is left out on purpose.
+  // Only `latest` has `lost`. A merge leaves out only what cannot be restored, such as the streams of a deleted account.
+  const wantsDeleted = backup.lost !== undefined && choices.ifExists !== "merge";
+  const inRestoredAccounts = gone.filter(({ account }) =>
+    plan.streams.some(({ key }) => key.startsWith(`${account}/`)),
+  );
+  const wanted = [...uncompared.map(({ key }) => key), ...(wantsDeleted ? inRestoredAccounts.map(keyOf) : [])];
   const open = new Map([
-    ...(await openLossReports(
-      repository,
-      uncompared.map(({ key }) => key),
-      { isWanted: true },
-    )),
-    ...(await openLossReports(repository, leftOut, backup.lost && { isWanted: true })),
+    ...(await openLossReports(repository, leftOut)),
+    ...(await openLossReports(repository, wanted, { isWanted: true })),
   ]);
   const report = siteLossReport({ planned: plan.streams, results, reports, incomplete, open, neverBackedUp, begun });
   const typed = (choices.accountMap ?? []).flatMap((pair) => [Flag.mapAccount, pair.join("=")]);
