@@ -46,14 +46,14 @@ describe("restore latest --all-accounts, after a backup has seen a part of the n
       await story.backUp();
       await site.wipeHub();
       for (let round = 0; round < 2; round++) {
-        const { pushed, remains } = await story.restoreJson(0, "--yes");
+        const { pushed, remains } = await story.restoreJson(3, "--yes");
         assert.deepEqual(pushed.toSorted(), ["AUDIT", "IDLE", "SHOP"]);
         assert.deepEqual(
           remains.map(({ code, about }) => [code, about]),
           [["gone", ["LEFT/ORDERS", "SHOP/OLD"]]],
         );
         for (const path of paths) await awaitMessages(site, path, 3);
-        await story.restore(0, "--yes");
+        await story.restore(3, "--yes");
         await story.backUp();
         await site.wipeHub();
       }
@@ -71,7 +71,7 @@ describe("restore latest --all-accounts, after a backup has seen a part of the n
       await pasteHint(story, stdout);
       await awaitMessages(site, "SHOP/ORDERS", 5);
       await story.backUp();
-      assert.deepEqual((await story.restoreJson(0, "--yes")).remains[0]?.about, ["LEFT/ORDERS", "SHOP/OLD"]);
+      assert.deepEqual((await story.restoreJson(3, "--yes")).remains[0]?.about, ["LEFT/ORDERS", "SHOP/OLD"]);
     }));
 
   it("needs one command with a merge", () =>
