@@ -87,7 +87,7 @@ describe("relight undo of buckets and object stores", () => {
 
     // The next accident must not bring back what was undone.
     await purgeStream(nc, kv.stream);
-    await run(0, "undo", "KV_conf", "--yes");
+    assert.match(await run(3, "undo", "KV_conf", "--yes"), /3 earlier revisions are only in the backup/);
     assert.deepEqual(await kv.values(), undone);
     await run(0, "backup");
   });

@@ -17,8 +17,15 @@ import { inParts } from "../merge/left-out.ts";
 import { liveHistory } from "../merge/live-history.ts";
 import { deletionsIn } from "../merge/plan-bucket.ts";
 import { entryWord } from "../plan/keys-plan.ts";
+import type { DataInBackup } from "../plan/loss-report.ts";
 import { RoomCounter } from "./count-room.ts";
-import type { Missing } from "./report-losses.ts";
+
+export interface Missing extends Pick<DataInBackup, "count" | "unit"> {
+  /** Some of the messages are older than `max_age`. */
+  readonly hasExpired?: true | undefined;
+  /** The bucket has all its keys, and lacks earlier values. */
+  readonly isRevisions?: true | undefined;
+}
 
 export interface Comparison {
   readonly stream: string;

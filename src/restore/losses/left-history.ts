@@ -8,7 +8,7 @@ import { RepositorySource } from "../../source/repository-source.ts";
 import { clockOf } from "../../system/context.ts";
 import type { EndedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
-import type { Missing } from "./report-losses.ts";
+import type { Missing } from "./count-missing.ts";
 
 /** What a restore has left out before its tail. */
 export interface LeftHistory {

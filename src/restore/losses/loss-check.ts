@@ -12,11 +12,12 @@ import type { RestoreJob } from "../job/restore-job.ts";
 import { emptyReport, joinReports, type LossReport, lacksWantedData, uncheckedReport } from "../plan/loss-report.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
+import type { Missing } from "./count-missing.ts";
 import { findLosses, findTargetLosses, type KnownBackups, type Loss } from "./find-losses.ts";
 import { type LeftHistory, leftHistory, lossOfHistory } from "./left-history.ts";
 import { countLeftInBackup, type LeftInBackup } from "./left-in-backup.ts";
 import { type ComparedLoss, LossComparer } from "./loss-comparer.ts";
-import { hadLoss, type Missing, reportLosses, type StreamFacts, withTargetLosses } from "./report-losses.ts";
+import { hadLoss, reportLosses, type StreamFacts, withTargetLosses } from "./report-losses.ts";
 
 /** How the restored stream relates to the backups in the repository. */
 interface RestoreOrigin {

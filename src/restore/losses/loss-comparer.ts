@@ -13,11 +13,11 @@ import type { EndedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { nanosecondsOf } from "../merge/keys/plan-keys.ts";
 import { classifyLoss, givenUpByTime } from "./classify-loss.ts";
-import { countMissing } from "./count-missing.ts";
+import { countMissing, type Missing } from "./count-missing.ts";
 import type { Loss } from "./find-losses.ts";
 import { type LeftHistory, startOf, withHistory } from "./left-history.ts";
 import { type LeftInBackup, sumLeft } from "./left-in-backup.ts";
-import type { JudgedLoss, Missing } from "./report-losses.ts";
+import type { JudgedLoss } from "./report-losses.ts";
 
 export type ComparedLoss = JudgedLoss & Loss;
 

@@ -11,14 +11,8 @@ import { allKeysPattern, uncertainReason } from "../merge/keys/deleted-by-accide
 import { entryWord } from "../plan/keys-plan.ts";
 import type { DataGap, DataInBackup, LossReport } from "../plan/loss-report.ts";
 import type { LossVerdict } from "./classify-loss.ts";
+import type { Missing } from "./count-missing.ts";
 import type { LeftInBackup } from "./left-in-backup.ts";
-
-export interface Missing extends Pick<DataInBackup, "count" | "unit"> {
-  /** Some of the messages are older than `max_age`. */
-  readonly hasExpired?: true | undefined;
-  /** The bucket has all its keys, and lacks earlier values. */
-  readonly isRevisions?: true | undefined;
-}
 
 export interface JudgedLoss {
   /** The time of the last backup before it; RFC 3339. */
