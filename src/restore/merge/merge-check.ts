@@ -12,7 +12,8 @@ import { type Context, clockOf } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
 
 /** What a merge is compared with, and what its plan says it leaves out. */
-export interface MergeInputs extends Pick<CountOptions, "backups" | "config" | "claims" | "select" | "ignoresTimes"> {
+export interface MergeInputs
+  extends Pick<CountOptions, "backups" | "config" | "claims" | "select" | "ignoresTimes" | "secondCopies"> {
   /** The live stream at the time of the plan. */
   readonly planned: CountOptions["planned"];
   /** The server's clock minus this host's, in ms. */
@@ -29,7 +30,7 @@ export interface MergeState {
 
 /**
  * Compares the result of one planned merge with its inputs, before a live stream is deleted:
- * 1. Every live message is in the result.
+ * 1. Every live message is in the result. The plan may name second copies, of which one stays.
  * 2. No message is in it twice.
  * 3. Every message of the backups is in it, or absent for a reason.
  *

@@ -17,6 +17,8 @@ export interface Messages {
 export interface DiffOptions {
   /** A restore has published the messages again, so only their content identifies them. */
   readonly ignoresTimes?: boolean | undefined;
+  /** The result may have up to so many messages less often than an input, but at least once. Default: 0. */
+  readonly secondCopies?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Gets the fraction of all messages that was read. */
   readonly onProgress?: ((fraction: number) => void) | undefined;
@@ -63,6 +65,7 @@ export async function diffMessages(
   const absent = readings.slice(1).map(({ read }) => new Uint8Array(Math.ceil(read.count / 8)));
   const sizeOf = (partition: number): number => all.reduce((sum, _, input) => sum + log.count(input, partition), 0);
   const tally = new Tally(Array.from({ length: partitions }, (_, at) => sizeOf(at)).reduce((a, b) => Math.max(a, b)));
+  tally.secondCopies = options.secondCopies ?? 0;
   let doubled = 0;
   for (let partition = 0; partition < partitions; partition++) {
     options.signal?.throwIfAborted();
@@ -135,6 +138,8 @@ const Field = { low: 0, high: 1, checksum: 2, inResult: 3, inInput: 4, inEarlier
 
 /** Counts how often the result and the inputs have each identity of one partition. */
 class Tally {
+  /** How many more surplus copies of a message that the result has are not counted as absent. */
+  secondCopies = 0;
   /** Open addressing. A slot has the index of an entry plus 1, or 0. */
   readonly #slots: Int32Array;
   readonly #entries: Int32Array;
@@ -157,6 +162,7 @@ class Tally {
       const count = this.#increase(entry + Field.inInput);
       if (count <= (entries[entry + Field.inResult] as number)) continue;
       if (count <= (entries[entry + Field.inEarlier] as number)) continue;
+      if ((entries[entry + Field.inResult] as number) > 0 && this.secondCopies-- > 0) continue;
       const position = (records[at + 3] as number) >>> 0;
       absent[position >>> 3] = (absent[position >>> 3] as number) | (1 << (position & 7));
     }
