@@ -4,30 +4,39 @@ import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { align } from "../../source/merge/align.ts";
 import { copiedAgain } from "../../source/merge/copied-again.ts";
 import { type Extended, extendByMirrors, type MirrorOptions } from "../../source/merge/extend-by-mirrors.ts";
-import { followEarlierMerges } from "../../source/merge/follow-earlier-merges.ts";
+import { followOrigin } from "../../source/merge/follow-origin.ts";
 import { renumberedMirror, renumberedSources } from "../../source/merge/follow-renumbering.ts";
 import { firstFrom, type History, openHistory } from "../../source/merge/history.ts";
 import { applyMerge, findMerge, type Merge, type MergeOptions } from "../../source/merge/merge-histories.ts";
-import type { EarlierRenumbering, Renumbering } from "../../source/merge/renumbering.ts";
+import type { Renumbering } from "../../source/merge/renumbering.ts";
 import type { Shifts } from "../../source/merge/shifts.ts";
 import { backupTimeNs, RepositorySource } from "../../source/repository-source.ts";
 import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";
 import { ignoreUnlessCancelled } from "../plan/live-copies.ts";
+import { localOriginOf } from "../plan/mirror-ahead.ts";
 import { highestSeen } from "../plan/plan-copies.ts";
 import type { LiveHistory } from "./live-history.ts";
-import { highestBackedUp, mirrorInputs, openLive, openOrigin, type Relatives } from "./relatives.ts";
+import {
+  highestBackedUp,
+  mirroredSubjects,
+  mirrorInputs,
+  openOrigin,
+  originLastSequence,
+  type Relatives,
+} from "./relatives.ts";
 
 export interface MergeStepsOptions {
   readonly config: StreamConfig;
   readonly live: LiveHistory | undefined;
   readonly relatives: Relatives;
-  /** How earlier runs have renumbered the origin of a mirror, oldest first. */
-  readonly earlierRenumberings: readonly EarlierRenumbering[];
+  /** The undo of a consumer takes no message from a backup, and renumbers none. */
+  readonly isConsumerUndo: boolean;
   /** The stream was restored or merged after its first backup, so its copies may have new sequences already. */
   readonly isRestoredSince: boolean;
   /** A sequence means the same message in all backups, also if a cluster has changed the stream's creation time. */
@@ -74,6 +83,8 @@ export class MergeSteps {
   readonly backups: History[] = [];
   /** How many messages the steps have left out, because the request excludes them or a source has copied them again. */
   readonly omitted = { excluded: 0, copied: 0 };
+  /** How many second copies of a message were removed from the histories of a mirror. */
+  secondCopies = 0;
   /** A step has recognised messages by their content, because a restore has changed their times. */
   isByContent = false;
   /** False: the stream is still copying what its backup has, so the plan is outdated once it has copied more. */
@@ -86,6 +97,9 @@ export class MergeSteps {
   #backupRenumbering: Renumbering | undefined;
   /** The last backup and its shifts, if a step has renumbered the messages of a backup. */
   #lastBackup: { readonly history: History; readonly shifts: Shifts } | undefined;
+  /** The histories of a mirror so far, with the sequences of its origin. */
+  readonly #followed: History[] = [];
+  #origin: Promise<History | undefined> | undefined;
   readonly #session: Session;
   readonly #options: MergeStepsOptions;
 
@@ -94,17 +108,43 @@ export class MergeSteps {
     this.#options = options;
   }
 
-  /** Applies the renumbering of the origins to a history of their copy. Returns the same object if there is none. */
+  /**
+   * Gives a history of a copy the sequences that its origins have after the run. Returns the same object if it has them.
+   * Call it for the oldest history first.
+   */
   async following(copy: History): Promise<History> {
-    const { config, relatives, earlierRenumberings, signal } = this.#options;
-    const openLiveOrigin = () => openLive(this.#session, config.mirror?.name ?? "", signal);
-    const history = await followEarlierMerges(copy, earlierRenumberings, openLiveOrigin);
+    const { config, relatives } = this.#options;
     const moved = new Map(
       [...relatives.origins].flatMap(([name, { renumbering }]) => (renumbering ? [[name, renumbering]] : [])),
     );
-    const [first] = moved.values();
-    if (!first) return history;
-    return config.mirror ? await renumberedMirror(history, first) : renumberedSources(history, moved);
+    if (config.mirror) return await this.#followingOrigin(copy, moved.values().next().value);
+    return moved.size > 0 ? renumberedSources(copy, moved) : copy;
+  }
+
+  async #followingOrigin(mirror: History, renumbering: Renumbering | undefined): Promise<History> {
+    const { config, relatives, isConsumerUndo, signal } = this.#options;
+    if (isConsumerUndo) return mirror;
+    const name = localOriginOf(config);
+    if (name !== undefined) this.#origin ??= openOrigin(this.#session, name, relatives, signal);
+    const origin = await this.#origin;
+    // A restore by publishing changes the times, and so the identities, of an origin's messages.
+    const { memorySnapshots } = versionRules(this.#session.api.serverVersion);
+    const isRepublished = renumbering && origin?.description.config.storage === "memory" && !memorySnapshots;
+    if (!origin || isRepublished) return renumbering ? await renumberedMirror(mirror, renumbering) : mirror;
+
+    const earlier = this.#followed;
+    const originEnd = await originLastSequence(this.#session, config, relatives);
+    const followed = await followOrigin(mirror, { ...mirroredSubjects(config), origin, originEnd, earlier, signal });
+    if (!followed) throw mirrorRenumberingError(config, relatives);
+    const { history, secondCopies } = followed;
+    this.#followed.push(history);
+    this.secondCopies += secondCopies;
+    if (secondCopies > 0 && !this.backups.includes(mirror)) {
+      this.warnings.push(
+        `the mirror has stored ${countText(secondCopies, "message")} twice since "${name}" was renumbered. One copy of each will be removed`,
+      );
+    }
+    return history;
   }
 
   /**

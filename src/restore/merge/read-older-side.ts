@@ -6,7 +6,6 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import { type History, openHistory } from "../../source/merge/history.ts";
 import { RepositorySource, repositoryStates } from "../../source/repository-source.ts";
 import type { LastRestore, UnfinishedMerge } from "../journal/swap-journal.ts";
-import { localOriginOf } from "../plan/mirror-ahead.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { outdatedSwapError } from "../swap/swap-errors.ts";
 import type { LiveHistory } from "./live-history.ts";
@@ -51,15 +50,12 @@ export async function readOlderSide(
   const consumers = new Set([...(unfinished?.consumers ?? []), ...saved.flatMap(consumerNames)]);
   const keepOrder = options.keepOrder || unfinished?.keepOrder;
   const until = pointInTimeNs(backups.at(-1));
-  // The undo of a consumer takes no message from a backup, and renumbers none.
   const isConsumerUndo = begunMoves?.isAlone ?? options.consumer !== undefined;
-  const origin = isConsumerUndo ? undefined : localOriginOf(config);
-  const earlierRenumberings = (origin && options.journal.lastRestore(origin)?.renumberings) || [];
   const steps = new MergeSteps(session, {
     config,
     live,
     relatives,
-    earlierRenumberings,
+    isConsumerUndo,
     isRestoredSince: isRestoredSince(backups, options.journal.lastRestore(config.name)),
     isOneHistory: options.missed !== undefined,
     hasOtherMerge: wasMergedWithout(backups, options.journal.lastRestore(config.name)),

@@ -38,11 +38,7 @@ export async function openOrigin(
 }
 
 /** Undefined if the stream does not exist or cannot be read. Throws CANCELLED. */
-export async function openLive(
-  session: Session,
-  name: string,
-  signal: AbortSignal | undefined,
-): Promise<History | undefined> {
+async function openLive(session: Session, name: string, signal: AbortSignal | undefined): Promise<History | undefined> {
   const info = await fetchLeaderInfo(session, name).catch(ignoreUnlessCancelled);
   return info && (await liveHistory(session, info, signal).catch(ignoreUnlessCancelled));
 }
@@ -105,15 +101,23 @@ export function mirrorInputs(
   return [{ stream: origin.name, lastSequence: newer.lastSequence, open }, ...live, ...backedUp];
 }
 
+/** Which subjects of its origin a mirror copies (empty: all), and whether it stores them under other ones. Pure. */
+export function mirroredSubjects({ mirror, subject_transform }: StreamConfig): {
+  readonly subjects: readonly string[];
+  readonly changesSubjects: boolean;
+} {
+  const transforms = (mirror?.subject_transforms ?? []) as readonly { readonly src?: string; readonly dest?: string }[];
+  const filter = mirror?.filter_subject ? [String(mirror.filter_subject)] : [];
+  return {
+    subjects: [...transforms.map(({ src }) => src || ">"), ...filter],
+    changesSubjects: Boolean(subject_transform) || transforms.some(({ src, dest }) => dest && dest !== (src || ">")),
+  };
+}
+
 /** The filters of a mirror that keeps the subjects of its origin. Undefined for any other stream. */
-function filtersOf({ mirror, subject_transform }: StreamConfig): readonly string[] | undefined {
-  if (!mirror || subject_transform) return undefined;
-  const transforms = (mirror.subject_transforms ?? []) as readonly { readonly src?: string; readonly dest?: string }[];
-  if (transforms.some(({ src, dest }) => dest && dest !== (src || ">"))) return undefined;
-  return [
-    ...transforms.map(({ src }) => src || ">"),
-    ...(mirror.filter_subject ? [String(mirror.filter_subject)] : []),
-  ];
+function filtersOf(config: StreamConfig): readonly string[] | undefined {
+  const { subjects, changesSubjects } = mirroredSubjects(config);
+  return config.mirror && !changesSubjects ? subjects : undefined;
 }
 
 /** The highest sequence of a stream that the backups of its copies have seen. Throws CANCELLED. */

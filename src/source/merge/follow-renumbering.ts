@@ -2,34 +2,25 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { headerFields } from "../../formats/header-block.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
 import { type Message, MessageBatches, messagesOf } from "../../formats/message-batches.ts";
-import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { sourceHeaderOf, withSourceSequence } from "../../formats/source-header.ts";
 import type { BackupSource } from "../backup-source.ts";
 import { firstSince, type History } from "./history.ts";
-import { applyMerge } from "./merge-histories.ts";
+import { moveMessages } from "./move-messages.ts";
 import { isMoved, type Renumbering } from "./renumbering.ts";
-import { Shifts } from "./shifts.ts";
 
-/** A mirror's history with the sequences that its origin's messages get. Throws what the source throws. */
-export async function renumberedMirror(history: History, renumbering: Renumbering): Promise<History> {
-  const first = history.sequences.last <= renumbering.last ? await firstSince(history, renumbering.since) : undefined;
-  return first ? movedFrom(history, first.sequence, renumbering.by) : history;
-}
-
-/** A history whose messages and consumer positions from `fork` on are raised by `by`. Pure. */
-export function movedFrom(history: History, fork: number, by: number): History {
-  const older = new Shifts();
-  const newer = older.with(fork, by);
-  const alignment = { relation: "went-back", fork, older, newer, overlapsInTime: false } as const;
-  const nothing = {
-    returning: new SequenceRanges(),
-    removed: [],
-    leftOut: [],
-    excluded: 0,
-    comingBack: new Set<string>(),
-  };
-  const unacknowledged = new Map(history.consumers.map(({ name }) => [name, new SequenceRanges()]));
-  return applyMerge({ ...nothing, older: history, alignment, unacknowledged }, history);
+/**
+ * A mirror's history with the sequences that this run gives its origin's messages. It serves only where `followOrigin`
+ * cannot compare the two. It moves the end of the history, and removes nothing. Throws what the source throws.
+ */
+export async function renumberedMirror(history: History, { last, since, by }: Renumbering): Promise<History> {
+  const { sequences } = history;
+  const first = sequences.last <= last ? await firstSince(history, since) : undefined;
+  if (!first) return history;
+  const runs = [
+    { sequences: sequences.upTo(first.sequence - 1), offset: 0 },
+    { sequences: sequences.above(first.sequence - 1), offset: by },
+  ];
+  return moveMessages(history, { runs: runs.filter((run) => run.sequences.count > 0) });
 }
 
 /**

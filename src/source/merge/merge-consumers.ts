@@ -47,7 +47,7 @@ export interface ConsumersCreatedAfter {
 export interface ConsumersCase {
   readonly alignment: Alignment;
   readonly older: Pick<History, "consumers" | "past" | "lastSequence" | "description">;
-  readonly newer: Pick<History, "consumers" | "sequences" | "lastSequence" | "description">;
+  readonly newer: Pick<History, "consumers" | "past" | "sequences" | "lastSequence" | "description">;
   /** The names of the consumers that only the older history has, and that come back. */
   readonly comingBack: ReadonlySet<string>;
   readonly returning: SequenceRanges;
@@ -197,11 +197,13 @@ function lateAcksOf(name: string, { older, newer, alignment }: ConsumersCase): S
  * consumer will receive 21 to 262, and may have had all 242 of them, not only the 92 above the floor of the backup.
  */
 function possiblyReceived(name: string, stream: ConsumersCase): SequenceRanges {
-  const { older, alignment, sequences, returning, createdAfter } = stream;
-  if (alignment.relation !== "continued") return sequences.upTo(alignment.older.place(older.lastSequence));
+  const { older, newer, alignment, sequences, returning, createdAfter } = stream;
+  // A mirror's consumer may have had a message under an earlier sequence.
+  const moved = alignment.newer.placeAll(newer.past?.get(name)?.possiblyReceived ?? new SequenceRanges());
+  if (alignment.relation !== "continued") return sequences.upTo(alignment.older.place(older.lastSequence)).union(moved);
   if (hasLostProgress(name, stream)) return sequences;
   const inherited = older.past?.get(name)?.possiblyReceived ?? new SequenceRanges();
-  const received = alignment.older.placeAll(inherited).intersection(sequences);
+  const received = alignment.older.placeAll(inherited).union(moved).intersection(sequences);
   const mayHavePredecessor =
     createdAfter?.firstBackup.has(name) && older.consumers.some((consumer) => consumer.name === name);
   return mayHavePredecessor ? received.union(returning) : received;

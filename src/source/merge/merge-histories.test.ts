@@ -11,7 +11,6 @@ import {
 } from "../../../test/support/model-history.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { extendByMirrors } from "./extend-by-mirrors.ts";
-import { followEarlierMerges } from "./follow-earlier-merges.ts";
 import type { History } from "./history.ts";
 import { applyMerge, findMerge, mergeHistories } from "./merge-histories.ts";
 
@@ -45,40 +44,6 @@ describe("a restored stream whose messages have new timestamps", () => {
       },
     };
     await assert.rejects(findMerge(backup, republished, options), /changed their timestamps/);
-  });
-});
-
-describe("MG-17: a mirror whose origin was merged without it", () => {
-  // The origin had messages 11 to 15, was recreated, and got 21 to 23. Its merge has moved those to sequences 6 to 8.
-  const renumbering = { first: 1, last: 5, by: 5, since: 20n, until: 23n, streamLastSequence: 8 };
-  const streamOf = (ids: readonly number[], floor = 0): History => {
-    const messages = ids.map((id, index) => ({ sequence: index + 1, id }));
-    return historyOf({ created: 20, messages, last: ids.length, floor });
-  };
-  const follow = (mirror: History, origin?: History) => followEarlierMerges(mirror, [renumbering], async () => origin);
-  const outline = async (history: History): Promise<string> => {
-    const messages = (await messagesIn(history)).map(({ sequence, id }) => `${sequence}:${id}`);
-    return `${messages.join(" ")}, consumer at ${history.consumers[0]?.state?.delivered.stream}`;
-  };
-
-  it("gets the origin's sequences and each message once, however far it has copied since", async () => {
-    assert.equal(await outline(await follow(streamOf([21, 22, 23], 1))), "6:21 7:22 8:23, consumer at 6");
-    assert.equal(await outline(await follow(streamOf([21, 22, 23, 14], 4))), "4:14 6:21 7:22 8:23, consumer at 5");
-    const caughtUp = streamOf([21, 22, 23, 14, 15, 21, 22, 23], 2);
-    assert.equal(await outline(await follow(caughtUp)), "4:14 5:15 6:21 7:22 8:23, consumer at 3");
-    const outlived = streamOf([11, 12, 23], 2);
-    assert.equal(await outline(await follow(outlived)), "1:11 2:12 8:23, consumer at 7");
-  });
-
-  it("stays as it is if it is intact, is younger than the merge, or the evidence disagrees", async () => {
-    const cases: [mirror: History, origin?: History][] = [
-      [streamOf([11, 12, 13, 14, 15, 21, 22, 23])],
-      [streamOf([31, 32])],
-      [streamOf([20, 21, 22, 23])],
-      [streamOf([21, 12, 13, 14, 15, 22])],
-      [streamOf([21]), streamOf([21, 12, 13, 14, 15, 22])],
-    ];
-    for (const [mirror, origin] of cases) assert.equal(await follow(mirror, origin), mirror);
   });
 });
 
