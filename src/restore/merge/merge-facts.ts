@@ -54,7 +54,15 @@ export interface MergeFacts {
   readonly config: StreamConfig;
   readonly steps: Pick<
     MergeSteps,
-    "renumbering" | "taken" | "warnings" | "isSettled" | "firstCreated" | "endBeforeLoss" | "omitted" | "isByContent"
+    | "renumbering"
+    | "taken"
+    | "warnings"
+    | "isSettled"
+    | "secondCopies"
+    | "firstCreated"
+    | "endBeforeLoss"
+    | "omitted"
+    | "isByContent"
   >;
   /** The stream is restored by publishing, which gives its messages new timestamps. */
   readonly isPublished: boolean;

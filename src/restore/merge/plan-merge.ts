@@ -149,7 +149,8 @@ function checkedInputs({ facts, additions }: Draft, { cut }: RestoreOptions): Me
     limit: removedBy("max_msgs", "max_bytes"),
   };
   const select = cut?.select;
-  return { backups: inputs, planned: live, config, claims, select, skewMs, ignoresTimes: steps.isByContent };
+  const { isByContent: ignoresTimes, secondCopies } = steps;
+  return { backups: inputs, planned: live, config, claims, select, skewMs, ignoresTimes, secondCopies };
 }
 
 function toPlannedMerge(draft: Draft, prepared: PreparedRestore, check: MergeCheck): PlannedMerge {
