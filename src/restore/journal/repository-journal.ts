@@ -1,4 +1,3 @@
-import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -202,24 +201,10 @@ export class RepositoryJournal implements SwapJournal {
   }
 }
 
-function toLastRestore(
-  { action, after, at, backups, renumbered }: RestoreRecord,
-  previous: LastRestore | undefined,
-): LastRestore {
+function toLastRestore({ action, after, at, backups }: RestoreRecord, previous: LastRestore | undefined): LastRestore {
   const startsOver = action === "create" || action === "replace";
-  const renumberings = startsOver ? [] : [...(previous?.renumberings ?? [])];
-  if (renumbered) {
-    // A mirror may still have renumbered messages that had expired in their origin.
-    const until = parseRfc3339(after.messages > 0 ? after.lastTime : at) ?? 0n;
-    renumberings.push({
-      ...renumbered,
-      since: BigInt(renumbered.since),
-      until,
-      streamLastSequence: after.lastSequence,
-    });
-  }
   const merges = startsOver ? [] : [...(previous?.merges ?? []), ...(action === "merge" ? [{ at, backups }] : [])];
-  return { ...after, at, renumberings, merges };
+  return { ...after, at, merges };
 }
 
 /** Each safety backup once, oldest first. */

@@ -2,7 +2,6 @@ import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { ConsumerMoves } from "../../repository/restores/consumer-move.ts";
 import type { RestoredState } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import type { EarlierRenumbering } from "../../source/merge/renumbering.ts";
 import type { RestoredInstead } from "./pending/pending-restore.ts";
 import type { SavedStream } from "./safety/saved-stream.ts";
 
@@ -63,8 +62,6 @@ export interface SwapJournal {
 export interface LastRestore extends RestoredState {
   /** When the restore was recorded; RFC 3339. */
   readonly at?: string | undefined;
-  /** How merges have renumbered the stream since a restore last created or replaced it, oldest first. */
-  readonly renumberings?: readonly EarlierRenumbering[] | undefined;
-  /** The merges since then. `backups`: the times of those that each has restored in full. */
+  /** The merges since a restore last created or replaced it. `backups`: the times of those that each has restored in full. */
   readonly merges?: readonly { readonly at: string; readonly backups: readonly string[] }[] | undefined;
 }

@@ -8,14 +8,6 @@ export interface Renumbering {
   readonly since: bigint;
 }
 
-/** The renumbering of a merge that has finished. */
-export interface EarlierRenumbering extends Renumbering {
-  /** None of the messages was stored later; nanoseconds since 1970. */
-  readonly until: bigint;
-  /** The stream's last sequence after that merge. */
-  readonly streamLastSequence: number;
-}
-
 /** Whether a copy means one of those messages by a sequence that it copied at this time. Pure. */
 export const isMoved = ({ first, last, since }: Renumbering, sequence: number, time: bigint): boolean =>
   time >= since && sequence >= first && sequence <= last;
