@@ -85,7 +85,7 @@ for (const version of testedVersions(["2.14"], "2.11")) {
 
       const result = await site.restored(scene.name, { ...merge, snapshot: early });
       assert.deepEqual(await scene.consumeAll("worker", 12), [...received, ...later]);
-      assert.match(mergePlanText(result.plan, mergeOf(result)), /Up to 10 messages may be delivered twice/);
+      assert.match(mergePlanText(result.plan, mergeOf(result)), /Up to 12 messages may be delivered twice/);
     });
 
     it("MG-60: include an aggregate stream that the same run leaves as it is", async () => {

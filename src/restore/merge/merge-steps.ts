@@ -209,9 +209,23 @@ export class MergeSteps {
     this.#hasRenumbered ||= newerShift + olderShift > 0;
     if (step === "backup" && merge.returning.count > 0) this.endBeforeLoss ??= older.lastSequence;
 
+    if (step !== "last") return merge;
+
     // After a rollback, new messages must not reuse sequences that a copy has seen. A shift has skipped those already.
-    const mayBeBehindCopies = step === "last" && !config.mirror && newerShift === 0;
-    return mayBeBehindCopies ? { ...merge, continuesAfter: highestSeen(relatives.copies, undefined) } : merge;
+    const mayBeBehindCopies = !config.mirror && newerShift === 0;
+    const continuesAfter = mayBeBehindCopies ? highestSeen(relatives.copies, undefined) : undefined;
+    const { isRestoredSince } = this.#options;
+    return { ...merge, continuesAfter, isRestoredSince, createdSince: await this.#consumersSinceFirstBackup() };
+  }
+
+  async #consumersSinceFirstBackup(): Promise<ReadonlySet<string>> {
+    const [first] = this.backups;
+    const consumers = this.#options.live?.reported ?? [];
+    if (!first || consumers.length === 0) return new Set();
+    // Only a repository records the time of a backup. That of its last message is a lower bound.
+    const backedUpAt = (await readBackupTime(first.source)) ?? parseRfc3339(first.description.facts.lastTime ?? "");
+    const isYounger = (created: string): boolean => (parseRfc3339(created) ?? 0n) >= (backedUpAt ?? 0n);
+    return new Set(consumers.filter(({ created }) => isYounger(created)).map(({ name }) => name));
   }
 
   /**

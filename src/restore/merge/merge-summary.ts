@@ -144,10 +144,10 @@ function deletedSingly({ older, alignment, returning }: Merge, live: LiveHistory
  * How many messages a consumer gets again from its position in `saved`. That is its floor if it has unacknowledged ones,
  * because servers do not list those. After a merge, its delivery count omits the acknowledged messages above the floor.
  */
-function countRepeats({ name, config, delivered }: ConsumerInfo, saved: History, { createdAfter }: Merge): number {
+function countRepeats({ name, config, delivered }: ConsumerInfo, saved: History, { isRestoredSince }: Merge): number {
   const position = saved.consumers.find((one) => one.name === name)?.state?.delivered ?? { consumer: 0, stream: 0 };
   const deliveries = delivered.consumer_seq - position.consumer;
-  const isCountBetter = deliveries <= 0 || (filtersOf(config).length > 0 && !createdAfter?.isRestoredSince);
+  const isCountBetter = deliveries <= 0 || (filtersOf(config).length > 0 && !isRestoredSince);
   return Math.max(
     deliveries,
     isCountBetter ? 0 : saved.sequences.above(position.stream).upTo(delivered.stream_seq).count,

@@ -32,7 +32,6 @@ import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
 import type { MergeFacts, MergeOrder, PlanMergeOptions } from "./merge-facts.ts";
 import { mayRerunJobs } from "./queue-merge.ts";
 import { type LiveSide, type OlderSide, readOlderSide } from "./read-older-side.ts";
-import { findRecreatedConsumers } from "./recreated-consumers.ts";
 import { originLastSequence, type Relatives } from "./relatives.ts";
 
 /** The live stream and the older history, before they are compared. */
@@ -190,7 +189,7 @@ async function readPastRestores(
 async function findLostContent(
   session: Session,
   { info, live, older, newer, backups, config, steps, hasSaved, isPublished }: MergeSides,
-  { appends, isRestored, lastRestore }: PastRestores,
+  { appends, isRestored }: PastRestores,
   options: PlanMergeOptions,
 ): Promise<Merge> {
   // The undo of a consumer has the live stream on both sides.
@@ -202,7 +201,7 @@ async function findLostContent(
   const missed = hasSaved ? undefined : options.missed;
   // Appended messages get new timestamps, so those that max_age has removed can return.
   const limits = missed && options.append ? { ...config, max_age: 0 } : config;
-  const lostContent = await steps.find(older, newer, "last", {
+  return await steps.find(older, newer, "last", {
     // If an interrupted merge has saved the stream, `older` has the filtered backups plus the saved live messages.
     // Filtering again would drop some of the latter.
     select: hasSaved ? undefined : (options.cut?.select ?? (missed && { subjects: missed.subjects })),
@@ -220,7 +219,6 @@ async function findLostContent(
     isRestored,
     mayHaveNewTimes: isPublished,
   });
-  return { ...lostContent, createdAfter: await findRecreatedConsumers({ backups, older, live }, lastRestore) };
 }
 
 async function planConsumerMoves(

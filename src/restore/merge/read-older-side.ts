@@ -13,7 +13,6 @@ import type { MergeFacts, MergeOrder, PlanMergeOptions } from "./merge-facts.ts"
 import { withSaved } from "./merge-saved-streams.ts";
 import { MergeSteps } from "./merge-steps.ts";
 import { withoutBackupAfterLoss } from "./queue-merge.ts";
-import { isRestoredSince } from "./recreated-consumers.ts";
 
 /** What is on the server under the stream's name. */
 export interface LiveSide extends Pick<RestoreTarget, "version"> {
@@ -93,6 +92,10 @@ function withJournaledBackups(
   const locations = new Set(journaled.map(({ location }) => location));
   return [...journaled, ...chosen.filter(({ location }) => !locations.has(location))];
 }
+
+/** Whether a restore or a merge has followed the first of the backups. Pure. */
+const isRestoredSince = ([first]: readonly BackupSource[], lastRestore: LastRestore | undefined): boolean =>
+  first instanceof RepositorySource && (lastRestore?.at ?? "") > first.state.entry.takenAt;
 
 /** Whether a merge has followed one of the backups, and has restored other ones, or only a part. Pure. */
 const wasMergedWithout = (sources: readonly BackupSource[], lastRestore: LastRestore | undefined): boolean =>

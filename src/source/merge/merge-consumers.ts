@@ -35,14 +35,6 @@ export interface MergedConsumer extends ConsumerOrder {
   readonly liveRepeats?: number | undefined;
 }
 
-/** Live consumers that may be younger than a merged backup. Their delivery counts omit those of an earlier namesake. */
-export interface ConsumersCreatedAfter {
-  readonly firstBackup: ReadonlySet<string>;
-  readonly lastBackup: ReadonlySet<string>;
-  /** The live stream has had a restore or a merge since the first backup. */
-  readonly isRestoredSince?: boolean | undefined;
-}
-
 /** The merged stream, for its consumers. Sets hold merged sequences. */
 export interface ConsumersCase {
   readonly alignment: Alignment;
@@ -57,7 +49,10 @@ export interface ConsumersCase {
   readonly lastSequence: number;
   /** By consumer. One that is not listed was created after the plan. */
   readonly unacknowledged: ReadonlyMap<string, SequenceRanges>;
-  readonly createdAfter?: ConsumersCreatedAfter | undefined;
+  /** Live consumers that are younger than the first backup. Their delivery counts omit those of an earlier namesake. */
+  readonly createdSince?: ReadonlySet<string> | undefined;
+  /** The live stream has had a restore or a merge since the first backup. */
+  readonly isRestoredSince?: boolean | undefined;
   readonly startsAtFloors?: boolean | undefined;
   readonly keepOrder?: boolean | undefined;
 }
@@ -165,7 +160,7 @@ function mergedTimers(
 function hasCompleteCount({ config }: ArchivedConsumer, stream: ConsumersCase): boolean {
   if (config.mem_storage === true) return false;
   const keepsCounts = stream.alignment.relation === "continued" && !stream.startsAtFloors;
-  return keepsCounts || !stream.createdAfter?.isRestoredSince;
+  return keepsCounts || !stream.isRestoredSince;
 }
 
 /** An upper bound. A consumer that was created again with its stream counts from 0. */
@@ -197,26 +192,29 @@ function lateAcksOf(name: string, { older, newer, alignment }: ConsumersCase): S
  * consumer will receive 21 to 262, and may have had all 242 of them, not only the 92 above the floor of the backup.
  */
 function possiblyReceived(name: string, stream: ConsumersCase): SequenceRanges {
-  const { older, newer, alignment, sequences, returning, createdAfter } = stream;
-  // A mirror's consumer may have had a message under an earlier sequence.
-  const moved = alignment.newer.placeAll(newer.past?.get(name)?.possiblyReceived ?? new SequenceRanges());
-  if (alignment.relation !== "continued") return sequences.upTo(alignment.older.place(older.lastSequence)).union(moved);
-  if (hasLostProgress(name, stream)) return sequences;
-  const inherited = older.past?.get(name)?.possiblyReceived ?? new SequenceRanges();
-  const received = alignment.older.placeAll(inherited).union(moved).intersection(sequences);
-  const mayHavePredecessor =
-    createdAfter?.firstBackup.has(name) && older.consumers.some((consumer) => consumer.name === name);
-  return mayHavePredecessor ? received.union(returning) : received;
+  const { older, newer, alignment, sequences } = stream;
+  if (alignment.relation === "continued" && mayHaveLostProgress(name, stream)) return sequences;
+  const recorded = ({ past }: Pick<History, "past">) => past?.get(name)?.possiblyReceived ?? new SequenceRanges();
+  const lost =
+    alignment.relation === "continued"
+      ? alignment.older.placeAll(recorded(older))
+      : sequences.upTo(alignment.older.place(older.lastSequence));
+  // The newer side has a record if it is a mirror whose messages have had other sequences.
+  return lost.union(alignment.newer.placeAll(recorded(newer))).intersection(sequences);
 }
 
-/** Whether a consumer was recreated or set back since the last backup, while its stream continued. */
-function hasLostProgress(name: string, stream: ConsumersCase): boolean {
-  const { older, newer, alignment, createdAfter } = stream;
-  const backedUp = older.consumers.find((consumer) => consumer.name === name)?.state;
-  const live = newer.consumers.find((consumer) => consumer.name === name)?.state;
+/**
+ * Whether a consumer may have been recreated or set back while its stream continued. Nothing then shows what it has had,
+ * so the bound is every message that it will receive. A restore hides a recreation, because it resets creation times.
+ */
+function mayHaveLostProgress(name: string, stream: ConsumersCase): boolean {
+  const { older, newer, alignment, createdSince, isRestoredSince } = stream;
+  const backedUp = older.consumers.find((consumer) => consumer.name === name);
+  const live = newer.consumers.find((consumer) => consumer.name === name);
   if (!backedUp || !live) return false;
-  if (createdAfter?.lastBackup.has(name)) return true;
-  return mergedPosition(live, stream) < alignment.older.place(backedUp.ackFloor.stream);
+  if (isRestoredSince || createdSince?.has(name)) return true;
+  if (!backedUp.state || !live.state) return false;
+  return mergedPosition(live.state, stream) < alignment.older.place(backedUp.state.ackFloor.stream);
 }
 
 /** The merged sequence before the next live message that a consumer will receive. */

@@ -295,9 +295,8 @@ describe("merged histories", () => {
       const config = { filter_subject: "s.*", ...settings };
       const backup = historyOf({ created: 1, messages: tenFrom(1), last: 10, floor: 0, config });
       const recreated = historyOf({ created: 2, messages: tenFrom(11), last: 10, floor: 10, deliveries: 1, config });
-      const createdAfter = { firstBackup: new Set(["C"]), lastBackup: new Set(["C"]), isRestoredSince };
       const merge = await findMerge(backup, recreated, { keepOrder: true });
-      return applyMerge({ ...merge, createdAfter }, recreated).outcomes[0]?.goesBack?.repeats;
+      return applyMerge({ ...merge, isRestoredSince }, recreated).outcomes[0]?.goesBack?.repeats;
     };
     assert.equal(await repeatsOf({}, false), 1);
     assert.equal(await repeatsOf({ mem_storage: true }, false), 10);

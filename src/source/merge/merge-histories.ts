@@ -12,7 +12,7 @@ import type { BackupDescription, BackupSource } from "../backup-source.ts";
 import { drain } from "../read-edited.ts";
 import { type Alignment, type AlignOptions, align } from "./align.ts";
 import { firstSince, type History, readOnly } from "./history.ts";
-import { type ConsumersCreatedAfter, type MergedConsumer, mergeConsumers } from "./merge-consumers.ts";
+import { type MergedConsumer, mergeConsumers } from "./merge-consumers.ts";
 import { withMoves } from "./move-consumers.ts";
 import { type Part, readParts } from "./read-parts.ts";
 import { Shifts } from "./shifts.ts";
@@ -35,7 +35,9 @@ export interface Merge {
   /** Consumers that only the older history has, and that come back. */
   readonly comingBack: ReadonlySet<string>;
   readonly unacknowledged: ReadonlyMap<string, SequenceRanges>;
-  readonly createdAfter?: ConsumersCreatedAfter | undefined;
+  /** See `ConsumersCase`. */
+  readonly createdSince?: ReadonlySet<string> | undefined;
+  readonly isRestoredSince?: boolean | undefined;
   /** Consumers that go back to positions of their own. */
   readonly moves?: readonly ConsumerMove[] | undefined;
   /** New messages come after this sequence, which a copy has seen. */

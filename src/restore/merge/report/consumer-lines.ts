@@ -73,7 +73,7 @@ function planLine(consumer: MergedConsumer, { isDone, copiesAgain }: LineOptions
   else if (!goesBack && !copiesAgain) details.push("No messages will be delivered twice.");
   if (copiesAgain) details.push("Messages that the stream copies from its origin again may be delivered twice.");
   if (liveRepeats)
-    details.push("Acknowledged messages may be redelivered because the consumer was rolled back or recreated.");
+    details.push("Acknowledged messages may be redelivered if the consumer was rolled back or recreated.");
   if (goesBack && mayBeReordered(consumer))
     details.push(
       "If the consumer catches up before the stream is rebuilt, restored messages will arrive after newer messages instead.",
