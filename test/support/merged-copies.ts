@@ -159,17 +159,20 @@ export const mergedCopies = {
       await site.create("L");
       for (const name of mirrors) await site.create(name, { mirror: { name: "L" } });
       await site.publish("L.a", payloads);
-      for (const name of mirrors) await site.holds(name, payloads);
+      await site.create("L_RENAMED", { mirror: { name: "L", subject_transforms: [{ src: "L.>", dest: "M.>" }] } });
+      for (const name of [...mirrors, "L_RENAMED"]) await site.holds(name, payloads);
     };
     await fill(old);
     await site.backUp();
-    for (const name of [...mirrors, "L"]) await api.deleteStream(name);
+    for (const name of [...mirrors, "L_RENAMED", "L"]) await api.deleteStream(name);
     await fill(fresh);
     await merge(site, ["L"]);
-    await merge(site, ["L_AT_ONCE"]);
+    await merge(site, ["L_AT_ONCE", "L_RENAMED"]);
     await site.publish("L.a", later);
     await site.holds("L_LATER", [...fresh, ...old.slice(fresh.length), ...fresh, ...later]);
-    await merge(site, ["L_LATER"]);
+    const plan = (await merge(site, ["L_LATER"])).get("L_LATER")?.plan;
+    assert.match(plan?.warnings.join("\n") ?? "", /has stored 15 messages twice/);
+    await site.holds("L_RENAMED", [...old, ...fresh, ...later]);
     for (const name of mirrors) {
       await site.holds(name, [...old, ...fresh, ...later]);
       await assertAgrees(site, name, "L");
