@@ -3,6 +3,7 @@ import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
@@ -35,6 +36,7 @@ export interface MergeStepsOptions {
   readonly config: StreamConfig;
   readonly live: LiveHistory | undefined;
   readonly relatives: Relatives;
+  readonly version: ServerVersion;
   /** The undo of a consumer takes no message from a backup, and renumbers none. */
   readonly isConsumerUndo: boolean;
   /** The stream was restored or merged after its first backup, so its copies may have new sequences already. */
@@ -128,7 +130,7 @@ export class MergeSteps {
     if (name !== undefined) this.#origin ??= openOrigin(this.#session, name, relatives, signal);
     const origin = await this.#origin;
     // A restore by publishing changes the times, and so the identities, of an origin's messages.
-    const { memorySnapshots } = versionRules(this.#session.api.serverVersion);
+    const { memorySnapshots } = versionRules(this.#options.version);
     const isRepublished = renumbering && origin?.description.config.storage === "memory" && !memorySnapshots;
     if (!origin || isRepublished) return renumbering ? await renumberedMirror(mirror, renumbering) : mirror;
 

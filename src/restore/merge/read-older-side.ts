@@ -54,6 +54,7 @@ export async function readOlderSide(
     config,
     live,
     relatives,
+    version,
     isConsumerUndo,
     isRestoredSince: isRestoredSince(backups, options.journal.lastRestore(config.name)),
     isOneHistory: options.missed !== undefined,
