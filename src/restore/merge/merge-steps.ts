@@ -135,7 +135,9 @@ export class MergeSteps {
     if (!origin || isRepublished) return renumbering ? await renumberedMirror(mirror, renumbering) : mirror;
 
     const earlier = this.#followed;
-    const originEnd = await originLastSequence(this.#session, config, relatives);
+    // The plan of a busy origin ends before the mirror does. The mirror is planned again after the origin's swap.
+    const isPlanned = relatives.origins.get(name ?? "")?.merged !== undefined;
+    const originEnd = isPlanned ? await originLastSequence(this.#session, config, relatives) : undefined;
     const followed = await followOrigin(mirror, { ...mirroredSubjects(config), origin, originEnd, earlier, signal });
     if (!followed) throw mirrorRenumberingError(config, relatives);
     const { history, secondCopies } = followed;

@@ -29,6 +29,10 @@ describe("MG-17: a mirror whose origin was renumbered", () => {
     assert.equal(await follow("1:21 2:22 3:23", "9:24"), "6:21 7:22 8:23");
     assert.equal(await follow("1:21 2:22 3:23 4:14 6:21 7:22 8:23", "9:24"), "4:14 6:21 7:22 8:23");
     assert.equal(await follow("1:21 2:22 3:23 6:31 7:32", "11:31 12:32"), "6:21 7:22 8:23 11:31 12:32");
+    assert.equal(
+      await follow("1:21 2:22 3:23 6:31 7:32", "6:21 7:22 8:23 9:40 12:41"),
+      "6:21 7:22 8:23 9:40 10:31 11:32",
+    );
   });
 
   it("gets the origin's messages that its new end skips, within its filter", async () => {

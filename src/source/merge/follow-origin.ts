@@ -4,7 +4,7 @@
 // Example: both were recreated and got 21 messages, which the origin's merge has moved to 31 to 51, behind 30 restored
 // ones. The mirror still has them as 1 to 21. Once it reconnects, it adds 22 to 51, and has them twice.
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
-import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { drain } from "../read-edited.ts";
 import { findTwins, type TwinRun } from "./find-twins.ts";
 import { type History, readOnly } from "./history.ts";
@@ -46,7 +46,8 @@ export async function followOrigin(mirror: History, options: FollowOptions): Pro
   if (mirror.sequences.count === 0) return unchanged;
   const known = await findKnown(mirror, options);
   if (!known) return undefined;
-  const used = earlier.reduce((all, { sequences }) => all.union(sequences), origin.sequences);
+  const inEarlier = unionOf(earlier.map(({ sequences }) => sequences));
+  const used = inEarlier.union(origin.sequences);
   const earlierEnd = Math.max(0, ...earlier.map(({ lastSequence }) => lastSequence));
   const collides = known.own.intersection(used).count > 0 || known.afterEarlier.upTo(earlierEnd).count > 0;
   const isInPlace = !collides && known.twins.every(({ offset }) => offset === 0);
@@ -58,7 +59,7 @@ export async function followOrigin(mirror: History, options: FollowOptions): Pro
   const copies = await findSecondCopies(mirror, known.own, ascending, signal);
   const surplus = unionOf(copies.map(({ newer }) => newer));
   const own = known.own.difference(surplus);
-  const runs = placeOwn({ ...known, own, ascending, used, earlierEnd, originEnd });
+  const runs = placeOwn({ ...known, own, ascending, used, inEarlier, earlierEnd, originEnd });
   if (surplus.count === 0 && runs.every(({ offset }) => offset === 0)) return unchanged;
   const places = unionOf(runs.map(({ sequences, offset }) => shifted(sequences, offset)));
   if (places.count < mirror.sequences.count - surplus.count) return undefined;
@@ -139,6 +140,7 @@ interface Placing extends Known {
   readonly ascending: readonly SequenceRanges[];
   /** The sequences of the origin and of the earlier histories. */
   readonly used: SequenceRanges;
+  readonly inEarlier: SequenceRanges;
   readonly earlierEnd: number;
   readonly originEnd: number;
 }
@@ -146,11 +148,14 @@ interface Placing extends Known {
 /**
  * Returns the twins, and places for the messages that only this history has. The origin no longer has those, so the
  * mirror cannot copy them again, and any free sequence below the origin's end is safe. They stay beside their neighbours
- * where that is free. Where nothing is free, they keep their sequences, which another message may get too. Pure.
+ * where that is free. Otherwise they keep their sequences, or take any gap if the mirror needs those for other
+ * messages. Without a gap, two messages get the same place. Pure.
  */
 function placeOwn({ twins, own, ascending, earlierEnd, originEnd, ...placing }: Placing): MovedRun[] {
   const runs = [...twins];
   let used = placing.used;
+  const ofTwins = unionOf(twins.map(({ sequences, offset }) => shifted(sequences, offset)));
+  let inMirror = placing.inEarlier.union(ofTwins);
   let ownEnd = earlierEnd;
   for (const run of ascending) {
     const neighbours = twins
@@ -177,13 +182,22 @@ function placeOwn({ twins, own, ascending, earlierEnd, originEnd, ...placing }: 
         (firstYounger === 0 || firstYounger + offset > earlierEnd) &&
         shifted(sequences, offset).intersection(used).count === 0;
       const candidates = [inherited, after?.offset ?? inherited, Math.max(inherited, ownEnd + 1 - first)];
-      const offset = candidates.find(fits) ?? 0;
+      const mustMove = sequences.intersection(inMirror).count > 0;
+      const offset = candidates.find(fits) ?? (mustMove ? offsetIntoGap(sequences, used) : undefined) ?? 0;
       runs.push({ sequences, offset });
       used = used.union(shifted(sequences, offset));
+      inMirror = inMirror.union(shifted(sequences, offset));
       ownEnd = Math.max(ownEnd, last + offset);
     }
   }
   return runs;
+}
+
+/** Moves messages into the first gap that is wide enough. Undefined if there is none. Pure. */
+function offsetIntoGap({ first, last }: SequenceRanges, used: SequenceRanges): number | undefined {
+  for (const [from, to] of SequenceRanges.from([[1, Math.max(1, used.last)]]).difference(used))
+    if (to - from >= last - first) return from - first;
+  return undefined;
 }
 
 /** A history whose messages have empty subjects, so that time and payload alone identify them. */
