@@ -53,6 +53,11 @@ export interface RepositoryBackupOptions extends Context, BackupSelection, Progr
   readonly isSafety?: true | undefined;
   /** That restore is a replacement. */
   readonly beforeReplacing?: true | undefined;
+  /**
+   * Set by a restore that backs up its result while it still holds the lock. By stream: the backups whose messages it
+   * has restored unchanged and verified. They are not read from the server again.
+   */
+  readonly restoredFrom?: ReadonlyMap<string, readonly StreamEntry[]> | undefined;
   /** Accounts that could not be connected to. The snapshot says so, and keeps the entries of their streams. */
   readonly unreachable?: readonly FailedAccount[] | undefined;
   readonly tool: string;
@@ -207,6 +212,7 @@ async function storeAndCommit(
     blocked: isForRestore(options) ? undefined : blocked,
     restoring: restoring.length > 0 ? restoring : undefined,
     beforeReplacing: options.beforeReplacing,
+    afterRestore: (isForRestore(options) && !options.isSafety) || undefined,
     unexpected: collectRunFindings(visited, results, missing),
     streams,
   };
@@ -265,6 +271,7 @@ async function loadRunContext(
     auditEvents: Map.groupBy(auditEvents, keyOf),
     positions: new Map(),
     isSafety: options.isSafety,
+    restoredFrom: options.restoredFrom,
     run,
     progress,
     damaged: new Set([...damaged, ...restores.salvagedPacks, ...run.archived, ...run.missing]),

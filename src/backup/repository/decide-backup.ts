@@ -41,6 +41,8 @@ export interface Reading {
   readonly history: History | undefined;
   readonly purges?: CheckedPurges | undefined;
   readonly merged: MergedSegments;
+  /** Set if messages were taken from the backups that a restore used, instead of being read. */
+  readonly compared?: Compared | undefined;
 }
 
 type RunFacts = Pick<StoreContext, "account" | "started" | "isSafety"> &
@@ -180,7 +182,8 @@ function addPurgePin(pins: readonly EarlierStream[], added: EarlierStream): read
 }
 
 /** How far the rolling comparison with the server has got. Messages that were just read count as compared. */
-function comparedAfter({ stored, checked, merged }: Reading, started: string): Compared {
+function comparedAfter({ stored, checked, merged, compared: reused }: Reading, started: string): Compared {
+  if (reused) return reused;
   const keepsOldMessages = !stored.isAllRead && (checked?.kind === "unread" || checked?.kind === "confirmed");
   const compared = keepsOldMessages ? checked.compared : comparedInFull(started);
   return merged.differs ? markComparisonOverdue(compared) : compared;

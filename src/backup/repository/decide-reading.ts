@@ -10,6 +10,7 @@ import type { ComparedStream } from "./compare-with-backup.ts";
 import type { FollowedLoss } from "./followed-losses.ts";
 import type { IntactRecord } from "./intact-record.ts";
 import type { Positions } from "./read-positions.ts";
+import type { Reusable } from "./reuse-restored.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** What a run knows of a stream before it reads new messages. */
@@ -32,6 +33,8 @@ export interface StreamInspection extends ComparedStream, Omit<Positions, "readA
   readonly missingPacks?: readonly string[] | undefined;
   /** The restores since the last backup. */
   readonly restores: readonly RestoreRecord[];
+  /** Set if one of them has rebuilt the stream. */
+  readonly reusable?: Reusable | undefined;
 }
 
 /** Undefined if the stream has no backup, or its record is damaged. Pure. */

@@ -4,6 +4,7 @@ import type { Run } from "../../repository/runs/run.ts";
 import type { AuditEvent } from "../../repository/snapshots/audit-event.ts";
 import type { PieceWriter } from "../../repository/snapshots/catalogue.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { Segment } from "../../repository/snapshots/stream-record.ts";
 import type { Context } from "../../system/context.ts";
 import type { ExpectedDeletions } from "./expected-deletions.ts";
 import type { MergeBudget } from "./merge-levels.ts";
@@ -30,6 +31,10 @@ export interface StoreContext extends Context {
   readonly positions: Map<string, Positions>;
   /** For the entries that the run makes: see `StreamEntry.isSafety`. */
   readonly isSafety?: true | undefined;
+  /** See `RepositoryBackupOptions`. */
+  readonly restoredFrom?: ReadonlyMap<string, readonly StreamEntry[]> | undefined;
+  /** Segments of the stream's earlier backups, which are not stored again. */
+  readonly restoredSegments?: readonly Segment[] | undefined;
   /** Every stored message is compared with the server once in this time. */
   readonly compareWithinMs: number;
   readonly packUsage: PackUsage;

@@ -8,7 +8,7 @@ import { markDifference } from "../../repository/reports/differences.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { storedBytesOf, storeRecord } from "../../repository/snapshots/record-index.ts";
-import { packsOf, type StreamEntry, type Unexpected } from "../../repository/snapshots/snapshot.ts";
+import { needsUndo, packsOf, type StreamEntry, type Unexpected } from "../../repository/snapshots/snapshot.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import { type SeenStream, seeStream } from "../reader/live-messages.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
@@ -38,6 +38,7 @@ import { missedRanges } from "./missed-messages.ts";
 import { fitsStream, type Positions, readPositions, validatePositions } from "./read-positions.ts";
 import { readBaseline } from "./readable-baseline.ts";
 import { resumeFull, resumeIncremental } from "./resume-stream.ts";
+import { findReusable, type Reusable } from "./reuse-restored.ts";
 import { hasSpentPins } from "./spent-pins.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type StoredMessages, storeAllMessages, storeNewMessages, storeUnconfirmed } from "./store-messages.ts";
@@ -53,7 +54,7 @@ export interface StoredInRun {
 
 /**
  * `listed` is the stream's state from after `context.positions` were read, and `baseline` is its last backup. Returns
- * undefined if the stream is postponed because a restore is changing it.
+ * undefined if the stream is postponed because a restore is changing it, or is backing it up and has found a new loss.
  *
  * Throws what reading the stream and writing to the repository throw.
  */
@@ -89,6 +90,9 @@ export async function storeStream(
     standaloneServerId: host?.isClustered ? undefined : host?.id,
   };
   const backup = decideBackup({ ...context, stream, ...server }, inspection, reading);
+  const findings = collectStreamFindings(inspection, backup.record, reading);
+  // Only one run reports a loss, and a restore would not. So the stream is left to the next regular backup.
+  if (context.restoredFrom && (baseline?.keyLoss || findings.some(needsUndo))) return undefined;
   const isFromThisRun = ({ pack }: { readonly pack: string }): boolean => !context.run.isUsable(pack);
   const addedBytes = storedBytesOf(reading.stored.segments.filter(isFromThisRun));
   const { record, packs } = await storeRecord(context.run, backup.record, addedBytes);
@@ -97,7 +101,7 @@ export async function storeStream(
   // A restore or an expected deletion may have closed that loss already.
   const keyLosses =
     baseline?.keyLoss && entry.beforeLosses?.includes(baseline.keyLoss.backupAt) ? [baseline.keyLoss] : [];
-  const unexpected = [...keyLosses, ...collectStreamFindings(inspection, backup.record, reading)].map(withStreamName);
+  const unexpected = [...keyLosses, ...findings].map(withStreamName);
   context.progress.finish(entry, unexpected.length > 0);
   return { entry, how: reading.how, unexpected, isHeld };
 }
@@ -121,10 +125,11 @@ async function inspectStream(
   const checkedPositions = compared.isUnchanged ? positions : await validatePositions(context, info, positions);
   const current = { lastEntry, intact, loss, ...compared, ...checkedPositions };
   const last = lastBackupOf(current);
-  const isInDoubt = hasDoubt(current, context.isSuspect);
+  const reusable = last && (await findReusable(context, last, compared.observed));
+  const isInDoubt = !reusable?.checked && hasDoubt(current, context.isSuspect);
   let checked: CheckedBackup | undefined;
   if (last && loss?.diverged !== undefined) checked = { kind: "diverged", reason: loss.diverged };
-  else if (last) checked = await checkBackup(context, last, { info, isInDoubt });
+  else if (last) checked = reusable?.checked ?? (await checkBackup(context, last, { info, isInDoubt }));
 
   const expired = expiredHistories(context, info);
   const arePinsSpent = last && context.run.hasPerStreamRetention && hasSpentPins(last, context.started);
@@ -132,6 +137,7 @@ async function inspectStream(
     ...current,
     isInDoubt,
     checked,
+    reusable,
     expired,
     hasSpentPins: arePinsSpent,
     missingPacks: lastEntry && [...packsOf({ streams: [lastEntry] })].filter((pack) => context.run.missing.has(pack)),
@@ -169,14 +175,20 @@ async function readChanges(
   context: StoreContext,
   inspection: StreamInspection,
 ): Promise<(Reading & Pick<StoredChanges, "how">) | undefined> {
-  const { observed, isInDoubt } = inspection;
+  const { observed, isInDoubt, reusable } = inspection;
+  const storing = { ...context, restoredSegments: reusable?.segments };
   const last = lastBackupOf(inspection);
   const startState = isStale(inspection)
     ? await seeStream(context.session, observed.info.config.name, context.now, context)
     : observed;
-  const { stored, how, checked } =
+  const { stored, how, checked, compared } =
     last && inspection.checked
-      ? await storeChanges(context, startState, { last, checked: inspection.checked, isInDoubt })
+      ? await storeChanges(storing, startState, {
+          last,
+          checked: inspection.checked,
+          isInDoubt,
+          restored: reusable?.base,
+        })
       : await storeFirst(context, startState);
   const keys = await classifyKeys(context, sameStreamBackup(last, checked), stored);
 
@@ -194,7 +206,7 @@ async function readChanges(
 
   const segments = await compactSegments(context, stored);
   const merged = await mergeSegments(context, { ...stored, segments }, last?.record);
-  return { stored, how, checked, keys, history, purges, merged };
+  return { stored, how, checked, keys, history, purges, merged, compared };
 }
 
 interface StoredChanges {
@@ -202,6 +214,7 @@ interface StoredChanges {
   readonly how: "continued" | "whole";
   /** The verdict on the last backup, which reading the stream may have changed. */
   readonly checked?: CheckedBackup;
+  readonly compared?: Reading["compared"];
 }
 
 interface CheckedBase {
@@ -209,6 +222,7 @@ interface CheckedBase {
   readonly checked: CheckedBackup;
   /** All stored messages were compared. */
   readonly isInDoubt: boolean;
+  readonly restored?: Reusable["base"];
 }
 
 /** Stores a stream that has no backup. An interrupted run may have left a checkpoint of it. */
@@ -222,7 +236,7 @@ async function storeFirst(context: StoreContext, startState: SeenStream): Promis
 async function storeChanges(
   context: StoreContext,
   startState: SeenStream,
-  { last, checked, isInDoubt }: CheckedBase,
+  { last, checked, isInDoubt, restored }: CheckedBase,
 ): Promise<StoredChanges> {
   const fetchState = (): Promise<SeenStream> =>
     seeStream(context.session, startState.info.config.name, context.now, context);
@@ -231,6 +245,11 @@ async function storeChanges(
     const resumed = verdict.kind === "diverged" ? await resumeFull(context, state, last.record) : undefined;
     return { stored: resumed ?? (await storeAllMessages(context, state, last.record)), how: "whole", checked: verdict };
   };
+  if (restored && (checked.kind === "unconfirmed" || checked.kind === "diverged")) {
+    const result = await storeNewMessages(context, startState, restored.record, last.record.segments);
+    if (result.kind === "stored") return { stored: result.stored, how: "whole", checked, compared: restored.compared };
+    return await storeChanges(context, await fetchState(), { last, checked, isInDoubt });
+  }
   if (checked.kind === "unconfirmed") {
     const all = await storeUnconfirmed(context, startState, last.record);
     if (all.kind === "diverged") return await storeAll(await fetchState(), all);

@@ -141,10 +141,10 @@ export class StreamSink implements MessageSink {
 
 /** Segments are content-addressed, so those of a checkpoint are reusable even if it cannot be resumed. */
 function reusableSegments(context: StoreContext, stream: string, { lastBackup, spare = [] }: SinkOptions): Segment[] {
-  const { account, progress, run } = context;
+  const { account, progress, run, restoredSegments = [] } = context;
   const checkpoints = [run.findPart(account, stream), progress.partOf({ account, stream })];
   const checkpointed = checkpoints.flatMap((checkpoint) => checkpoint?.segments ?? []);
-  const existing = [...checkpointed, ...spare, ...(lastBackup?.segments ?? [])];
+  const existing = [...restoredSegments, ...checkpointed, ...spare, ...(lastBackup?.segments ?? [])];
   return existing.filter((segment) => isSegmentReusable(context, segment));
 }
 

@@ -112,6 +112,8 @@ export interface Snapshot {
   readonly restoring?: readonly Pick<StreamEntry, "account" | "stream">[] | undefined;
   /** Set on the safety snapshot of a replacement. The release at commit bd56c26f reads this instead of `isSafety`. */
   readonly beforeReplacing?: true | undefined;
+  /** A restore has backed up the streams that it changed. */
+  readonly afterRestore?: true | undefined;
   /** Every stream that the run found, also those that have not changed since the snapshot before. */
   readonly streams: readonly StreamEntry[];
   /** Streams whose backups retention has removed from this snapshot. They existed, and are not in `streams`. */
@@ -174,7 +176,8 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
     ...rest,
     packs,
     compared: streams.map(({ compared }) => (compared ? [compared.at, compared.since, compared.next] : null)),
-    safety: safety.length > 0 ? safety : undefined,
+    // Without the field, `savedByOlderRelease` would take the backup after a restore for a safety backup.
+    safety: safety.length > 0 || rest.afterRestore ? safety : undefined,
     restarted: restarted.length > 0 ? restarted : undefined,
     lossRecords: lossRecords.length > 0 ? Object.fromEntries(lossRecords) : undefined,
     accounts: accounts.length > 0 ? Object.fromEntries(accounts) : undefined,
