@@ -7,6 +7,7 @@ import { runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { findIntactBackups } from "../maintenance/verify/intact-backups.ts";
 import { readDamageLog } from "../repository/reports/damage-log.ts";
+import { latestEntries } from "../repository/snapshots/latest-entries.ts";
 import type { Snapshot, StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { readOnlyStore } from "../repository/store/guarded-store.ts";
 
@@ -146,7 +147,10 @@ describe("a damaged backup", { concurrency: 2 }, () => {
       const flags = ending === "undo" ? ["--yes", ...site.locations] : site.repository;
       const ended = await site.run(ending, "A", ...flags);
       assert.equal(ended.code, 0, ended.output);
+      const afterEnding = (await latestEntries(site.story.repository)).get("$G/A") ?? assert.fail();
       await site.losePack(entryOf(await site.backUp("A"), "A").record.pack);
+      // The undo has ended with a backup, which would be a complete substitute.
+      if (ending === "undo") await site.losePack(afterEnding.record.pack);
       await site.api.deleteStream("A");
 
       const { code, output } = await site.run("undo", "A", "--yes", ...site.locations);

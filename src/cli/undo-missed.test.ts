@@ -92,14 +92,16 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
       assert.deepEqual(await warnings(scene), {});
     });
 
-    it("CU-14: warns again if the delivered messages are lost before a backup has them", async () => {
+    it("CU-14: has the delivered messages in a backup if they are lost before the next regular one", async () => {
       const scene = await open("LOST_AGAIN", { max_msgs: 10 });
       for (let round = 0; round < 2; round++) await scene.publish(10).then(() => scene.backUp());
       await edit(scene, { max_msgs: 30 });
       await deliver(0, scene);
+      const texts = await scene.texts();
       await purgeStream(scene.nc, scene.name);
       await scene.backUp();
-      assert.deepEqual(await warnings(scene), { ship: 10 });
+      await scene.undo();
+      assert.deepEqual(await scene.consumeAll("ship", 20), texts);
     });
 
     for (const [name, stream, consumer] of [

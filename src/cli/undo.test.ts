@@ -56,10 +56,7 @@ describe("relight undo", () => {
     await json(0, "undo", "ORDERS", "--yes", ...flags);
     assert.deepEqual([await scene.texts(), (await json(0, "undo", ...flags)).accidents], [texts, []]);
     const { stdout } = await run("restore", "latest", "ORDERS", "--as", "COPY", "--dry-run", ...flags);
-    assert.match(
-      stdout,
-      /30 messages[\s\S]*taken before the undo or merge at .* To include them, pass --if-exists merge/,
-    );
+    assert.match(stdout, /will be created: 34 messages/);
   });
 
   it("says which limit to raise if the stream has no room for what it has lost", widens, async () => {

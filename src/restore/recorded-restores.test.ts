@@ -117,7 +117,8 @@ for (const version of isLong ? ["2.10", "2.14", "2.15"] : ["2.10"]) {
       await story.server.session.api.deleteStream("TWICE");
       const { snapshot } = await story.backUp();
       assert.ok(snapshot.unexpected.some(({ stream, code }) => stream === "TWICE" && code === "vanished"));
-      assert.equal(await openLosses("TWICE"), 2);
+      // The backup after the last replacement has confirmed that the earlier losses were undone.
+      assert.equal(await openLosses("TWICE"), 1);
 
       const early = await begin("ANEW", 10);
       await story.publish("ANEW", 20);

@@ -11,6 +11,7 @@ import { forgetSnapshots } from "../repository/retention/forget.ts";
 import { idsToHold } from "../repository/retention/holds.ts";
 import { pruneRepository } from "../repository/retention/prune.ts";
 import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
+import { RestoreLog } from "../restore/job/restore-log.ts";
 import { takeSafetySnapshot } from "../restore/journal/safety/safety-snapshot.ts";
 import { type Moment, readChosenStates } from "./choose-state.ts";
 import { findStreams } from "./select-streams.ts";
@@ -128,13 +129,17 @@ describe("RP-97: a safety snapshot", () => {
     for (const { name } of [first, second]) assert.equal(await count({ repository: reopened, name }), 30);
   });
 
-  it("leaves a warning on latest after an undo, and a merge gets all messages back", async () => {
+  it("leaves a warning on latest after an undo without a backup, and a merge gets all messages back", async () => {
     const scene = await new UndoScene("UNDONE", story.server.session, await newRepository()).create();
     const texts = await scene.publish(30);
     await scene.backUp();
     await purgeStream(scene.nc, scene.name);
     texts.push(...(await scene.publish(4)));
-    mergeOf(await scene.undo());
+    {
+      // Without a tool name, the log takes no backup afterwards, as earlier releases did.
+      await using log = new RestoreLog(scene.session, { repository: scene.repository });
+      mergeOf(await scene.undo({ log }));
+    }
     const warnings = async (): Promise<string> =>
       String((await readChosenStates(scene.repository, { snapshot: "latest" })).get("$G/UNDONE")?.warnings ?? "");
     assert.equal(await count(scene), 30);

@@ -1,14 +1,18 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { letTimePass, MergeScene } from "../../test/support/memory-jetstream/merge-scene.ts";
+import { RestoreLog } from "../restore/job/restore-log.ts";
 import { type Moment, readChosenStates } from "./choose-state.ts";
 
 it("latest warns of the messages that a replacement has discarded, and names the time without them", async () => {
   const scene = new MergeScene();
   const choose = async (moment: Partial<Moment> = {}) =>
     (await readChosenStates(scene.repository, { snapshot: "latest", ...moment })).get("APP/ORDERS") ?? assert.fail();
-  const replace = (entry: Parameters<MergeScene["source"]>[0]) =>
-    scene.undo({ ifExists: "replace" }, { sources: [scene.source(entry)] });
+  const replace = async (entry: Parameters<MergeScene["source"]>[0]) => {
+    // Without a tool name, the log takes no backup afterwards, as earlier releases did.
+    await using log = new RestoreLog(scene.server.session, { repository: scene.repository });
+    await scene.undo({ ifExists: "replace" }, { sources: [scene.source(entry)], shared: { log } });
+  };
   scene.publish(1);
   const first = await scene.backUp();
   scene.publish(1);

@@ -103,7 +103,7 @@ describe("the guide", { concurrency: true }, () => {
     const orders = await readStream(nc, "ORDERS");
     assert.equal(orders.messages.length, 65);
     await follow("purge", "Inspect a backup");
-    assert.equal((await readStream(nc, "ORDERS_CHECK")).messages.length, 64);
+    assert.equal((await readStream(nc, "ORDERS_CHECK")).messages.length, 65);
 
     await server.kill();
     await rm(server.storeDirectory, { recursive: true });

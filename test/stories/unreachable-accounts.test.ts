@@ -109,6 +109,17 @@ describe("an account that can no longer be reached", () => {
     );
   });
 
+  it("RP-120: has its merged messages reported if the new account loses them before its next backup", async () => {
+    await using scene = await startScene({ APP: "app" });
+    await scene.paste(0, "relight backup");
+    await scene.restart({ SHOP: "app" });
+    await write(scene.urlOf("app"), ["new"]);
+    await scene.paste(0, "relight restore latest 'APP/*' --if-exists merge --context app --yes");
+    await withConnection(scene.urlOf("app"), (connection) => jsRequest(connection, "STREAM.DELETE.ORDERS"));
+    await scene.paste(0, "relight undo SHOP/ORDERS --yes");
+    assert.deepEqual(await read(scene.urlOf("app")), [...orders, "new"]);
+  });
+
   it("is what a restore of all streams means after a rename, also beside other accounts", async () => {
     await using scene = await startScene({ APP: "app", BILL: "bill" }, ["context: [app, bill]"]);
     await write(scene.urlOf("bill"), ["invoice"]);
@@ -159,9 +170,8 @@ describe("an account that can no longer be reached", () => {
     await scene.paste(0, "relight backup");
     await scene.restart({ SHOP: "app" });
     await scene.paste(0, `${commandIn(await scene.paste(16, "relight backup"), "restore")} --yes`);
-    assert.match(await scene.paste(0, "relight undo"), /SHOP, which must be backed up first.*undo SHOP\/ORDERS/s);
+    assert.match(await scene.paste(0, "relight undo"), /SHOP\/ORDERS: max_msgs removed.*undo SHOP\/ORDERS/s);
 
-    await scene.paste(0, "relight backup");
     await limit(-1);
     await scene.paste(0, "relight backup");
     await scene.paste(0, `${commandIn(await scene.paste(3, "relight status"), "undo")} --yes`);
@@ -174,13 +184,17 @@ describe("an account that can no longer be reached", () => {
     await using scene = await startScene({ APP: "app", BILL: "bill" });
     await scene.paste(0, "relight backup");
     await scene.restart({ APP: "bill", BILL: "app" });
-    const command = commandIn(await scene.paste(16, "relight backup"), "restore");
+    const deleteOrders = (): Promise<unknown> =>
+      withConnection(scene.urlOf("app"), (connection) => jsRequest(connection, "STREAM.DELETE.ORDERS"));
+    await scene.paste(16, "relight backup");
     await scene.paste(0, "relight restore latest APP/ORDERS --last-seq 5");
     await scene.status(1);
-    await scene.paste(0, `${command} --yes`);
-    await scene.status(0);
+    await deleteOrders();
+    // Unlike a merge, a plain restore into another account does not end with a backup.
+    await scene.paste(0, "relight restore latest APP/ORDERS");
+    assert.deepEqual((await scene.status(3)).alarms, []);
 
-    await withConnection(scene.urlOf("app"), (connection) => jsRequest(connection, "STREAM.DELETE.ORDERS"));
+    await deleteOrders();
     await scene.paste(16, "relight backup --allow-empty");
     const lostAccounts = async () => (await scene.status(1)).alarms.map(({ account }) => account).sort();
     assert.deepEqual(await lostAccounts(), ["APP", "BILL"]);

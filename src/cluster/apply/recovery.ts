@@ -100,7 +100,7 @@ export class Recovery {
     this.#log = log;
     this.#backups = backups;
     this.#shared = shared;
-    this.#restores = new RestoreResources(request.repository, options);
+    this.#restores = new RestoreResources(request, options);
     this.#safetyVeto = new SafetyVeto(request);
     this.#consent = new Consent(request.confirm);
     this.#observer = new ClusterObserver(request, options);

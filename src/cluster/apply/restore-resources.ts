@@ -9,7 +9,7 @@ import { awaitWatches, type WatchedStream } from "../../restore/plan/await-watch
 import type { StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
 import type { ManualCheck } from "../state/ledger.ts";
 import type { StepExecution } from "./perform-step.ts";
-import type { RecoveryOptions } from "./recovery-request.ts";
+import type { RecoveryOptions, RecoveryRequest } from "./recovery-request.ts";
 import { faultChecks } from "./steps/describe-restore.ts";
 
 type StepResources = Pick<
@@ -20,6 +20,7 @@ type StepResources = Pick<
 /** The state that all restores of one recovery share. Each account's part is created on first use. */
 export class RestoreResources {
   readonly #repository: Repository | undefined;
+  readonly #tool: string;
   readonly #options: RecoveryOptions;
   /** By account and stream name: the last sequence in the backup of each restored stream. */
   readonly #restored = new Map<string, Map<string, number>>();
@@ -29,8 +30,9 @@ export class RestoreResources {
   readonly #watched: StreamRestoreResult[] = [];
   readonly #scaledUp: WatchedStream[] = [];
 
-  constructor(repository: Repository | undefined, options: RecoveryOptions) {
+  constructor({ repository, tool }: Pick<RecoveryRequest, "repository" | "tool">, options: RecoveryOptions) {
     this.#repository = repository;
+    this.#tool = tool;
     this.#options = options;
   }
 
@@ -83,7 +85,13 @@ export class RestoreResources {
   #restoreLogOf(session: Session): RestoreLog {
     const onUnrecorded = (text: string): void => this.#options.onEvent?.({ kind: "warning", text });
     const log =
-      this.#restoreLogs.get(session) ?? new RestoreLog(session, { repository: this.#repository, onUnrecorded });
+      this.#restoreLogs.get(session) ??
+      new RestoreLog(session, {
+        repository: this.#repository,
+        tool: this.#tool,
+        signal: this.#options.signal,
+        onUnrecorded,
+      });
     this.#restoreLogs.set(session, log);
     return log;
   }

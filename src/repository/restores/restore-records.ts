@@ -152,12 +152,12 @@ export const restoredState = ({ created, state }: StreamInfo): RestoredState => 
   lastTime: state.last_ts,
 });
 
-/** Records one stream, or several in one report. Throws the store's errors. */
+/** Records one stream, or several in one report, and returns the records. Throws the store's errors. */
 export async function recordRestore(
   repository: Repository,
   restored: RestoredStream | readonly RestoredStream[],
   { durationMs }: TimedReport = {},
-): Promise<void> {
+): Promise<readonly RestoreRecord[]> {
   const runs = await lastRuns(repository);
   const backedUpSite = runs.at(-1)?.site;
   const lastBackups = mergeEntries(runs);
@@ -179,6 +179,7 @@ export async function recordRestore(
     });
   });
   await writeReport(repository, restoreKind, { streams: records, durationMs });
+  return records;
 }
 
 /** A restore names a quiet stream's backup by its record, but the loss is named by the last run that backed it up. */

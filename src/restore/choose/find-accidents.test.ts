@@ -5,6 +5,7 @@ import { stateOf } from "../../../test/support/following.ts";
 import { fetchMessages } from "../../../test/support/pull.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, createStream, purgeStream } from "../../../test/support/stream-setup.ts";
+import { RestoreLog } from "../job/restore-log.ts";
 import { restoreFromRepository } from "../restore-from-repository.ts";
 import { Accidents } from "./find-accidents.ts";
 
@@ -68,10 +69,14 @@ it("takes messages that an undo has renumbered for present, until they are purge
   await createStream(nc, { name: "S", subjects: ["S.>"] });
   await publishAndBackUp(14);
 
-  await restoreFromRepository({}, session, repository, {
-    backups: { purpose: "undo", snapshot: "latest", streams: ["S"] },
-    options: { choices: { ifExists: "merge" }, tool: "test" },
-  });
+  {
+    // Without a tool name, the log takes no backup afterwards, so only its record knows of the new sequences.
+    await using log = new RestoreLog(session, { repository });
+    await restoreFromRepository({}, session, repository, {
+      backups: { purpose: "undo", snapshot: "latest", streams: ["S"] },
+      options: { choices: { ifExists: "merge" }, tool: "test", shared: { log } },
+    });
+  }
   const { state } = await session.api.streamInfo("S");
   assert.deepEqual([state.first_seq, state.last_seq], [25, 88]);
   assert.deepEqual(await listLosses(), ["purged 24"]);

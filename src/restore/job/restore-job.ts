@@ -26,6 +26,7 @@ import { JobMeter } from "./job-meter.ts";
 import type { EndedStream, LossReview } from "./loss-review.ts";
 import { type LoggedStream, RestoreLog } from "./restore-log.ts";
 import { type StreamRestoreResult, toRestoreError } from "./restore-result.ts";
+import { unchangedBackups } from "./restored-stream.ts";
 import type { RunOptions, SharedByCalls } from "./run-options.ts";
 import { inOrder, runTasks, type Task } from "./schedule.ts";
 
@@ -133,7 +134,8 @@ export class RestoreJob implements AsyncDisposable {
     this.#reports.set(ended.plan.stream, report);
     if (!restored) return;
     const backups = isIncomplete ? [] : restored.backups;
-    this.log.add({ ...restored, backups, compared: compared?.length ? compared : undefined, comparedInTarget });
+    const record = { ...restored, backups, compared: compared?.length ? compared : undefined, comparedInTarget };
+    this.log.add(record, unchangedBackups(ended.sources));
   }
 
   /** Notes periods in which a swap may have lost plain publishes, for the reports of their streams. */

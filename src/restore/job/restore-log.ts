@@ -3,12 +3,17 @@ import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { type RestoredStream, recordRestore } from "../../repository/restores/restore-records.ts";
+import { type RestoredStream, type RestoreRecord, recordRestore } from "../../repository/restores/restore-records.ts";
 import { announceRestore, withdrawKilled } from "../../repository/restores/restores-under-way.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
+import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { backUpAfterRestore } from "./back-up-restored.ts";
 
-export interface LogOptions extends Pick<Context, "clock"> {
+export interface LogOptions extends Context {
+  /** The tool name in the snapshot of the restored streams. Undefined: they are not backed up. */
+  readonly tool?: string | undefined;
   /** Where restores are recorded. Undefined: nowhere. */
   readonly repository?: Repository | undefined;
   /** Used instead of `repository` by a restore that must store only its record, such as that of a directory. */
@@ -17,6 +22,7 @@ export interface LogOptions extends Pick<Context, "clock"> {
   readonly fromSite?: string | undefined;
   /** Gets one warning if the repository cannot be written. The restore continues. */
   readonly onUnrecorded?: ((warning: string) => void) | undefined;
+  readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
 }
 
 export interface LoggedStream extends Omit<RestoredStream, "account" | "site"> {
@@ -35,13 +41,18 @@ const batchMs = 3_000;
  * Records a restore in the repository, so that backups do not mistake it for data loss. A temporary notice announces
  * the streams before they change, and a permanent record says which backups were restored.
  *
- * Writing is best effort: a failure causes one warning. Disposal flushes the records and withdraws the notices.
+ * Writing is best effort: a failure causes one warning. Disposal flushes the records, backs up the restored streams, and
+ * withdraws the notices.
  */
 export class RestoreLog implements AsyncDisposable {
   readonly #session: Session;
   readonly #options: LogOptions;
   readonly #notices = new ResourceStack();
   readonly #announced = new Set<string>();
+  readonly #records: RestoreRecord[] = [];
+  readonly #restoredFrom = new Map<string, readonly StreamEntry[]>();
+  /** False if the repository may get only the records. */
+  readonly #mayBackUp: boolean;
   #account: Promise<string> | undefined;
   #waiting: LoggedStream[] = [];
   #stopTimer: (() => void) | undefined;
@@ -57,6 +68,7 @@ export class RestoreLog implements AsyncDisposable {
     this.#session = session;
     this.#startedAt = clockOf(options).monotonic();
     const { repository = options.recordIn } = options;
+    this.#mayBackUp = options.repository !== undefined;
     const isAcrossSites = repository?.target !== repository;
     const fromSite = isAcrossSites ? repository?.site?.id : options.fromSite;
     this.#options = { ...options, repository: repository?.target, fromSite };
@@ -104,9 +116,11 @@ export class RestoreLog implements AsyncDisposable {
     return this.#account;
   }
 
-  /** Call it when a stream is complete. */
-  add(restored: LoggedStream): void {
+  /** Call it when a stream is complete. `backups`: see `unchangedBackups`. */
+  add(restored: LoggedStream, backups?: readonly StreamEntry[]): void {
     if (!this.#options.repository) return;
+    if (backups) this.#restoredFrom.set(restored.stream, backups);
+    else this.#restoredFrom.delete(restored.stream);
     this.#waiting.push(restored);
     this.#durationMs = Math.round(clockOf(this.#options).monotonic() - this.#startedAt);
     this.#stopTimer ??= clockOf(this.#options).after(batchMs, () => this.#flush());
@@ -121,7 +135,24 @@ export class RestoreLog implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.settled();
+    // The notices stay until then, so that a concurrent backup leaves these streams to this one.
+    await this.#backUp();
     await this.#notices.disposeAsync();
+  }
+
+  async #backUp(): Promise<void> {
+    const { repository, tool, signal, onUnrecorded, onEvent } = this.#options;
+    const records = this.#records.splice(0);
+    if (!repository || !this.#mayBackUp || tool === undefined || records.length === 0 || signal?.aborted) return;
+    try {
+      const restores = { records, restoredFrom: this.#restoredFrom, tool };
+      await backUpAfterRestore({ signal, onEvent }, this.#session, repository, restores);
+    } catch (error) {
+      const reason = signal?.aborted ? "cancelled" : asRelightError(error).message;
+      onUnrecorded?.(
+        `the backup after the restore failed (${reason}). Run a backup, so that "latest" has the restored state`,
+      );
+    }
   }
 
   #flush(): void {
@@ -138,9 +169,10 @@ export class RestoreLog implements AsyncDisposable {
       .filter(({ stream, action }) => action !== "create" && !this.#announced.has(stream))
       .map(({ stream }) => stream);
     await using _notices = await this.announceUntilDisposed(unannounced);
-    await this.#write((repository, target) => {
+    await this.#write(async (repository, target) => {
       const records = streams.map((stream) => toRecord(stream, target, this.#options.fromSite));
-      return recordRestore(repository, records, { durationMs: this.#durationMs });
+      const written = await recordRestore(repository, records, { durationMs: this.#durationMs });
+      for (const record of written) this.#records.push(record);
     });
   }
 

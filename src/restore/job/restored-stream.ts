@@ -1,4 +1,5 @@
 import { restoredState } from "../../repository/restores/restore-records.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { timeText } from "../../text/text.ts";
@@ -24,6 +25,15 @@ export function restoredStream(
     safety: safetySnapshot,
     backupsOf: stored?.state.entry.account,
   };
+}
+
+/** The backups whose stored messages a restore has sent as they are. Undefined if it has used other sources too. Pure. */
+export function unchangedBackups(sources: readonly BackupSource[]): StreamEntry[] | undefined {
+  const stored = sources.filter((source) => source instanceof RepositorySource);
+  // The backups of another site must stay independent of this one's.
+  if (stored.length < sources.length || stored.some(({ repository }) => repository !== repository.target))
+    return undefined;
+  return stored.flatMap(({ state: { entry, next } }) => (next ? [entry, next] : [entry]));
 }
 
 /** Names a source in a record. The repository's own address is left out. Pure. */

@@ -54,7 +54,7 @@ it("restores with --keep-order and --tail, and shows the result before the next 
   assert.match((await run("/api/undo/plan", { keepOrder: true })).command, / --keep-order /);
   assert.deepEqual(await consume(3), [9, 10, 11]);
   const { row, supportsTail } = await page.get<StreamDocument>("/api/streams/%24G/ORDERS");
-  assert.deepEqual([row.restoredMessages, supportsTail], [11, true]);
+  assert.deepEqual([row.messages, supportsTail], [11, true]);
 
   await recordPolicy(repository, { last: 5, perStream: [{ match: "ORD*", last: 9 }] });
   const orders = await page.get<RetentionDocument>("/api/streams/%24G/ORDERS/retention");
