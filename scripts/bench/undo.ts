@@ -1,10 +1,12 @@
 // npm run bench -- undo [--size 100MB] [--message-size 1000] [--server-version 2.15] [--servers 1|3] [--rounds 3]
 // [--requests] [--append]
-// Purges a stream, and undoes that while a publisher runs. It prints how long the publisher got no acknowledgement.
+// Purges a stream, and undoes that while a publisher runs. It prints how long the publisher got no acknowledgement,
+// and how much the undo and the next backup have added to the repository.
 // Servers and repository are stored in TMPDIR.
 //   --requests   lists what the command asked the server in that time
 //   --append     the stream loses 1,000 messages; repeat --size to compare the times
 import assert from "node:assert/strict";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
@@ -47,6 +49,11 @@ if (![size, ...counts, rounds, topologies.length].every((count) => Number.isSafe
 
 type Relight = (...words: readonly string[]) => Promise<Measured>;
 
+const directoryBytes = (directory: string): number =>
+  readdirSync(directory, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .reduce((sum, { parentPath, name }) => sum + statSync(join(parentPath, name)).size, 0);
+
 async function fillAndBackUp(nc: NatsConnection, relight: Relight, stream: string, messages: number): Promise<void> {
   await createStream(nc, { name: stream, subjects: [`${stream}.>`] }, { replicas: nc.info?.cluster ? 3 : 1 });
   await createConsumer(nc, stream, { durable_name: "billing" });
@@ -81,8 +88,15 @@ async function appendLost(nc: NatsConnection, relight: Relight, stream: string, 
 }
 
 /** Returns the seconds without an acknowledgement. Throws if a message is missing afterwards. */
-async function undoPurge(nc: NatsConnection, relight: Relight, stream: string, messages: number): Promise<number> {
+async function undoPurge(
+  nc: NatsConnection,
+  relight: Relight,
+  stream: string,
+  messages: number,
+  repository: string,
+): Promise<number> {
   await fillAndBackUp(nc, relight, stream, messages);
+  const storedBytes = directoryBytes(repository);
   await jsRequest(nc, `STREAM.PURGE.${stream}`, undefined, { timeout: 120_000 });
   const publisher = new Publisher(nc, { name: "new", subjectOf: () => `${stream}.new`, retries: true, timeoutMs: 250 });
   publisher.pauseMs = 5;
@@ -102,6 +116,10 @@ async function undoPurge(nc: NatsConnection, relight: Relight, stream: string, m
     const estimate = /rejected for about (.*?), and/.exec(said)?.[1];
     const command = `the command took ${seconds.toFixed(1)} s and ${(peak / 2 ** 20).toFixed(0)} MiB`;
     console.log(`  refused for ${refused.toFixed(2)} s (the plan said ${estimate}); ${command}`);
+    await relight("backup", stream);
+    const growth = directoryBytes(repository) - storedBytes;
+    const share = `${((100 * growth) / storedBytes).toFixed(1)}% of the stream's first backup`;
+    console.log(`  the undo and the next backup added ${(growth / 2 ** 20).toFixed(1)} MiB, or ${share}`);
     return refused;
   } finally {
     await publisher.stop();
@@ -126,7 +144,15 @@ for (const servers of topologies) {
           return run;
         };
         await relight("init");
-        seconds.push(await (values.append ? appendLost : undoPurge)(nc, relight, `ORDERS${round}`, messages));
+        seconds.push(
+          await (values.append ? appendLost : undoPurge)(
+            nc,
+            relight,
+            `ORDERS${round}`,
+            messages,
+            own.RELIGHT_REPOSITORY,
+          ),
+        );
       });
       await jsRequest(nc, `STREAM.DELETE.ORDERS${round}`, undefined, { timeout: 120_000 });
     }
