@@ -44,7 +44,7 @@ async function start(s3?: UnrulyS3) {
     async paste(label: string, output: string): Promise<void> {
       const [, command = assert.fail(output)] = new RegExp(`${label}:\\s+(relight .*)`).exec(output) ?? [];
       // There is no terminal to confirm an undo on.
-      const confirmed = command.startsWith("relight undo") ? `${command} --yes` : command;
+      const confirmed = command.startsWith("relight undo") ? `${command} --yes` : command.replace(" --dry-run", "");
       const { code, stdout, stderr } = await pasteIntoShell(home, confirmed, {});
       assert.equal(code, 0, `${command}\n${stdout}${stderr}`);
     },
@@ -62,7 +62,7 @@ async function start(s3?: UnrulyS3) {
   return scene;
 }
 
-const rollback = "\\(deletes newer messages\\)";
+const rollback = "\\(deletes newer messages\\), preview first";
 
 describe("the safety backup of a restore from an encrypted repository", { concurrency: 2 }, () => {
   it("is a snapshot that is never latest, and the printed commands restore it", async () => {

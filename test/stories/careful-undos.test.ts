@@ -33,6 +33,8 @@ describe("what an undo says, and what it leaves alone", () => {
   const commandAfter = (text: string, said: string): string[] =>
     new RegExp(`${text}\\s+relight (.*?)(?: -r | --repository | --server |\n)`).exec(said)?.[1]?.split(" ") ??
     assert.fail(said);
+  const rollbackIn = (said: string): string[] =>
+    commandAfter("\\(deletes newer messages\\), preview first:", said).filter((word) => word !== "--dry-run");
   const consumerOf = (name: string): Promise<ConsumerInfo> => jsRequest(stage.nc, `CONSUMER.INFO.${name}.work`);
 
   it("tells what a swap does, which settings differ, and a way back that works", async () => {
@@ -44,7 +46,7 @@ describe("what an undo says, and what it leaves alone", () => {
     const said = await stage.expect(0, "undo", "A", "--yes");
     assert.match(said, /deleted and rebuilt.*consumers will wait.*max_msgs.*--append/s);
     assert.doesNotMatch(said, /Consumer "tail"/);
-    await stage.expect(0, ...commandAfter("\\(deletes newer messages\\):", said));
+    await stage.expect(0, ...rollbackIn(said));
     assert.deepEqual(await stage.texts("A"), fresh);
   });
 
@@ -134,7 +136,7 @@ describe("what an undo says, and what it leaves alone", () => {
     assert.match((await stage.run("status")).said, /relight undo \S*F/);
     const said = await stage.expect(0, "undo", "F", "--yes");
     assert.deepEqual(await settings(), ["mine", 60e9]);
-    await stage.expect(0, ...commandAfter("\\(deletes newer messages\\):", said));
+    await stage.expect(0, ...rollbackIn(said));
     assert.deepEqual(await settings(), ["mine", 60e9]);
   });
 
