@@ -186,7 +186,7 @@ describe("an account that can no longer be reached", () => {
     await scene.restart({ APP: "bill", BILL: "app" });
     const deleteOrders = (): Promise<unknown> =>
       withConnection(scene.urlOf("app"), (connection) => jsRequest(connection, "STREAM.DELETE.ORDERS"));
-    await scene.paste(16, "relight backup");
+    const command = commandIn(await scene.paste(16, "relight backup"), "restore");
     await scene.paste(0, "relight restore latest APP/ORDERS --last-seq 5");
     await scene.status(1);
     await deleteOrders();
@@ -195,10 +195,13 @@ describe("an account that can no longer be reached", () => {
     assert.deepEqual((await scene.status(3)).alarms, []);
 
     await deleteOrders();
-    await scene.paste(16, "relight backup --allow-empty");
+    await scene.paste(0, "relight backup --allow-empty");
     const lostAccounts = async () => (await scene.status(1)).alarms.map(({ account }) => account).sort();
-    assert.deepEqual(await lostAccounts(), ["APP", "BILL"]);
-    await scene.paste(0, "relight release APP/ORDERS");
+    assert.deepEqual(await lostAccounts(), ["APP"]);
+
+    await scene.paste(0, `${command} --yes`);
+    await deleteOrders();
+    await scene.paste(16, "relight backup --allow-empty");
     assert.deepEqual(await lostAccounts(), ["BILL"]);
   });
 
