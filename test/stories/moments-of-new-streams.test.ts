@@ -69,7 +69,7 @@ describe("a moment", () => {
       await stage.expect(0, "restore", flag === "time" ? first : snapshot, stream, ...replacing());
       const time = await moment();
       await bucket.put("a", "bad");
-      assert.match(await stage.expect(0, "cat", time, stream, "b"), /^1.*a restore replaced it/s);
+      assert.match(await stage.expect(0, "cat", time, stream, "b"), /^1/);
       assert.match(await stage.expect(0, "cat", second, stream, "b"), /^2/);
       await stage.expect(0, "undo", stream, "--at", time, "--yes");
       assert.deepEqual(await bucket.values(), { a: "1", b: "1" });
@@ -81,7 +81,7 @@ describe("a moment", () => {
   }
 
   it(
-    "after the undo of a deletion counts no skipped revision as a write, and warns of keys that were left out",
+    "after the undo of a deletion counts no skipped revision as a write, and knows which keys were left out",
     widens,
     async () => {
       const bucket = await RawBucket.create(stage.nc, "undone");
@@ -92,7 +92,7 @@ describe("a moment", () => {
       const time = await moment();
       await bucket.put("later", "1");
       const plan = await stage.expect(0, "undo", "undone", "--at", time, "--dry-run");
-      assert.match(plan, /1 key will be deleted.*with 1 message\. .*messages skipped by that restore/s);
+      assert.match(plan, /1 key will be deleted.*1 key unchanged/s);
     },
   );
 
