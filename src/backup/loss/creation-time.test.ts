@@ -3,8 +3,8 @@ import { hour, sequences, sketchInfo, sketchRecord } from "../../../test/support
 import { sketchConsumer } from "../../../test/support/sketch-consumer.ts";
 import type { StreamConfig, StreamState } from "../../jetstream/api-types.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { lossBetween } from "../../restore/choose/loss-between.ts";
 import { hasResetCreation, hasSameCreation, type StreamEvidence } from "./creation-time.ts";
+import { lossBetween } from "./loss-between.ts";
 
 interface Sketch extends Pick<StreamEvidence, "server" | "consumers"> {
   readonly config?: Partial<StreamConfig>;

@@ -1,5 +1,6 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { LossKind } from "../../backup/loss/compare-states.ts";
+import { type LaterStream, lossBetween } from "../../backup/loss/loss-between.ts";
 import { exactState } from "../../backup/reader/live-messages.ts";
 import { estimateRestoredRecord } from "../../backup/repository/check-restores.ts";
 import { compareEnd } from "../../backup/repository/continue-stream.ts";
@@ -21,7 +22,6 @@ import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { currentDate } from "../../system/context.ts";
 import { accident, type FoundAccident, withCause } from "./accident.ts";
 import { countLiveKeys } from "./deleted-keys.ts";
-import { type LaterStream, lossBetween } from "./loss-between.ts";
 import type { Span } from "./losses-in-log.ts";
 import { massDeletionAccident } from "./mass-deletion.ts";
 import { lastStates, type Search, snapshotOf } from "./search.ts";

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { laterIn } from "../../backup/loss/loss-between.ts";
 import { followedBeforeLosses } from "../../repository/log/latest-followed.ts";
 import { isAlarming, type OpenLoss } from "../../repository/losses/loss-status.ts";
 import { readRestartPin } from "../../repository/losses/read-loss-status.ts";
@@ -16,7 +17,6 @@ import { newestTime } from "../../time/newest-time.ts";
 import { accident, type FoundAccident, inTimeOrder, withCause, withDeletion } from "./accident.ts";
 import { joinPurgeLoops, type StatesBeforeLoss, statesBeforePurge } from "./audited-purge.ts";
 import { backupsBetween, followedAround } from "./deleted-keys.ts";
-import { laterIn } from "./loss-between.ts";
 import type { Search } from "./search.ts";
 
 /** The result of `followedBeforeLosses`. */

@@ -1,5 +1,6 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { QueueState } from "../../backup/loss/counter-rule.ts";
+import { type LaterStream, laterIn, lossBetween } from "../../backup/loss/loss-between.ts";
 import { toQueueState } from "../../backup/loss/queue-evidence.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { type Continuation, continuation, followedRecord } from "../../repository/log/chains.ts";
@@ -9,7 +10,6 @@ import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { type LaterStream, laterIn, lossBetween } from "./loss-between.ts";
 
 /** The log is searched this far back for a loss that the snapshots do not show. */
 const searchedMs = 3_600_000;

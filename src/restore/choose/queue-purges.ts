@@ -1,4 +1,5 @@
 import type { ConsumerReading, CounterResult, QueueState, UnprovenReason } from "../../backup/loss/counter-rule.ts";
+import { type LaterStream, laterIn, lossBetween } from "../../backup/loss/loss-between.ts";
 import {
   checkCounters,
   liveQueueState,
@@ -18,7 +19,6 @@ import { plainState } from "../../source/stream-state.ts";
 import { reportedConsumers } from "../swap/leader-info.ts";
 import { accident, type FoundAccident } from "./accident.ts";
 import { lookAtLive } from "./accident-since-backup.ts";
-import { type LaterStream, laterIn, lossBetween } from "./loss-between.ts";
 import { backupsNewestFirst, type Search } from "./search.ts";
 
 /** How many messages a queue had at a backup. `time`: RFC 3339. */

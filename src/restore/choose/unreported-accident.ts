@@ -1,9 +1,9 @@
+import { laterIn } from "../../backup/loss/loss-between.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { FoundAccident } from "./accident.ts";
 import { accidentWithin } from "./accident-since-backup.ts";
-import { laterIn } from "./loss-between.ts";
 import { backupsNewestFirst, type Search } from "./search.ts";
 
 /** Finds the last loss that no backup has reported, because it was small or expected. */

@@ -1,3 +1,4 @@
+import { lossBetween } from "../../backup/loss/loss-between.ts";
 import { areSpareCopies } from "../../backup/repository/deleted-copies.ts";
 import { ignoring } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
@@ -18,7 +19,6 @@ import type { StreamState } from "../../source/stream-state.ts";
 import { currentDate } from "../../system/context.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { Accidents } from "../choose/find-accidents.ts";
-import { lossBetween } from "../choose/loss-between.ts";
 import { notedOfLoss } from "../choose/restored-parts.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import type { RestoreLog } from "../job/restore-log.ts";

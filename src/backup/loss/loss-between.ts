@@ -1,7 +1,7 @@
-import { compareStates, type LossKind } from "../../backup/loss/compare-states.ts";
-import { hasResetCreation, hasSameCreation, type StreamEvidence } from "../../backup/loss/creation-time.ts";
-import { deletionsAfter, type Markers, markersOf } from "../../backup/loss/stream-change.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { compareStates, type LossKind } from "./compare-states.ts";
+import { hasResetCreation, hasSameCreation, type StreamEvidence } from "./creation-time.ts";
+import { deletionsAfter, type Markers, markersOf } from "./stream-change.ts";
 
 /** A stream at a later moment: live, or in a later backup. */
 export interface LaterStream extends StreamEvidence {
