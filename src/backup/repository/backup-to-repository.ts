@@ -36,6 +36,7 @@ import { type KeptProgress, keptProgress } from "./kept-progress.ts";
 import { MergeBudget } from "./merge-levels.ts";
 import { classifyMissingStreams, releaseDeletedStreams } from "./missing-streams.ts";
 import { type AccountsOfRun, type FailedAccount, missingStreamFailures, type Visited } from "./named-accounts.ts";
+import { OverlappingRuns } from "./overlapping-runs.ts";
 import { PackUsage } from "./pack-usage.ts";
 import { ProgressNotes, type ProgressOptions } from "./progress-notes.ts";
 import { repackInRun } from "./repack-in-run.ts";
@@ -124,11 +125,16 @@ export async function backupToRepository(
   const { connection } = accounts;
   const firstServer = connection?.info?.server_id;
   const isSameServer = (): boolean => !connection?.info || connection.info.server_id === firstServer;
-  await using run = await Run.begin(repository, () => accounts.serverTime(), options.shard);
+  const overlaps = new OverlappingRuns(
+    repository,
+    () => Run.begin(repository, () => accounts.serverTime(), options.shard),
+    options,
+  );
+  await using run = await overlaps.beginRun();
   const progress = new ProgressNotes(run, options, isSameServer);
   let backup: RepositoryBackup | undefined;
   try {
-    backup = await storeAndCommit(repository, { accounts, run, progress, isSameServer }, options);
+    backup = await storeAndCommit(repository, { accounts, run, overlaps, progress, isSameServer }, options);
     return backup;
   } finally {
     await progress.end();
@@ -140,6 +146,7 @@ export async function backupToRepository(
 interface ActiveRun {
   readonly accounts: AccountsOfRun;
   readonly run: Run;
+  readonly overlaps: OverlappingRuns;
   readonly progress: ProgressNotes;
   /** False once the client has reconnected to another server. */
   readonly isSameServer: () => boolean;
@@ -155,7 +162,7 @@ async function storeAndCommit(
   activeRun: ActiveRun,
   options: RepositoryBackupOptions,
 ): Promise<RepositoryBackup> {
-  const { accounts, run, progress, isSameServer } = activeRun;
+  const { accounts, run, overlaps, progress, isSameServer } = activeRun;
   const { connection } = accounts;
   const siteRecord = await accounts.record(repository, run.started);
   const site = connection && siteOf({ connection });
@@ -218,9 +225,10 @@ async function storeAndCommit(
   };
   const snapshot = await run.commit(content, await readAuditEvents(repository, restores.reports));
   if (options.repack) await ifWritable(reportRepack(repository, { snapshot: snapshot.id, packs: [...packs] }));
+  const latest = (!isForRestore(options) && (await overlaps.joinAfter(snapshot))) || snapshot;
 
   return {
-    snapshot,
+    snapshot: { ...snapshot, unexpected: [...snapshot.unexpected, ...overlaps.losses] },
     repack,
     results,
     failedAccounts: visited.failedAccounts,
@@ -233,7 +241,7 @@ async function storeAndCommit(
     blocked: blocked.filter(streamSelector(options, streams)),
     clockWarning: run.clockWarning,
     archiveWarning: archiveWarning(run.archived.size),
-    losses: selectedLosses(streams, visited.accounts, { ...options, restores: restores.records }),
+    losses: selectedLosses(latest.streams, visited.accounts, { ...options, restores: restores.records }),
   };
 }
 

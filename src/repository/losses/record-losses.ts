@@ -47,14 +47,15 @@ export function withLossRecords(
   const detected = detectedLosses(run);
   const eventsByStream = Map.groupBy(events, keyOf);
   return run.streams.map((entry) => {
-    const { losses: _outdated, ...plain } = entry;
+    const { losses: ownRecords, ...plain } = entry;
     const key = keyOf(entry);
     const openLossTimes = lossesIgnoringRestores(entry);
     const newRecords = detected.get(key) ?? [];
     // A stream can be restored and lost again without a backup in between.
     const isReplaced = (old: LossRecord): boolean =>
       newRecords.some(({ backupAt, kind }) => backupAt === old.backupAt && kind === old.kind);
-    const carried = previous.get(key)?.losses?.filter((old) => !isReplaced(old)) ?? [];
+    // An entry has records of its own if it repeats a backup, or joins those of overlapping runs.
+    const carried = (ownRecords ?? previous.get(key)?.losses)?.filter((old) => !isReplaced(old)) ?? [];
     const losses = [...carried, ...newRecords]
       .filter(({ backupAt }) => openLossTimes.includes(backupAt))
       .map((record) => withAuditEvents(record, eventsByStream.get(key) ?? []));

@@ -6,7 +6,7 @@ import { newestTime } from "../../time/newest-time.ts";
 import { withLossRecords } from "../losses/record-losses.ts";
 import type { AuditEvent } from "../snapshots/audit-event.ts";
 import type { Catalogue, PieceWriter } from "../snapshots/catalogue.ts";
-import { keyOf, latestEntries } from "../snapshots/latest-entries.ts";
+import { keyOf, lastRuns, mergeEntries } from "../snapshots/latest-entries.ts";
 import { isInShard, randomPart, realShard, type Shard } from "../snapshots/shard.ts";
 import { mayHaveLoss, packsOf, type Snapshot, type StreamEntry, snapshotId } from "../snapshots/snapshot.ts";
 import type { StreamRecord } from "../snapshots/stream-record.ts";
@@ -28,12 +28,21 @@ import { findTrimmedAway, type StoredBackup } from "./trimmed-pieces.ts";
 import { removeTruncatedObjects } from "./truncated-objects.ts";
 import { isArchived, type UsablePacks, usablePacks } from "./usable-packs.ts";
 
+/** The sources of a run's last entries. Of several entries of one stream, the run knows only the one with the latest time. */
+export interface Predecessors {
+  /** Oldest first. */
+  readonly snapshots: readonly Snapshot[];
+  /** The entries from the checkpoints of other runs. */
+  readonly uncommitted: readonly StreamEntry[];
+}
+
 /** The state of the repository at the start of a run. */
 interface RunStart {
   readonly shard: Shard | undefined;
   readonly time: RunTime;
   readonly checkpoints: RunCheckpoints;
   readonly lastEntries: ReadonlyMap<string, StreamEntry>;
+  readonly predecessors: Predecessors;
   /** Partial backups from the checkpoints of other runs. */
   readonly parts: ReadonlyMap<string, StreamRecord>;
   readonly packs: UsablePacks;
@@ -56,6 +65,7 @@ export class Run implements AsyncDisposable {
   /** The run's note stops prunes from deleting packs stored during this run. It also holds the run's progress. */
   readonly #checkpoints: RunCheckpoints;
   readonly #lastEntries: ReadonlyMap<string, StreamEntry>;
+  readonly predecessors: Predecessors;
   readonly #partialBackups: RunStart["parts"];
   #checkpointWrite: Promise<void> | undefined;
   #hasEnded = false;
@@ -90,12 +100,13 @@ export class Run implements AsyncDisposable {
 
   private constructor(
     repository: Catalogue,
-    { shard, time, checkpoints, lastEntries, parts, packs, sampleStart, missing }: RunStart,
+    { shard, time, checkpoints, lastEntries, predecessors, parts, packs, sampleStart, missing }: RunStart,
   ) {
     this.#repository = repository;
     this.shard = shard;
     this.#checkpoints = checkpoints;
     this.#lastEntries = lastEntries;
+    this.predecessors = predecessors;
     this.#partialBackups = parts;
 
     this.started = time.started;
@@ -124,7 +135,8 @@ export class Run implements AsyncDisposable {
 
     // The run can build on committed backups, and on the checkpoints of other runs.
     const otherCheckpoints = await readCheckpoints(repository, storeTime, shard, note);
-    const committed = await latestEntries(repository, undefined, shard);
+    const snapshots = await lastRuns(repository, { shard, skipsIncluded: true });
+    const committed = mergeEntries(snapshots, shard);
     // A checkpoint dated in the future by a wrong clock would hide the backups that came after it.
     const resumable = otherCheckpoints.map(({ progress }) =>
       progressWhere(progress, (backup) => isInShard(backup, shard) && !isInFuture(backup.takenAt, started)),
@@ -153,6 +165,7 @@ export class Run implements AsyncDisposable {
       sampleStart,
       missing: new Set(packsOfEntries(lastEntries.values()).filter((pack) => !packs.has(pack))),
       lastEntries,
+      predecessors: { snapshots, uncommitted: inherited.entries },
       parts: new Map(inherited.parts.map((part) => [keyOf(part), part])),
     });
   }

@@ -91,19 +91,31 @@ export async function exactEntries(repository: Catalogue, until?: Date): Promise
 /** Merges snapshots into the latest entry of each stream, or of a shard's. `snapshots` is sorted oldest first. Pure. */
 export function mergeEntries(snapshots: readonly Snapshot[], shard?: Shard): Map<string, StreamEntry> {
   const entries = new Map<string, StreamEntry>();
-  for (const [index, snapshot] of snapshots.entries()) {
-    const later = snapshots.slice(index + 1).filter((run) => overlaps(run.shard, snapshot.shard));
-    for (const entry of snapshot.streams) {
-      if (!isInShard(entry, shard)) continue;
-      const newest = later.findLast((run) => isInShard(entry, run.shard));
-      // The newest run of a stream already includes every run that ended before it began.
-      if (newest && snapshot.finished < newest.started) continue;
-      const key = keyOf(entry);
-      const previous = entries.get(key);
-      if (previous === undefined || previous.takenAt <= entry.takenAt) entries.set(key, entry);
-    }
+  for (const { entry } of concurrentEntries(snapshots, shard)) {
+    const key = keyOf(entry);
+    const previous = entries.get(key);
+    if (previous === undefined || previous.takenAt <= entry.takenAt) entries.set(key, entry);
   }
   return entries;
+}
+
+/** An entry, and the run that has committed it. A checkpoint's entry has none. */
+export interface RunEntry {
+  readonly entry: StreamEntry;
+  readonly run?: Pick<Snapshot, "started" | "finished"> | undefined;
+}
+
+/** The entries that no later run has built on. A stream has several if its last runs overlapped. Oldest run first. Pure. */
+export function* concurrentEntries(snapshots: readonly Snapshot[], shard?: Shard): Generator<RunEntry> {
+  for (const [index, run] of snapshots.entries()) {
+    // A run includes every run that ended before it began.
+    const successors = snapshots
+      .slice(index + 1)
+      .filter((later) => overlaps(later.shard, run.shard) && run.finished < later.started);
+    for (const entry of run.streams) {
+      if (isInShard(entry, shard) && !successors.some((later) => isInShard(entry, later.shard))) yield { entry, run };
+    }
+  }
 }
 
 export const keyOf = ({ account, stream }: Pick<StreamEntry, "account" | "stream">): string => `${account}/${stream}`;
