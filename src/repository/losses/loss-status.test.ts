@@ -50,6 +50,12 @@ describe("RP-85: the open losses of a stream", () => {
     assert.deepEqual(lossesToCarry(entry, [partial(0)]), []);
   });
 
+  it("include a state that was stored after the restore had found its predecessor missing", () => {
+    assert.deepEqual(lossesToCarry(entry, [partial(60, second)]), [last]);
+    assert.deepEqual(lossesToCarry({ ...entry, beforeLosses: [first] }, [partial(60, second)]), [last, first]);
+    assert.deepEqual(lossesToCarry({ ...entry, beforeLosses: [second] }, [partial(60, second)]), [second]);
+  });
+
   it("include the last backup if any comparison misses something of any of its states", () => {
     const compared = [
       { backups: [first], missing: 0 },

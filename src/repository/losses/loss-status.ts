@@ -1,7 +1,7 @@
 // The one answer to "is this stream there, and what has it lost?". An entry alone cannot tell: it says what a backup saw,
 // and is outdated as soon as a restore has run. See "The life of a loss" in docs/architecture.md.
 
-import { inEffect, type RestoreRecord, restoresSince } from "../restores/restore-records.ts";
+import { type ComparedBackup, inEffect, type RestoreRecord, restoresSince } from "../restores/restore-records.ts";
 import { type RestoredTail, restoredTails, tailOf } from "../restores/restored-tails.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
 import type { AuditEvidence } from "../snapshots/loss-record.ts";
@@ -49,7 +49,7 @@ export interface LossStatus {
 export interface Observed {
   /** Whether the server has the stream now. */
   readonly exists?: boolean | undefined;
-  /** From `readRestartPin`. Once a backup has seen the emptied stream, only its record shows the restart. */
+  /** From `readRestartPins`. Once a backup has seen the emptied stream, only its record shows the restart. */
   readonly restartPin?: RestartPin | undefined;
 }
 
@@ -158,8 +158,16 @@ function undoesRestart({ at, returned, backups }: RestoreRecord, { takenAt, pinn
 }
 
 /** Whether data of the last backup was missing after the restore. An unknown count (null) counts as missing. */
-function leftDataMissing({ compared = [] }: RestoreRecord, { takenAt, record }: LastBackup): boolean {
+function leftDataMissing(
+  { compared = [] }: RestoreRecord,
+  { takenAt, record, beforeLosses = [] }: LastBackup,
+): boolean {
   // Continuous backup adds states to a base backup, and the restore may have compared any of them.
   const baseTime = record?.followed?.since ?? takenAt;
-  return compared.some(({ backups, missing }) => missing !== 0 && backups.some((time) => time >= baseTime));
+  const isOfLastBackup = ({ backups }: ComparedBackup): boolean => backups.some((time) => time >= baseTime);
+  // Race: a follower or a slow backup can store a later state after the restore has compared what was then the last one.
+  // No open loss names the compared backup, so the later state inherits its loss.
+  const wasLastBackup = ({ backups, isPart }: ComparedBackup): boolean =>
+    !isPart && backups.length > 0 && !beforeLosses.some((lossTime) => backups.some((time) => time <= lossTime));
+  return compared.some((backup) => backup.missing !== 0 && (isOfLastBackup(backup) || wasLastBackup(backup)));
 }
