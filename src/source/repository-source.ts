@@ -49,6 +49,12 @@ export function repositorySources(
 export const repositoryStates = (sources: readonly BackupSource[]): StreamState[] =>
   sources.flatMap((source) => (source instanceof RepositorySource ? source.state : []));
 
+/** Whether a source is a bucket's backup from between two events of one incident. */
+export const isWithinIncident = (source: BackupSource): boolean =>
+  repositoryStates([source]).some(
+    ({ relation, entry, baselineAt = entry.takenAt }) => relation === "before" && entry.takenAt > baselineAt,
+  );
+
 /** Nothing relates a directory to a loss. */
 export const relationOf = (source: BackupSource): LossRelation =>
   repositoryStates([source])[0]?.relation ?? "unrelated";

@@ -54,6 +54,11 @@ export interface StreamState {
   readonly unclear?: { readonly backup: string } | undefined;
   /** A limit was lowered after the loss that follows this state, and has removed messages: the last backup before that. */
   readonly beforeLowerLimit?: string | undefined;
+  /**
+   * Of a bucket: the time of the last backup before the first event of its incident. What later states have for a key was
+   * written during the incident, and does not count as the key's previous value.
+   */
+  readonly baselineAt?: string | undefined;
   /** The state was requested as `latest`. */
   readonly isLatest?: true | undefined;
   /** For a state from the log: omit the latest acknowledgements, because the workers' results may not be backed up yet. */

@@ -3,10 +3,12 @@
 // Two stored fields protect lost data. `entry.beforeLosses` lists the open losses, each as the time of the last backup
 // before it. `record.before` pins earlier backups, so that no prune deletes their packs.
 
+import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { joinSubjects } from "../../repository/snapshots/audit-event.ts";
+import { continuesIncident } from "../../repository/snapshots/loss-record.ts";
 import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import {
   type EarlierStream,
@@ -165,10 +167,19 @@ function pinnedBackups(
     takenAt: record.takenAt,
     followed: loss?.followed,
   };
-  // A memory stream keeps only the pin of its latest restart.
-  const olderPins = history.pinned.isRestart ? record.before.filter((pin) => !pin.isRestart) : record.before;
+  const olderPins = history.pinned.isRestart ? pinsAfterRestart(record, lastEntry.takenAt) : record.before;
   const pinnedAt = history.pinned.restoredAt === undefined ? now : undefined;
   return [{ ...backup, ...history.pinned, pinnedAt }, ...olderPins];
+}
+
+/**
+ * A memory stream keeps only the pin of its latest restart. A bucket in a crash loop also keeps that of the first one,
+ * because the backups in between have only what the application wrote after its restarts.
+ */
+function pinsAfterRestart({ stream, before }: StreamRecord, backupAt: string): readonly EarlierStream[] {
+  const restarts = before.filter((pin) => pin.isRestart);
+  const isCrashLoop = isBucketName(stream) && continuesIncident(restarts[0]?.pinnedAt, backupAt);
+  return before.filter((pin) => !pin.isRestart || (isCrashLoop && pin === restarts.at(-1)));
 }
 
 /** Pins the backup before a purge. If it is pinned already, the two pins are merged. */

@@ -11,15 +11,19 @@ export async function readLossStatus(repository: Repository, after: readonly Str
 }
 
 /**
- * The backup before the latest restart of a memory stream, unless `max_age` would have removed its messages by now.
- * Throws the repository's read errors.
+ * The backup before the latest restart of a memory stream, and for a bucket in a crash loop also the one before the first.
+ * It leaves out one whose messages `max_age` would have removed by now. Throws the repository's read errors.
  */
-export async function readRestartPin(repository: Repository, last: StreamEntry): Promise<RestartPin | undefined> {
+export async function readRestartPins(repository: Repository, last: StreamEntry): Promise<readonly RestartPin[]> {
   // A damaged record must not hide the deletion of its stream.
   const record = await repository.readRecord(last.record).catch(unlessDamaged);
-  const pin = record?.before.find(({ isRestart }) => isRestart);
-  const pinned = pin && (await repository.readRecord(pin.record).catch(unlessDamaged));
-  if (!record || !pinned || pinned.live.count === 0) return undefined;
-  const ageNs = (Date.parse(last.takenAt) - Date.parse(pinned.state.last_ts)) * 1e6;
-  return ageNs > limitOf(record.config.max_age) ? undefined : pin;
+  if (!record) return [];
+  const pins: RestartPin[] = [];
+  for (const pin of record.before.filter(({ isRestart }) => isRestart)) {
+    const pinned = await repository.readRecord(pin.record).catch(unlessDamaged);
+    if (!pinned || pinned.live.count === 0) continue;
+    const ageNs = (Date.parse(last.takenAt) - Date.parse(pinned.state.last_ts)) * 1e6;
+    if (ageNs <= limitOf(record.config.max_age)) pins.push(pin);
+  }
+  return pins;
 }

@@ -1,3 +1,6 @@
+import { newestTime } from "../../time/newest-time.ts";
+import { readAuditEvents } from "../reports/audit-events.ts";
+import type { AuditEvent } from "../snapshots/audit-event.ts";
 import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
 import { keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
 import type { LossRecord } from "../snapshots/loss-record.ts";
@@ -30,6 +33,7 @@ export class LossReader {
   readonly #catalogue: Catalogue;
   /** By snapshot id. Snapshots never change. */
   readonly #detected = new Map<string, Promise<LossesByStream | undefined>>();
+  #events: Promise<ReadonlyMap<string, readonly AuditEvent[]>> | undefined;
 
   constructor(catalogue: Catalogue) {
     this.#catalogue = catalogue;
@@ -59,9 +63,27 @@ export class LossReader {
     if (backupAt >= latestEntry.takenAt) return { notBefore: backupAt, seenAt: latestEntry.vanishedAt ?? undefined };
     const windowStart = backupBeforeNextLoss(latestEntry, intactAt);
     const lossesByStream = await this.#readRecords([latestEntry]);
-    const loss = lossesByStream.get(keyOf(latestEntry))?.find((record) => record.backupAt === windowStart);
+    // A deleted stream has a second record once it exists again. It may have come and gone several times in between.
+    const loss = lossesByStream.get(keyOf(latestEntry))?.findLast((record) => record.backupAt === windowStart);
     const windowEnd = loss?.seenAt ?? latestEntry.takenAt;
     return { notBefore: windowStart, seenAt: windowEnd };
+  }
+
+  /**
+   * The time of the last purge or deletion in a window of {@link timesAround}, if there were several. A loss record names
+   * the first one, and may be older than the others. Throws the store's errors.
+   */
+  async lastRepeat(
+    latestEntry: StreamEntry,
+    { notBefore, seenAt }: { readonly notBefore: string; readonly seenAt: string | undefined },
+  ): Promise<string | undefined> {
+    this.#events ??= readAuditEvents(this.#catalogue).then((events) => Map.groupBy(events, keyOf));
+    // Until a backup has stored the stream again, each event belongs to this loss.
+    const end = notBefore < latestEntry.takenAt ? seenAt : undefined;
+    const isInWindow = ({ at, receivedAt }: AuditEvent): boolean =>
+      receivedAt >= notBefore && (end === undefined || receivedAt <= end || at <= end);
+    const events = (await this.#events).get(keyOf(latestEntry))?.filter(isInWindow) ?? [];
+    return events.length > 1 ? newestTime(events.map(({ at }) => at)) : undefined;
   }
 
   async #readRecords(entries: readonly StreamEntry[]): Promise<LossesByStream> {

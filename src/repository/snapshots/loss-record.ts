@@ -20,9 +20,16 @@ export interface LossRecord {
   readonly audit?: AuditEvidence | undefined;
 }
 
-/** The request that caused a loss. Of several purges it describes the first, and `messages` is their total. */
+/** Test suites, crash loops and controllers repeat an accident at most this long after a backup has seen it. */
+const maxIncidentPauseMs = 5 * 60_000;
+
+/** Whether a loss continues the incident of the one before. `seenAt`: of that one. `backupAt`: of the later one. Pure. */
+export const continuesIncident = (seenAt: string | undefined, backupAt: string): boolean =>
+  Date.parse(backupAt) - Date.parse(seenAt ?? "") <= maxIncidentPauseMs;
+
+/** The request that caused a loss. Of several requests it describes the first, and `messages` is the total of purges. */
 export interface AuditEvidence extends Pick<AuditEvent, "kind" | "at" | "messages" | "subjects" | "client"> {
-  /** Purges were recorded at more than one time. The listener adds up those of one second, so their number is unknown. */
+  /** Requests were recorded at more than one time. The listener adds up those of one second, so their number is unknown. */
   readonly isRepeated?: true | undefined;
   /** Of a single purge of a queue. */
   readonly jobs?: PurgedJobs | undefined;
@@ -40,10 +47,11 @@ export interface PurgedJobs {
 /** `events`: of one kind, oldest first. */
 export function summarizeEvents(events: readonly [AuditEvent, ...AuditEvent[]]): AuditEvidence {
   const [{ kind, at, client }] = events;
-  if (kind === "delete") return { kind, at, client };
+  const first = { kind, at, client, ...(events.length > 1 && { isRepeated: true as const }) };
+  if (kind === "delete") return first;
   const messages = events.reduce((sum, event) => sum + (event.messages ?? 0), 0);
   const subjects = joinSubjects(events);
-  return { kind, at, client, messages, ...(subjects && { subjects }), ...(events.length > 1 && { isRepeated: true }) };
+  return { ...first, messages, ...(subjects && { subjects }) };
 }
 
 /** A clause that is about the stream. It names the request if that is known. */
@@ -55,8 +63,8 @@ export function lossText({ kind, text, audit }: LossRecord): string {
 /** `was purged at 14:02:11 UTC by user "deploy": 3,100 messages removed`. */
 export function auditText({ kind, at, client, messages = 0, subjects, isRepeated, jobs }: AuditEvidence): string {
   const request = `at ${at.slice(11, 19)} UTC${clientText(client)}`;
-  if (kind === "delete") return `was deleted ${request}`;
   const repeats = isRepeated ? "multiple times, starting " : "";
+  if (kind === "delete") return `was deleted ${repeats}${request}`;
   const scope = subjects ? ` from ${shortNameList(subjects.map(quoted), 3)}` : "";
   return `was purged ${repeats}${request}: ${countText(messages, "message")} removed${scope}${unsavedText(messages, jobs)}`;
 }

@@ -260,7 +260,7 @@ export interface EarlierStream {
     | undefined;
   /** Set if only audit events show the loss. */
   readonly purge?: AuditedPurge | undefined;
-  /** A restart has emptied this stream in memory. Only the newest of such records is kept. */
+  /** A restart has emptied this stream in memory. Only the newest of such records is kept, and the first of a bucket's crash loop. */
   readonly isRestart?: true | undefined;
 }
 

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { LossKind } from "../../backup/loss/compare-states.ts";
 import { loadFailureWarning } from "../../backup/loss/possible-load-failures.ts";
 import type { StreamLocation } from "../../hints/load-failure-hint.ts";
@@ -58,6 +59,8 @@ const accidentKinds: Readonly<Record<LossKind | "unfinished", Accident["kind"]>>
 /** An accident, and what to merge to undo it, oldest first. */
 export interface FoundAccident extends Accident {
   readonly states: readonly StreamState[];
+  /** When a backup first saw the stream after it; RFC 3339. */
+  readonly seenAt?: string | undefined;
   /** The limits that its undo sets back. */
   readonly limits?: Limits | undefined;
   /** Only the counters of a queue show it, so no alarm keeps it open. */
@@ -76,6 +79,7 @@ export function locateFiles({ server, account, stream }: Accident): StreamLocati
 /** The accident without what only its undo needs. Pure. */
 export const toldAccident = ({
   states: _states,
+  seenAt: _seenAt,
   limits: _limits,
   isUnrecordedPurge: _purge,
   ...told
@@ -108,6 +112,12 @@ export function markAfterLoss(states: readonly StreamState[]): StreamState[] {
     lastBefore >= 0 && index > lastBefore ? { ...state, relation: "after" } : state,
   );
 }
+
+/** Tells the states of a bucket which backup precedes its latest incident. Pure. */
+export const withBaseline = (states: readonly StreamState[], incident: Accident | undefined): readonly StreamState[] =>
+  incident && isBucketName(incident.stream)
+    ? states.map((state) => ({ ...state, baselineAt: incident.backup }))
+    : states;
 
 export function accident(
   kind: LossKind | "unfinished",

@@ -31,6 +31,7 @@ import {
   isLaterLimit,
   markAfterLoss,
   toldAccident,
+  withBaseline,
 } from "./accident.ts";
 import { chooseConsumer } from "./choose-consumer.ts";
 import { chooseMissed } from "./choose-missed.ts";
@@ -258,7 +259,7 @@ async function chooseForLatestLoss(
     isBucketName(newest.entry.stream) && states.every(({ entry }) => entry.takenAt < newest.entry.takenAt);
   return {
     ...base,
-    states: needsNewestBackup ? markAfterLoss([...states, newest]) : states,
+    states: withBaseline(needsNewestBackup ? markAfterLoss([...states, newest]) : states, latestLoss),
     accidents: accidents.map(toldAccident),
     unproven,
     choices: {

@@ -1,5 +1,6 @@
 import { marginMs } from "../../repository/log/change.ts";
 import type { MergeNote } from "../../repository/restores/merge-notes.ts";
+import { continuesIncident } from "../../repository/snapshots/loss-record.ts";
 import { type FoundAccident, inTimeOrder, isLaterLimit, isNoted, isSameStart } from "./accident.ts";
 
 // Pure rules that combine the accidents of one stream. All lists are newest first.
@@ -19,6 +20,34 @@ export function combineInterrupted(
  */
 export const combineRollbackOfBucket = (losses: FoundAccident[]): FoundAccident[] =>
   losses.some(({ kind }) => kind === "went-back") ? joinNewest(losses, losses.length) : losses;
+
+/**
+ * Joins the latest loss of a bucket with the earlier ones of its incident. The undo of only that loss would take the
+ * values that were written in the middle of the incident for the good ones.
+ */
+export function combineIncident(losses: readonly FoundAccident[]): FoundAccident[] {
+  const first = losses.findIndex((loss, index) => !continuesIncident(losses[index + 1]?.seenAt, loss.backup));
+  const incident = combineAll(losses.slice(0, first + 1));
+  return incident ? [incident, ...losses.slice(first + 1)] : [];
+}
+
+/** One accident that begins with the first of these, and leaves the stream as the last one has. */
+export function combineAll(losses: readonly FoundAccident[]): FoundAccident | undefined {
+  const [last, first] = [losses[0], losses.at(-1)];
+  if (!last || !first || last === first) return last;
+  const isOfOneKind = losses.every(({ audit }) => audit?.kind === first.audit?.kind);
+  const sum = (counts: readonly (number | undefined)[]): number | undefined =>
+    counts.includes(undefined) ? undefined : (counts as number[]).reduce((total, count) => total + count);
+  const audit = isOfOneKind ? first.audit : undefined;
+  return {
+    ...last,
+    backup: first.backup,
+    messages: first.messages,
+    deleted: sum(losses.map(({ deleted }) => deleted)),
+    audit: audit && { ...audit, messages: sum(losses.map((loss) => loss.audit?.messages)), isRepeated: true },
+    states: inTimeOrder(losses.flatMap(({ states }) => states)),
+  };
+}
 
 function joinNewest(losses: FoundAccident[], count: number): FoundAccident[] {
   if (count < 2) return losses;

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { laterIn } from "../../backup/loss/loss-between.ts";
 import { followedBeforeLosses } from "../../repository/log/latest-followed.ts";
-import { isAlarming, type OpenLoss } from "../../repository/losses/loss-status.ts";
-import { readRestartPin } from "../../repository/losses/read-loss-status.ts";
+import { isAlarming, type OpenLoss, type RestartPin } from "../../repository/losses/loss-status.ts";
+import { readRestartPins } from "../../repository/losses/read-loss-status.ts";
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import type { LossKind } from "../../repository/snapshots/loss-record.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -16,6 +16,7 @@ import { plainState } from "../../source/stream-state.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { accident, type FoundAccident, inTimeOrder, withCause, withDeletion } from "./accident.ts";
 import { joinPurgeLoops, type StatesBeforeLoss, statesBeforePurge } from "./audited-purge.ts";
+import { combineAll } from "./combine-accidents.ts";
 import { backupsBetween, followedAround } from "./deleted-keys.ts";
 import type { Search } from "./search.ts";
 
@@ -28,13 +29,22 @@ export function reportedAccidents(search: Search, last: StreamEntry, followed?: 
   return pinnedAccidents(search, last, recorded, followed);
 }
 
-/** The restart that has emptied a memory stream, once a backup has seen the stream again. */
+/** The restarts that have emptied a memory stream, once a backup has seen the stream again. */
 export async function restartAccident(search: Search, last: StreamEntry): Promise<FoundAccident | undefined> {
-  const restartPin = await readRestartPin(search.repository, last);
+  const pins = await readRestartPins(search.repository, last);
+  const restarts = await Array.fromAsync(pins, (pin) => accidentOfRestart(search, last, pin));
+  return combineAll(restarts.filter((restart) => restart !== undefined));
+}
+
+async function accidentOfRestart(
+  search: Search,
+  last: StreamEntry,
+  restartPin: RestartPin,
+): Promise<FoundAccident | undefined> {
   const { losses } = search.statusOf(last, { restartPin });
-  const restarts = losses.filter((loss) => !isAlarming(loss) && loss.backupAt === restartPin?.takenAt);
+  const restarts = losses.filter((loss) => !isAlarming(loss) && loss.backupAt === restartPin.takenAt);
   const [restart] = await pinnedAccidents(search, last, restarts);
-  if (!restart || !restartPin?.pinnedAt) return restart;
+  if (!restart || !restartPin.pinnedAt) return restart;
   // Only the snapshots say which run last found the pinned record unchanged.
   const lastRun = (await latestEntries(search.repository, new Date(restartPin.pinnedAt))).get(keyOf(last));
   const isPinned = lastRun && isDeepStrictEqual(lastRun.record, restart.states[0]?.entry.record);
@@ -73,7 +83,8 @@ async function pinnedAccidents(
     // A quiet stream's record is older than the last run that backed it up. A followed state may be newer.
     const lastIntact = { ...newest, takenAt: newestTime([newest.takenAt, pin.takenAt]) };
     const cause = losses.find(({ backupAt }) => backupAt === pin.takenAt);
-    accidents.push(withCause(withDeletion(accident(kind, lastIntact, states), pin.deletion), cause));
+    const found = { ...accident(kind, lastIntact, states), seenAt: loss?.seenAt ?? pin.pinnedAt };
+    accidents.push(withCause(withDeletion(found, pin.deletion), cause));
   }
   return joinPurgeLoops(accidents);
 }

@@ -28,9 +28,23 @@ import type { StreamState } from "../../source/choose-state.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { stateOfNote } from "../journal/repository-journal.ts";
 import { fetchLeaderInfo } from "../swap/leader-info.ts";
-import { accident, type FoundAccident, inTimeOrder, isNoted, isSameStart, markAfterLoss } from "./accident.ts";
+import {
+  accident,
+  type FoundAccident,
+  inTimeOrder,
+  isNoted,
+  isSameStart,
+  markAfterLoss,
+  withBaseline,
+} from "./accident.ts";
 import { accidentSinceBackup, deletionAccident, hiddenRollback } from "./accident-since-backup.ts";
-import { combineInterrupted, combineRollbackOfBucket, withLoweredLimit, withoutReported } from "./combine-accidents.ts";
+import {
+  combineIncident,
+  combineInterrupted,
+  combineRollbackOfBucket,
+  withLoweredLimit,
+  withoutReported,
+} from "./combine-accidents.ts";
 import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
 import { type Followed, reportedAccidents, restartAccident } from "./earlier-accidents.ts";
 import { formerPositions } from "./former-positions.ts";
@@ -250,7 +264,8 @@ export class Accidents {
       !isAlarmingOnly && toUndo.length === 0 ? await restartAccident(this.#search, lastBackup) : undefined;
     if (restart) toUndo.push(restart);
     const statesBeforeLosses = toUndo.flatMap(({ states }) => states);
-    const states = await this.#withLastBackup(statesBeforeLosses, state);
+    const [incident] = combineIncident(toUndo.toReversed());
+    const states = withBaseline(await this.#withLastBackup(statesBeforeLosses, state), incident);
 
     // The report must mention a purge that this merge does not undo.
     const possiblePurge = statesBeforeLosses.length === 0 ? queue?.unproven : undefined;
@@ -359,7 +374,8 @@ export class Accidents {
     const loweredLimit = await limitAccident(this.#search, lastBackup, info, { isListed: true });
     const ofConsumers = await this.#consumerAccidents(lastBackup, info, losses);
     const restart = await restartAccident(this.#search, lastBackup);
-    const ofStream = withLoweredLimit([...(queue?.purges ?? losses), ...(restart ? [restart] : [])], loweredLimit);
+    const restarts = restart && !losses.some((loss) => isSameStart(loss, restart)) ? [restart] : [];
+    const ofStream = withLoweredLimit([...(queue?.purges ?? losses), ...restarts], loweredLimit);
     const isUnverified = ofStream.length === 0 && queue?.unproven !== undefined;
     return { ofStream, ofConsumers, isUnverified };
   }
@@ -401,7 +417,11 @@ export class Accidents {
     const losses = withLatest(latest, await reportedAccidents(this.#search, lastBackup, continuousBackups));
     const annotated = info ? losses.map((loss) => withRestoredParts(loss, this.#search.restores)) : losses;
     const combined = combineInterrupted(annotated, [unfinishedMerge, this.#repairedMerges.get(keyOf(lastBackup))]);
-    return info && isBucketName(lastBackup.stream) ? combineRollbackOfBucket(combined) : combined;
+    if (!info || !isBucketName(lastBackup.stream)) return combined;
+    // In a crash loop, the last backup is from after the first restart.
+    const restart = latest && losses.length === 1 ? await restartAccident(this.#search, lastBackup) : undefined;
+    if (restart) return combineIncident([...combined, restart]).filter((loss) => loss !== restart);
+    return combineIncident(combineRollbackOfBucket(combined));
   }
 
   async #lossSinceBackup(lastBackup: StreamEntry, info: StreamInfo | undefined): Promise<FoundAccident | undefined> {

@@ -30,6 +30,8 @@ export interface BucketOrigin {
   readonly isAfterMoment?: boolean | undefined;
   /** The backup follows the loss, so a live key that matches it is not necessarily intact. */
   readonly isAfterLoss?: boolean | undefined;
+  /** The backup lies between two events of an incident, so its values are not the ones from before the loss. */
+  readonly isWithinIncident?: boolean | undefined;
   /** The backup is exactly the bucket at the moment. */
   readonly isOfMoment?: true | undefined;
 }

@@ -6,7 +6,7 @@ import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Limits } from "../../../jetstream/limit-of.ts";
 import { unlessUnreadable } from "../../../repository/snapshots/latest-entries.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
-import { relationOf } from "../../../source/repository-source.ts";
+import { isWithinIncident, relationOf } from "../../../source/repository-source.ts";
 import type { BucketContents, KeptKeys } from "./bucket-contents.ts";
 import type { ComparedKeys, KeyComparison } from "./key-comparison.ts";
 import { KeySelection } from "./key-selection.ts";
@@ -107,9 +107,10 @@ export class BucketReader {
   }
 
   async #readFirstPass(comparison: KeyComparison | undefined): Promise<Pass & { readonly mirrorChoice: MirrorChoice }> {
-    const backups = await this.#readBackups(({ source }) =>
-      comparison?.comparing(relationOf(source) === "after" ? "later backup" : "backup"),
-    );
+    const backups = await this.#readBackups(({ source }) => {
+      if (relationOf(source) === "after") return comparison?.comparing("later backup");
+      return comparison?.comparing(isWithinIncident(source) ? "backup within incident" : "backup");
+    });
     const evidence = await this.#readEvidence(() => comparison?.comparing("evidence"));
     const mirrorChoice = this.#chooseMirrors([...backups.keys()]);
     const mirrors = await this.#readMirrors(mirrorChoice, () => comparison?.comparing("mirror"));

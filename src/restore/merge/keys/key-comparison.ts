@@ -23,6 +23,8 @@ type EntrySource =
   | "backup"
   /** A backup from after the loss. */
   | "later backup"
+  /** A backup between two events of one incident. It is no baseline for a key's previous value. */
+  | "backup within incident"
   /** An extra backup from around a mass deletion. Only its delete markers matter here. */
   | "evidence"
   | "mirror"
@@ -114,6 +116,7 @@ export class KeyComparison implements Disposable {
       if (revision.isMarker) this.#recordMarker(row, revision);
       switch (source) {
         case "backup":
+        case "backup within incident":
           if (!revision.isMarker) this.#setFlag(row, BeforeLoss.wasEverValue);
           if (!isAfterPointInTime) this.#recordWanted(row, revision, scan, source);
           break;

@@ -19,8 +19,8 @@ export class KeyHistory {
   /** The entry that each key should have. */
   readonly wanted: ReadonlyMap<string, OldEntry>;
   /**
-   * The last entry of each key in `backupsBeforeLoss`, used only to report skipped keys. It differs from `wanted` if, for
-   * example, the application rewrote the key after the loss and a later backup has that value.
+   * The last entry of each key before the incident's first event, used only to report keys that do not get it back. It
+   * differs from `wanted` if, for example, the application rewrote the key after that event and a later backup has that value.
    */
   readonly beforeLoss: ReadonlyMap<string, OldEntry>;
   /** For a point in time: keys that were purged from the bucket, and that a mirror still serves. */
@@ -44,7 +44,14 @@ export class KeyHistory {
       this.backupsBeforeLoss = backups.filter(({ origin }) => !origin.isAfterLoss);
       this.onlyInMirrors = new Set();
     }
-    this.beforeLoss = newestEntries(this.backupsBeforeLoss, this.deleted);
+    const beforeIncident = this.backupsBeforeLoss.filter(({ origin }) => !origin.isWithinIncident);
+    this.beforeLoss = newestEntries(beforeIncident, this.deleted);
+  }
+
+  /** Whether a restored value was written during the incident, and has replaced another one from before it. */
+  replacesBaseline(key: string, { entry, from }: OldEntry): boolean {
+    const baseline = this.beforeLoss.get(key)?.entry.fingerprint;
+    return from.origin.isWithinIncident === true && baseline !== undefined && baseline !== entry.fingerprint;
   }
 
   /** Every key that may need a change. */

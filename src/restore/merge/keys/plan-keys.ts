@@ -34,7 +34,8 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     if (!selection.has(key)) continue;
     const decision = decideKey(key, history, situation);
     if (decision === "absent") continue;
-    if (decision === "rewritten") rewritten.add(key);
+    const restored = typeof decision === "object" ? decision.old : undefined;
+    if (decision === "rewritten" || (restored && history.replacesBaseline(key, restored))) rewritten.add(key);
     if (typeof decision === "object") changes.push(decision);
     else if (decision === "unchanged") counts.unchanged++;
     else counts.newer++;

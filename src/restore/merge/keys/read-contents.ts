@@ -19,7 +19,7 @@ import { getMessage, take as takeStored } from "../../../jetstream/capture/read-
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import { borrowKernels, drain } from "../../../source/read-edited.ts";
-import { relationOf } from "../../../source/repository-source.ts";
+import { isWithinIncident, relationOf } from "../../../source/repository-source.ts";
 import { GarbageNudge } from "../../../system/files/garbage-nudge.ts";
 import { readAhead } from "../../../system/in-parallel.ts";
 import { BucketContents, type BucketOrigin, type KeptKeys } from "./bucket-contents.ts";
@@ -204,6 +204,7 @@ export async function readBackupContents(
     created,
     lastSequence: facts.streamLastSequence,
     isAfterLoss: relationOf(source) === "after",
+    isWithinIncident: isWithinIncident(source),
   };
   // A point in time that names this backup includes all of it, even if the server's clock is ahead of the store's.
   const cutoffNs =
