@@ -83,6 +83,8 @@ export interface Loss {
   readonly seenAt: string | undefined;
   readonly isPartlyRestored?: boolean | undefined;
   readonly audit?: AuditEvidence | undefined;
+  /** The time of the last request, if there were several. */
+  readonly repeatedAt?: string | undefined;
   /** An earlier restore has brought back this tail of the backup. */
   readonly earlierTail?: TailOfBackup | undefined;
 }
@@ -124,6 +126,7 @@ export async function findLosses(backups: KnownBackups, search: LossSearch): Pro
       states,
       isPartlyRestored,
       audit,
+      repeatedAt: await reader.lastRepeat(last, times),
       seenAt,
       notBefore,
       earlierTail: isLostAgain ? undefined : earlierTail,
@@ -143,6 +146,7 @@ export async function findLosses(backups: KnownBackups, search: LossSearch): Pro
           states: [{ entry: last, relation: "before" }],
           notBefore: last.takenAt,
           seenAt: undefined,
+          repeatedAt: await reader.lastRepeat(last, { notBefore: last.takenAt, seenAt: undefined }),
         },
         ...losses,
       ]

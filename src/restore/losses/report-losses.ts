@@ -6,6 +6,7 @@ import { MqttStream } from "../../jetstream/mqtt-streams.ts";
 import type { TailOfBackup } from "../../repository/restores/restore-records.ts";
 import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
 import type { StreamState } from "../../source/stream-state.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import type { EndedStream } from "../job/loss-review.ts";
 import { allKeysPattern, uncertainReason } from "../merge/keys/deleted-by-accident.ts";
 import { entryWord } from "../plan/keys-plan.ts";
@@ -24,6 +25,8 @@ export interface JudgedLoss {
   readonly isPartlyRestored?: boolean | undefined;
   /** The request that caused it. */
   readonly audit?: AuditEvidence | undefined;
+  /** The time of the last request, if there were several. */
+  readonly repeatedAt?: string | undefined;
   /** The restore has read that backup. */
   readonly isRead: boolean;
   /** That backup was not restored, and cannot be read in full. */
@@ -322,7 +325,7 @@ function rewritten(facts: StreamFacts): Part[] {
   )
     return [];
   const { count, names } = plan.keys.rewritten;
-  const backup = backupTime(facts);
+  const backup = source.state?.baselineAt ?? backupTime(facts);
   // A star in the name of an object would select others too.
   const isNamed = count <= typedKeys && !names.some((name) => name.includes("*"));
   const keys = { typed: isNamed ? names.flatMap((name) => [Flag.key, name]) : [] };
@@ -388,12 +391,14 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
     const until = from === (source.state?.entry.takenAt ?? from) ? lostBy(facts, from, undefined) : facts.endedAt;
     return hasNone ? [] : [{ from, until, messages: counted }];
   }
-  return losses.flatMap(({ notBefore: from, seenAt, isRead, isPartlyRestored, verdict, audit }) => {
+  return losses.flatMap(({ notBefore: from, seenAt, isRead, isPartlyRestored, verdict, audit, repeatedAt = "" }) => {
     // A plan counts for all backups together, and from the sequences of the live stream.
     const isCounted = isRead && losses.length === 1 && !isPartlyRestored;
     if (isCounted && hasNone) return [];
     const isDated = audit !== undefined && !audit.isRepeated && audit.at > from;
-    const gap = { from, until: lostBy(facts, from, isDated ? audit.at : seenAt), messages: isCounted ? counted : null };
+    const lastEventAt = repeatedAt < facts.startedAt ? repeatedAt : facts.startedAt;
+    const until = newestTime([lostBy(facts, from, isDated ? audit.at : seenAt), lastEventAt]);
+    const gap = { from, until, messages: isCounted ? counted : null };
     if (!isCounted || verdict === "compare" || verdict === "given-up" || counted !== null) return gap;
     const atLeast = audit?.jobs?.minUnsaved ?? 0;
     const atMost = audit?.jobs?.maxUnsaved;
