@@ -42,6 +42,7 @@ export async function backUp(installation: Installation, only?: string, startsAg
   const { relight, agent } = installation.parts;
   const onlySpec = only === undefined ? undefined : installation.ledgers.get(only)?.spec;
   if (only !== undefined && !installation.world.has(only)) return;
+  for (const action of installation.beforeNextBackup.splice(0)) await action();
   if (startsAgent) await agent?.start();
   await installation.registerRuns();
   const packsBefore = new Set(await relight.list("packs"));

@@ -63,7 +63,8 @@ export interface Setup {
 }
 
 /** `stream` is "PLACE/NAME". `pick` selects one of the candidates that exist when the step runs. */
-export type Step = ApplicationStep | RoutineStep | Accident | RelightStep | OperatorStep | PipelineStep;
+export type Step =
+  ApplicationStep | RoutineStep | Accident | RelightStep | OperatorStep | PipelineStep | RepeatedAccident;
 
 export type ApplicationStep =
   /** With `hasGaps`, every third message is deleted at once. In a KV bucket, all messages overwrite one key. */
@@ -113,9 +114,29 @@ export type Accident =
   /** Deletes the packs that the last backup wrote. */
   | { readonly do: "lose-packs" };
 
+/** An accident happens twice within seconds, with a backup in between, and the operator then recovers the stream. */
+export interface RepeatedAccident {
+  readonly do: "repeat-accident";
+  readonly stream: string;
+  readonly accident: "purge" | "delete";
+  /** Whether the backup in between comes before the application's writes. */
+  readonly middle: "at-once" | "after-writes";
+  /** The application also writes after the second accident. */
+  readonly isWrittenAgain?: boolean;
+  readonly via: "undo" | "merge";
+}
+
+/** `reading`: the run has read the repository, but no stream. `commit`: only its snapshot is left to write. */
+export type BackupPhase = "reading" | "commit";
+
 export type RelightStep =
   /** With `stream`, only that stream is backed up. */
   | { readonly do: "backup"; readonly stream?: string }
+  /** A backup begins, and waits until "end-slow-backup". The backups in between overlap it. */
+  | { readonly do: "start-slow-backup"; readonly waitsBefore: BackupPhase }
+  | { readonly do: "end-slow-backup" }
+  /** What the follower has written since the last snapshot arrives only just before the next backup. */
+  | { readonly do: "delay-log" }
   /** `stale-file`: with the flags and the file from before the last policy edit, beside an agent. */
   | { readonly do: "forget"; readonly using: "file" | "flags" | "stale-file" }
   | { readonly do: "copy" }

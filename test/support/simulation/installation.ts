@@ -53,6 +53,9 @@ export class Installation {
   standingLosses: { readonly ids: ReadonlySet<string>; readonly judgedNotifications: number } | undefined;
   /** The site has been moved, after which the oracle no longer knows the repository's snapshots. */
   isOver = false;
+  /** Set while a slow backup waits. */
+  endSlowBackup: (() => Promise<void>) | undefined;
+  readonly beforeNextBackup: (() => Promise<void>)[] = [];
   /** By stream key, or "" for all streams. */
   readonly #circumstances = new Map<string, string[]>();
 

@@ -49,7 +49,50 @@ export function planHistory(seed: number, number: number, options: PlanOptions =
     setup,
     steps: hasSeries ? withAccidentSeries(dice, setup, repeated) : repeated,
   };
-  return isQuiet ? history : withHazards(history);
+  const planned = isQuiet ? history : withHazards(history);
+  // Dice of their own keep the other steps of a seed as they are.
+  const incidentDice = new Dice(`incidents ${seed} ${number}`);
+  const overlapped = incidentDice.chance(30) ? withOverlap(incidentDice, planned, options) : planned;
+  return !options.isRoutine && incidentDice.chance(25) ? withRepeatedAccident(incidentDice, overlapped) : overlapped;
+}
+
+/** Lets a slow backup overlap another one. Usually an accident comes between their readings of one stream. */
+function withOverlap(dice: Dice, history: History, { isRoutine }: PlanOptions): History {
+  const stream = streamKey(dice.pick(history.setup.streams.filter((spec) => !isCopy(spec))));
+  const publish = (): Step => ({ do: "publish", stream, count: dice.between(5, 30) });
+  const backup: Step = dice.chance(30) ? { do: "backup", stream } : { do: "backup" };
+  const accident = (percent: number): Step[] => {
+    if (isRoutine || !dice.chance(percent)) return [];
+    const sequel = dice.chance(75) ? [{ do: "start-application" } as const, publish()] : [];
+    return [{ do: dice.pick(["purge", "delete"] as const), stream }, ...sequel];
+  };
+  const waitsBefore = dice.pick(["reading", "commit"] as const);
+  const slow: Step = { do: "start-slow-backup", waitsBefore };
+  const overlap =
+    waitsBefore === "reading" ? [slow, publish(), backup, ...accident(80)] : [publish(), slow, ...accident(80), backup];
+  const recovery: Step[] = isRoutine ? [] : [{ do: "recover", via: dice.pick(["alarms", "undo", "merge"] as const) }];
+  const start: Step = { do: "start-application" };
+  const steps: Step[] = [...accident(30), start, ...overlap, { do: "end-slow-backup" }, { do: "backup" }, ...recovery];
+  return { ...history, steps: withInserted(dice, history.steps, steps) };
+}
+
+/** It follows the first backup, because it does nothing while another loss is open. */
+function withRepeatedAccident(dice: Dice, history: History): History {
+  const { setup, steps } = history;
+  const candidates = setup.streams.filter(
+    (spec) => spec.kind === "kv" || (spec.kind === "limits" && keepsEveryMessage(spec)),
+  );
+  if (candidates.length === 0 || steps.length >= 100) return history;
+  const buckets = candidates.filter(isBucket);
+  const step: Step = {
+    do: "repeat-accident",
+    stream: streamKey(dice.pick(buckets.length > 0 ? buckets : candidates)),
+    accident: dice.pick(["purge", "delete"] as const),
+    middle: dice.pick(["at-once", "after-writes"] as const),
+    ...(dice.chance(50) && { isWrittenAgain: true }),
+    via: dice.pick(["undo", "merge"] as const),
+  };
+  return { ...history, steps: steps.toSpliced(steps.findIndex(({ do: action }) => action === "backup") + 1, 0, step) };
 }
 
 /**

@@ -8,8 +8,10 @@ import { deliverMissed } from "./backlog-steps.ts";
 import { backUp } from "./backup-steps.ts";
 import { playAccident, playApplicationStep, playRoutineStep } from "./event-steps.ts";
 import { describeStep, type History, type Step, type Violation } from "./history.ts";
+import { repeatAccident } from "./incident-steps.ts";
 import { Installation } from "./installation.ts";
 import { recover, release, revert } from "./operator-steps.ts";
+import { delayLog, startSlowBackup } from "./overlap-steps.ts";
 import { losePipeline } from "./pipeline-steps.ts";
 import { RelightHost } from "./relight.ts";
 import { audit, copy, forget } from "./repository-steps.ts";
@@ -37,7 +39,15 @@ export interface Played {
   readonly transcript: readonly string[];
 }
 
-export const hazards = ["restored", "election", "plain-publishers", "workers", "postponed"] as const;
+export const hazards = [
+  "restored",
+  "election",
+  "plain-publishers",
+  "workers",
+  "postponed",
+  "overlap",
+  "repeated-accident",
+] as const;
 
 /** Plays a history on servers of its own, and checks the invariants after each step. Never throws. */
 export async function playHistory(history: History, options: PlayOptions): Promise<Played> {
@@ -56,6 +66,7 @@ export async function playHistory(history: History, options: PlayOptions): Promi
     opened.defer(() => {
       happened = hazards.filter((hazard) => installation.has(hazard));
     });
+    opened.defer(() => installation.endSlowBackup?.());
     for (const step of history.steps) {
       transcript.push(`${++playedSteps}. ${describeStep(step)}`);
       installation.standingLosses = closesNoLoss.includes(step.do)
@@ -133,6 +144,14 @@ function playStep(installation: Installation, step: Step): Promise<void> {
       return playRoutineStep(installation, step);
     case "backup":
       return backUp(installation, step.stream);
+    case "start-slow-backup":
+      return startSlowBackup(installation, step.waitsBefore);
+    case "end-slow-backup":
+      return installation.endSlowBackup?.() ?? Promise.resolve();
+    case "delay-log":
+      return delayLog(installation);
+    case "repeat-accident":
+      return repeatAccident(installation, step);
     case "forget":
       return forget(installation, step);
     case "copy":

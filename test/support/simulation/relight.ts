@@ -137,7 +137,9 @@ export class RelightHost {
   get variables(): Record<string, string> {
     return {
       RELIGHT_CONFIG: this.configFile,
-      NODE_OPTIONS: `--import=${new URL("shift-clock.ts", import.meta.url).href}`,
+      NODE_OPTIONS: ["shift-clock.ts", "hold-backup.ts"]
+        .map((name) => `--import=${new URL(name, import.meta.url)}`)
+        .join(" "),
       SIMULATED_JUMPS: JSON.stringify(this.#jumps),
       TZ: "UTC",
     };
@@ -146,9 +148,9 @@ export class RelightHost {
   /** Runs a command with `--json`. `isQuiet`: it only observes, so the transcript leaves it out. */
   async run<Summary>(
     args: readonly string[],
-    { isQuiet = false, configFile = this.configFile } = {},
+    { isQuiet = false, configFile = this.configFile, variables: extraVariables = {} } = {},
   ): Promise<Ran<Summary>> {
-    const variables = { ...this.variables, RELIGHT_CONFIG: configFile };
+    const variables = { ...this.variables, ...extraVariables, RELIGHT_CONFIG: configFile };
     const { code, stdout, stderr } = await runRelightOf(this.build, this.home, [...args, "--json"], variables);
     const lines = stdout.split("\n").flatMap((line) => (line.startsWith("{") ? JSON.parse(line) : []));
     const summary = lines.at(-1) ?? {};

@@ -163,6 +163,12 @@ export class StreamLedger {
       this.#awaited.set(name, new Set([...this.#stillAwaited(name), ...backlog]));
   }
 
+  /** A slow backup has committed these messages, which may be lost by now. */
+  stored(ids: readonly number[]): void {
+    for (const id of ids) this.#backedUp.add(id);
+    this.#unsavedLosses = without(this.#unsavedLosses, ids);
+  }
+
   /** A consumer that has passed a present message no longer awaits it, whatever made it pass. */
   #stillAwaited(consumer: string): number[] {
     const inFlight = this.view?.consumers[consumer]?.inFlight ?? [];
