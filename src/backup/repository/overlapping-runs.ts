@@ -19,7 +19,13 @@ import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import { readReleases } from "../../repository/snapshots/releases.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import { overlaps } from "../../repository/snapshots/shard-cover.ts";
-import { isLoss, type Snapshot, type StreamEntry, type Unexpected } from "../../repository/snapshots/snapshot.ts";
+import {
+  isLoss,
+  type Snapshot,
+  type StreamEntry,
+  type Unexpected,
+  wasMissing,
+} from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { type ConcurrentBackup, joinBackups } from "./join-backups.ts";
@@ -133,8 +139,8 @@ export class OverlappingRuns {
 }
 
 /** Entries of one version say the same about a stream's messages and losses. */
-const versionOf = ({ entry: { record, vanishedAt, beforeLosses } }: RunEntry): string =>
-  JSON.stringify([pieceLocationKey(record), vanishedAt, beforeLosses]);
+const versionOf = ({ entry }: RunEntry): string =>
+  JSON.stringify([pieceLocationKey(entry.record), wasMissing(entry), entry.beforeLosses]);
 
 function unlessUnavailable(error: unknown): undefined {
   if (isOutOfReach(error) || isUnreadable(error) || isRelightError(error, "WRONG_KEY")) return undefined;

@@ -1,11 +1,14 @@
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { limitOf, overwritesMessages, removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { currentDate } from "../../system/context.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { readAuditEvents } from "../reports/audit-events.ts";
 import type { AuditEvent } from "../snapshots/audit-event.ts";
 import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
-import { keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
-import type { LossRecord } from "../snapshots/loss-record.ts";
+import { keyOf, latestEntries, unlessUnreadable } from "../snapshots/latest-entries.ts";
+import { continuesIncident, type LossRecord } from "../snapshots/loss-record.ts";
 import { isInShard } from "../snapshots/shard.ts";
-import type { StreamEntry } from "../snapshots/snapshot.ts";
+import { observedAt, type StreamEntry, wasMissing } from "../snapshots/snapshot.ts";
 import { lossesIgnoringRestores } from "./loss-status.ts";
 import { detectedLosses } from "./record-losses.ts";
 
@@ -13,6 +16,12 @@ import { detectedLosses } from "./record-losses.ts";
 interface UnrecordedLoss {
   readonly entry: StreamEntry;
   readonly backupAt: string;
+}
+
+/** From the last backup without a loss to the first one with it, if one has seen it. */
+interface LossWindow {
+  readonly notBefore: string;
+  readonly seenAt: string | undefined;
 }
 
 type LossesByStream = ReadonlyMap<string, readonly LossRecord[]>;
@@ -55,11 +64,7 @@ export class LossReader {
    * For example, a stream is backed up at 09:00, is unchanged at 10:00, and is empty at 11:00. `intactAt` is 09:00, and
    * the window is 10:00 to 11:00.
    */
-  async timesAround(
-    latestEntry: StreamEntry,
-    intactAt: string,
-    backupAt = intactAt,
-  ): Promise<{ readonly notBefore: string; readonly seenAt: string | undefined }> {
+  async timesAround(latestEntry: StreamEntry, intactAt: string, backupAt = intactAt): Promise<LossWindow> {
     if (backupAt >= latestEntry.takenAt) return { notBefore: backupAt, seenAt: latestEntry.vanishedAt ?? undefined };
     const windowStart = backupBeforeNextLoss(latestEntry, intactAt);
     const lossesByStream = await this.#readRecords([latestEntry]);
@@ -70,20 +75,42 @@ export class LossReader {
   }
 
   /**
-   * The time of the last purge or deletion in a window of {@link timesAround}, if there were several. A loss record names
-   * the first one, and may be older than the others. Throws the store's errors.
+   * Finds the end of a repeated accident, because a window of {@link timesAround} ends at the first sighting. A repeat that
+   * takes no backed-up message is no loss of its own. `live`: the stream, if neither a later loss nor a restore has changed
+   * it. Returns undefined without evidence of a repeat. Throws the store's errors.
    */
-  async lastRepeat(
-    latestEntry: StreamEntry,
-    { notBefore, seenAt }: { readonly notBefore: string; readonly seenAt: string | undefined },
-  ): Promise<string | undefined> {
+  async lastRepeat(latestEntry: StreamEntry, window: LossWindow, live?: StreamInfo): Promise<string | undefined> {
+    const shownByStream = live && (await this.#repeatShownBy(live, latestEntry, window));
     this.#events ??= readAuditEvents(this.#catalogue).then((events) => Map.groupBy(events, keyOf));
     // Until a backup has stored the stream again, each event belongs to this loss.
-    const end = notBefore < latestEntry.takenAt ? seenAt : undefined;
+    const end = window.notBefore < latestEntry.takenAt ? (shownByStream ?? window.seenAt) : undefined;
     const isInWindow = ({ at, receivedAt }: AuditEvent): boolean =>
-      receivedAt >= notBefore && (end === undefined || receivedAt <= end || at <= end);
+      receivedAt >= window.notBefore && (end === undefined || receivedAt <= end || at <= end);
     const events = (await this.#events).get(keyOf(latestEntry))?.filter(isInWindow) ?? [];
-    return events.length > 1 ? newestTime(events.map(({ at }) => at)) : undefined;
+    return events.length > 1 ? newestTime(events.map(({ at }) => at)) : shownByStream;
+  }
+
+  /** The stream was recreated after the backup that saw the loss, or has lost messages that came after that backup. */
+  async #repeatShownBy(
+    { created, config, state }: StreamInfo,
+    latestEntry: StreamEntry,
+    { seenAt }: LossWindow,
+  ): Promise<string | undefined> {
+    const detectedAt = latestEntry.losses?.findLast((record) => record.seenAt === seenAt)?.detectedAt;
+    if (seenAt === undefined || detectedAt === undefined) return undefined;
+    const sighting = (await latestEntries(this.#catalogue, new Date(detectedAt))).get(keyOf(latestEntry));
+    if (!sighting || observedAt(sighting) !== seenAt) return undefined;
+    // An update or a restart can change the creation time too, but that leaves older messages in place.
+    const firstMs = state.messages > 0 ? Date.parse(state.first_ts) : Number.POSITIVE_INFINITY;
+    const isRecreated = Date.parse(seenAt) < Date.parse(created) && Date.parse(created) <= firstMs;
+    const seenThrough = isRecreated || wasMissing(sighting) ? 0 : sighting.lastSequence;
+    const limits = [config.max_age, config.max_msgs, config.max_bytes];
+    const keepsMessages = !removesAcknowledged(config) && limits.every((limit) => limitOf(limit) === Infinity);
+    const removedBy = new Date(Math.min(firstMs, currentDate().getTime())).toISOString();
+    // Overwrites remove the oldest entries of a bucket too, so there only a removal soon after the loss counts.
+    const isRemoval = !overwritesMessages(config) || state.messages === 0 || continuesIncident(seenAt, removedBy);
+    if (keepsMessages && isRemoval && state.first_seq > seenThrough + 1) return removedBy;
+    return isRecreated && !wasMissing(sighting) ? new Date(created).toISOString() : undefined;
   }
 
   async #readRecords(entries: readonly StreamEntry[]): Promise<LossesByStream> {

@@ -35,6 +35,7 @@ import {
 } from "./accident.ts";
 import { chooseConsumer } from "./choose-consumer.ts";
 import { chooseMissed } from "./choose-missed.ts";
+import { combineIncident } from "./combine-accidents.ts";
 import type { ConsumerAccident } from "./consumer-accident.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
 import { isBackupDamaged } from "./is-backup-damaged.ts";
@@ -254,12 +255,13 @@ async function chooseForLatestLoss(
     ? statesBeforeLoss(latestLoss, accidents)
     : (await finder.latestStates(newest)).map((state) => (unproven ? { ...state, unclear: unproven } : state));
   if (latestLoss?.isPartlyRestored && !base.request.keys) await refuseSalvaged(repository, newest.entry, states);
+  const [incident] = combineIncident(accidents);
   // The newest revision of a key wins, even if it is a deletion after the loss.
   const needsNewestBackup =
     isBucketName(newest.entry.stream) && states.every(({ entry }) => entry.takenAt < newest.entry.takenAt);
   return {
     ...base,
-    states: withBaseline(needsNewestBackup ? markAfterLoss([...states, newest]) : states, latestLoss),
+    states: withBaseline(needsNewestBackup ? markAfterLoss([...states, newest]) : states, incident),
     accidents: accidents.map(toldAccident),
     unproven,
     choices: {

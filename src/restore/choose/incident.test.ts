@@ -49,7 +49,7 @@ describe("the baseline of a bucket's incident", () => {
   for (const purpose of ["undo", "merge"] as const) {
     for (const isWrittenAgain of [true, false]) {
       const ending = isWrittenAgain ? "is written again" : "stays missing";
-      it(`is the backup before the first of two recreations, in a ${purpose} of a key that ${ending}`, async () => {
+      it(`is the backup before the first of two recreations, in the ${purpose} of a key that ${ending}`, async () => {
         const scene = new Bucket();
         const baseline = await scene.fill();
         scene.recreate();
@@ -64,6 +64,19 @@ describe("the baseline of a bucket's incident", () => {
         assert.deepEqual(rewrittenOf(result), [{ names: ["a"], backup: baseline }]);
       });
     }
+  }
+
+  for (const purpose of ["undo", "merge"] as const) {
+    it(`is offered for the whole bucket by the ${purpose} of one that is missing in the end`, async () => {
+      const scene = new Bucket();
+      const baseline = await scene.fill();
+      scene.recreate();
+      scene.put("default", "a", "b", "c");
+      await scene.backUp();
+      scene.server.streams.delete(scene.name);
+      await backupToRepository(scene.repository, scene.server.session, { tool: "test", allowEmpty: true });
+      assert.deepEqual(rewrittenOf(await scene.undo({}, { request: { purpose } })), [{ names: [], backup: baseline }]);
+    });
   }
 
   it("is the backup before a restart, however many follow it", async () => {
@@ -140,5 +153,23 @@ describe("the unrecoverable period of an incident", () => {
         assert.ok(gap && gap.until >= lastEventAt, `${gap?.until} is before ${lastEventAt}`);
       });
     }
+  }
+
+  for (const kind of ["delete", "purge"] as const) {
+    it(`ends at a second ${kind} without an audit event, after a backup of the empty stream`, async () => {
+      const scene = new MergeScene();
+      const { config } = scene.stream;
+      scene.publish(20);
+      let lastEventAt = "";
+      for (const unsaved of [0, 5]) {
+        await scene.backUp();
+        scene.publish(unsaved);
+        lastEventAt = await strike(scene, kind, false);
+        if (kind === "delete") scene.server.create(config);
+      }
+      await scene.backUp();
+      const result = await scene.undo({}, { request: { purpose: "merge" } });
+      assert.ok(reportOf(result).inNoBackup.some(({ until }) => until >= lastEventAt));
+    });
   }
 });

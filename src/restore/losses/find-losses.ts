@@ -83,7 +83,7 @@ export interface Loss {
   readonly seenAt: string | undefined;
   readonly isPartlyRestored?: boolean | undefined;
   readonly audit?: AuditEvidence | undefined;
-  /** The time of the last request, if there were several. */
+  /** Set if the accident was repeated: a time at or after its last event. */
   readonly repeatedAt?: string | undefined;
   /** An earlier restore has brought back this tail of the backup. */
   readonly earlierTail?: TailOfBackup | undefined;
@@ -112,6 +112,7 @@ export async function findLosses(backups: KnownBackups, search: LossSearch): Pro
   if (!repository || !last) return [];
   const open = (await read?.accidents.stillOpen(last, { isRebuilt })) ?? [];
   const reader = read?.losses ?? new LossReader(repository);
+  const isUntouched = !read?.accidents.restoresOf(last).some(({ at }) => at > (open[0]?.backup ?? ""));
   const losses = await Array.fromAsync(open, async ({ backup, states, isPartlyRestored, audit }): Promise<Loss> => {
     const times = await reader.timesAround(last, states[0]?.entry.takenAt ?? backup, backup);
     const { lostBy, earlierTail } = notedOfLoss(read?.accidents.restoresOf(last) ?? [], { states });
@@ -126,7 +127,7 @@ export async function findLosses(backups: KnownBackups, search: LossSearch): Pro
       states,
       isPartlyRestored,
       audit,
-      repeatedAt: await reader.lastRepeat(last, times),
+      repeatedAt: await reader.lastRepeat(last, times, isUntouched && backup === open[0]?.backup ? before : undefined),
       seenAt,
       notBefore,
       earlierTail: isLostAgain ? undefined : earlierTail,

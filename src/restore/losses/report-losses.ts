@@ -25,7 +25,7 @@ export interface JudgedLoss {
   readonly isPartlyRestored?: boolean | undefined;
   /** The request that caused it. */
   readonly audit?: AuditEvidence | undefined;
-  /** The time of the last request, if there were several. */
+  /** Set if the accident was repeated: a time at or after its last event. */
   readonly repeatedAt?: string | undefined;
   /** The restore has read that backup. */
   readonly isRead: boolean;
@@ -319,11 +319,17 @@ const typedKeys = 10;
 
 function rewritten(facts: StreamFacts): Part[] {
   const { plan, source, typedName } = facts;
-  if (
-    !plan.keys?.rewritten ||
-    !(hadLoss(facts, facts.losses.length) || source.isSetAside || source.isLostInOtherAccount)
-  )
-    return [];
+  const { entry, baselineAt } = source.state ?? {};
+  // A bucket that is created from a backup in the middle of its incident gets that one's values, and no key is compared.
+  if (!facts.before && source.canUndo && entry?.messages && baselineAt && entry.takenAt > baselineAt) {
+    const command = suggested`relight undo ${typedName} --at ${baselineAt}`;
+    const unit = plan.stream.startsWith("OBJ_") ? "object" : "key";
+    return facts.losses.some(({ backup }) => backup > baselineAt)
+      ? [{ reason: "rewritten", count: null, unit, names: [], backup: baselineAt, command, isOfWholeBucket: true }]
+      : [];
+  }
+  const isAfterLoss = hadLoss(facts, facts.losses.length) || source.isSetAside || source.isLostInOtherAccount;
+  if (!plan.keys?.rewritten || !isAfterLoss) return [];
   const { count, names } = plan.keys.rewritten;
   const backup = source.state?.baselineAt ?? backupTime(facts);
   // A star in the name of an object would select others too.
