@@ -74,7 +74,9 @@ export class OverlappingRuns {
     if (!template || (!committed && snapshots.length + uncommitted.length < 2)) return undefined;
     // A snapshot is dated before it is written. So a run can begin after that time, and still have missed it.
     const ownEntries = committed?.streams.map((entry) => ({ entry, run: committed })) ?? [];
-    const others = snapshots.filter(({ id }) => id !== committed?.id);
+    const others = snapshots.filter(
+      ({ id, finished }) => id !== committed?.id && finished >= (committed?.started ?? ""),
+    );
     const candidates = [
       ...ownEntries,
       ...concurrentEntries(others, run.shard),
