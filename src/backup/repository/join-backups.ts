@@ -246,8 +246,10 @@ async function findLossAfter(
   { restores, releases, expectsPurges, hasDiverged }: JoinFacts,
 ): Promise<LossKind | undefined> {
   const later = next.record as StreamRecord;
-  // The later run has compared the server with a backup that has the same messages.
-  if (later.previous?.created === record.created && later.previous.through === record.through) return undefined;
+  // A checkpoint continues the committed backup, and its run has found no loss.
+  const isCheckpoint = next.backup !== undefined && next.backup.run === undefined;
+  const continuesRecord = later.previous?.created === record.created && later.previous.through === record.through;
+  if (isCheckpoint && continuesRecord) return undefined;
   const rewrites = restores.filter(
     (restore) => !onlyPublishes(restore) && entry.takenAt < restore.at && restore.at <= next.takenAt,
   );

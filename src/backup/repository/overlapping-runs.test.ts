@@ -222,3 +222,15 @@ test("a queue's purge follows the backup of a run that commits after it was repo
   await finish();
   await assertState(scene, { latest: 0, lost: [40] });
 });
+
+test("a purge follows a slow run's backup although two others have seen the stream since", async () => {
+  using scene = await BackupScene.start();
+  scene.server.publish("S", 30);
+  const finish = await startSlowBackup(scene, "commit");
+  scene.server.purge("S");
+  await scene.backUp();
+  scene.server.publish("S", 5);
+  await scene.backUp();
+  await finish();
+  await assertState(scene, { latest: 5, lost: [40] });
+});
