@@ -199,7 +199,9 @@ describe("KY-11: a backup runs during a mass deletion, and the application adds 
       assert.match(await stage.expect(16, "backup", "--allow-empty"), /(?:95 of 100|100 of 105) \w+ were deleted/);
       assert.equal(await bucket.isLossOpen(), true);
 
-      assert.match(await stage.expect(3, "undo", name, "--yes"), /105 \w+ are only in the backup/);
+      // One undo takes back the whole incident of a live bucket. A missing one is created first.
+      if (fate === "deleted")
+        assert.match(await stage.expect(3, "undo", name, "--yes"), /105 \w+ are only in the backup/);
       await stage.expect(0, "undo", name, "--yes");
       assert.deepEqual(
         [Object.keys(await bucket.values()).sort(), await bucket.isLossOpen()],
