@@ -62,7 +62,10 @@ for (const version of testedVersions(["2.12"], "2.10", "2.11", "2.14", "2.15"))
         const deliveries = await fetchMessages(nc, "S", ack_policy, 6);
         if (ack_policy !== "none") await answer(nc, deliveries);
       }
-      const positions = await readPositions(api, "S");
+      // A replicated consumer reports its floor only once its Raft group has applied the deliveries.
+      const settled = [6, 6, 6, 6, 0, 0, 4];
+      const positions = { explicit: settled, all: settled, none: settled };
+      await eventually(async () => assert.deepEqual(await readPositions(api, "S"), positions));
       const directory = join(story.directory, "S");
       await backupStream(session, { stream: "S", directory, tool });
       const stored = await readBackup(directory);
