@@ -101,9 +101,13 @@ export class RepositorySource implements BackupSource {
     return this.state.start?.firstSequence ?? 0;
   }
 
-  /** A source of another state, which treats damage as this one does. */
+  /** A source of another state, which treats damage as this one does, and does not report the same damage again. */
   ofState(state: StreamState): RepositorySource {
-    return new RepositorySource(this.repository, state, this.#onLost, this.#latest);
+    const onLost = (lost: LostMessages): void => {
+      const isSameRecord = state.entry.takenAt === this.state.entry.takenAt && state.entry.stream === this.stream;
+      if (!isSameRecord || !this.#reportedStarts.includes(lost.first)) this.#onLost?.(lost);
+    };
+    return new RepositorySource(this.repository, state, this.#onLost && onLost, this.#latest);
   }
 
   /** Whether a reading has left out damaged messages. */

@@ -7,7 +7,7 @@ import { needsCheck, type PlannedMerge } from "./planned-merge.ts";
 
 /** What a stream lacks of its backups when its merge has ended. Undefined if the comparison fails, or is not the point. */
 export async function countMerged(job: RestoreJob, planned: PlannedMerge): Promise<Absences | undefined> {
-  const { check, append, moved, merged, live, config } = planned;
+  const { check, append, moved, merge, merged, live, config } = planned;
   if (job.choices.dryRun || job.choices.missed || moved?.isAlone) return undefined;
   if (!append && check.counts) return check.counts.absent;
   if (!needsCheck(planned)) return noAbsences();
@@ -17,7 +17,9 @@ export async function countMerged(job: RestoreJob, planned: PlannedMerge): Promi
     if (!append || !live) return (await check.count(context, merged)).absent;
     const after = await liveHistory(job.session, await job.session.api.streamInfo(config.name));
     const removedSince = after.lastSequence - live.lastSequence - after.sequences.above(live.lastSequence).count;
-    return (await check.count(context, after, removedSince)).absent;
+    // The headers of an append take room, so it can leave out messages that a swap would have kept.
+    const withoutRoom = merge.returning.count - append.sequences.count;
+    return (await check.count(context, after, removedSince + withoutRoom)).absent;
   };
   return await count().catch(ignoring());
 }

@@ -41,7 +41,7 @@ export function mergePlanLines(plan: RestorePlan, merge: MergePlan): PlanLine[] 
     ...leftOutLines(merge),
     ...withoutRoom(merge).map(({ limit }) =>
       caution(
-        `The skipped messages will not be restored, but the data loss will be marked as resolved. To restore them, raise ${limit} first.`,
+        `The skipped messages will not be restored. Unless a consumer still needs them, the data loss will be marked as resolved. To restore them, raise ${limit} first.`,
       ),
     ),
     ...moves.map((move) => caution([`${moveText(move)}.`, ...deliveryLines(move)].join("\n"), hasSideEffects(move))),
