@@ -253,6 +253,17 @@ describe("the swap of a merge", () => {
     assert.equal(await restorable(), 3);
   });
 
+  it("MG-64: deletes nothing if the merged stream would lack a message that was removed after the plan", async () => {
+    const scene = new MergeScene();
+    scene.publish(4);
+    await scene.backUp();
+    scene.stream.remove(1, 2);
+    const outcome = await swap(scene, { afterPlan: () => scene.stream.remove(3, 3) });
+    assert.match(outcome, /^RESTORE_REFUSED: .*would leave out 1 backed-up message/);
+    assert.deepEqual([scene.stream.texts, scene.stream.config.subjects], [["m4"], ["orders.>"]]);
+    assert.equal(scene.server.changes.includes("STREAM.DELETE.ORDERS"), false);
+  });
+
   it("restores the messages that a lowered limit evicts while the plan is shown", async () => {
     const scene = new MergeScene();
     scene.publish(4);
