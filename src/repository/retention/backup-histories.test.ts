@@ -56,6 +56,14 @@ describe("RT-23: retention counts backups", () => {
     assert.deepEqual(await agesAfter(catalogue, 3), [9, 8, 6]);
   });
 
+  it("does not count the backups after restores, and keeps the last one only until a regular backup", async () => {
+    const catalogue = withBackups([9, 8]);
+    for (const age of [7, 6]) catalogue.addSnapshot(age, { afterRestore: true, streams: [entryOf("ORDERS", age)] });
+    assert.deepEqual(await agesAfter(catalogue, 2), [9, 8, 6]);
+    catalogue.addSnapshot(5);
+    assert.deepEqual(await agesAfter(catalogue, 2), [8, 5]);
+  });
+
   it("counts a run on a site without streams, and one whose only backup has expired", async () => {
     const catalogue = withBackups([9], [8]);
     catalogue.addSnapshot(7, { streams: [] });

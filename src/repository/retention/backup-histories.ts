@@ -73,8 +73,11 @@ export class BackupHistories {
       const lastTakenAt = history.last?.entry.takenAt ?? "";
       repeatsOnlyLastBackups &&= entry.takenAt === lastTakenAt;
       // A repeat stands for the backup if no earlier snapshot has it: that one is gone, or its run was killed.
-      const isKnown = isRepeat(entry, snapshot) && entry.takenAt <= lastTakenAt;
-      if (isKnown || entry.isSafety) addPosition(history.uncounted, position);
+      const isRepeated = isRepeat(entry, snapshot);
+      const isKnown = isRepeated && entry.takenAt <= lastTakenAt;
+      // If these counted, a few attempts at a restore would push out the backups that the next attempt needs.
+      const isOfRestore = entry.isSafety || (snapshot.afterRestore && !isRepeated);
+      if (isKnown || isOfRestore) addPosition(history.uncounted, position);
       else hasBackup = true;
       addPosition(history.stored, position);
       if (entry.takenAt <= (history.firstTakenAt ?? entry.takenAt)) history.firstTakenAt = entry.takenAt;
