@@ -201,8 +201,9 @@ export async function checkConsumers(installation: Installation): Promise<void> 
     for (const [pick, { name, policy }] of ledger.spec.consumers.entries()) {
       const { hasPostponed } = ledger.jobsOf(name);
       if (hasPostponed) await sleep(redeliveryMs);
-      if (hasPostponed || (policy === "last_per_subject" && ledger.skipped(name).length > 0))
-        await playApplicationStep(installation, { do: "work", stream: key, pick, count: 1_000 });
+      if (!hasPostponed && (policy !== "last_per_subject" || ledger.skipped(name).length === 0)) continue;
+      // With a postponed job, one pull of 1,000 would reach `max_ack_pending`, and the server would not end it.
+      for (const count of [500, 500]) await playApplicationStep(installation, { do: "work", stream: key, pick, count });
     }
     installation.report(ledger.judgeSkipped(), key);
   }
@@ -271,9 +272,8 @@ export async function change(
   if (preview) await installation.observeCommand();
   const ran = await runDisturbed(installation, isVerification ? words : [...words, "--yes"], disturbances);
   installation.note("recovery");
-  // The state that a restore saves is no backup, but a bucket is backed up again after its keys are reverted.
-  const buckets = installation.parts.setup.streams.filter(isBucket).map(streamKey);
-  if (!installation.parts.agent) await installation.registerRuns(buckets);
+  // The snapshots before and after a restore do not count for retention.
+  if (!installation.parts.agent) await installation.registerRuns([]);
   if (JSON.stringify(ran.summary).includes('"maxPayload"')) installation.note("too-large-for-link");
   noteKnownRefusals(installation, ran);
   if (reportsOnlyLostPacks(installation, ran))
