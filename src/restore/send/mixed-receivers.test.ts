@@ -60,11 +60,14 @@ describe("replicated streams in a cluster of nats-server 2.15, 2.15 and 2.10", (
       for (const result of results) assert.equal(result.status, "restored", "error" in result ? `${result.error}` : "");
       await forEach(async (name) => {
         await publish(name, 1);
-        const { config, num_pending, num_ack_pending } = await jsRequest<ConsumerInfo>(
-          nc,
-          `CONSUMER.INFO.${name}.worker`,
-        );
-        assert.deepEqual([config.deliver_policy, num_pending + num_ack_pending], ["new", 7]);
+        // The consumer's leader may be another replica than the one that has acknowledged the publish.
+        await eventually(async () => {
+          const { config, num_pending, num_ack_pending } = await jsRequest<ConsumerInfo>(
+            nc,
+            `CONSUMER.INFO.${name}.worker`,
+          );
+          assert.deepEqual([config.deliver_policy, num_pending + num_ack_pending], ["new", 7]);
+        });
         await session.api.deleteStream(name);
       });
     });
