@@ -8,6 +8,16 @@ import { SequenceSetBuilder } from "./sequence-set-builder.ts";
 /** A set as an array, and the same as ranges. */
 const sets = fc.uniqueArray(fc.nat(120), { maxLength: 80 }).map((list) => list.sort((a, b) => a - b));
 
+/** Without gaps, or with enough of them for the search index. */
+const regularSets = fc
+  .tuple(fc.nat(1_500), fc.nat(800), fc.integer({ min: 1, max: 3 }))
+  .map(([first, length, step]) => Array.from({ length }, (_, index) => first + index * step));
+const anySets = fc.oneof(sets, sets, regularSets);
+const pairs = fc.oneof(
+  { weight: 9, arbitrary: fc.tuple(anySets, anySets) },
+  { weight: 1, arbitrary: anySets.map((list): [number[], number[]] => [list, list]) },
+);
+
 function rangesOf(sequences: Iterable<number>): SequenceRanges {
   const ranges = new SequenceRanges();
   for (const sequence of sequences) ranges.append(sequence);
@@ -136,7 +146,7 @@ describe("SequenceRanges", () => {
 
   it("agrees with a plain set in every operation", async () => {
     await fc.assert(
-      fc.property(sets, sets, fc.nat(125), (a, b, limit) => {
+      fc.property(pairs, fc.oneof(fc.nat(125), fc.nat(4_000)), ([a, b], limit) => {
         const left = rangesOf(a);
         const right = rangesOf(b);
         const setA = new Set(a);
@@ -167,6 +177,13 @@ describe("SequenceRanges", () => {
         );
         assert.equal(left.equals(right), JSON.stringify(a) === JSON.stringify(b));
         assert.ok(left.equals(SequenceRanges.fromBytes(left.toBytes())));
+        // A result shares no memory with its operands.
+        for (const result of [left.intersection(right), left.difference(right), left.union(right)]) {
+          const before = listOf(result);
+          for (const sequence of [5_000, 5_002]) result.append(sequence);
+          assert.deepEqual([listOf(result), result.countUpTo(5_001)], [[...before, 5_000, 5_002], before.length + 1]);
+        }
+        assert.deepEqual([listOf(left), listOf(right)], [a, b]);
       }),
       { numRuns: 500 },
     );

@@ -22,7 +22,7 @@ export class SequenceRanges implements Iterable<readonly [first: number, last: n
   #openLast = -1;
   #first = 0;
   /** After every `runsPerMark` closed ranges: their end offset, last sequence and total number of sequences. */
-  readonly #marks: { readonly offset: number; readonly last: number; readonly count: number }[] = [];
+  #marks: { readonly offset: number; readonly last: number; readonly count: number }[] = [];
 
   /** Builds a set from ascending ranges. */
   static from(runs: Iterable<readonly [first: number, last: number]>): SequenceRanges {
@@ -108,9 +108,11 @@ export class SequenceRanges implements Iterable<readonly [first: number, last: n
 
   /** Returns the sequences that are in both sets. */
   intersection(other: SequenceRanges): SequenceRanges {
+    if (other.#spans(this) || this.equals(other)) return this.#copy();
+    if (this.#spans(other)) return other.#copy();
     const result = new SequenceRanges();
-    const a = this.cursor();
-    const b = other.cursor();
+    const a = this.cursor(other.first);
+    const b = other.cursor(this.first);
     let more = a.next() && b.next();
     while (more) {
       const first = Math.max(a.first, b.first);
@@ -123,9 +125,11 @@ export class SequenceRanges implements Iterable<readonly [first: number, last: n
 
   /** Returns the sequences that are in this set but not in `other`. */
   difference(other: SequenceRanges): SequenceRanges {
+    if (other.count === 0) return this.#copy();
     const result = new SequenceRanges();
+    if (other.#spans(this) || this.equals(other)) return result;
     const a = this.cursor();
-    const b = other.cursor();
+    const b = other.cursor(this.first);
     let more = b.next();
     while (a.next()) {
       let first = a.first;
@@ -143,6 +147,8 @@ export class SequenceRanges implements Iterable<readonly [first: number, last: n
 
   /** Returns the sequences that are in either set. */
   union(other: SequenceRanges): SequenceRanges {
+    if (other.count === 0) return this.#copy();
+    if (this.count === 0) return other.#copy();
     const result = new SequenceRanges();
     const a = this.cursor();
     const b = other.cursor();
@@ -171,12 +177,10 @@ export class SequenceRanges implements Iterable<readonly [first: number, last: n
   }
 
   equals(other: SequenceRanges): boolean {
-    if (this.count !== other.count || this.runs !== other.runs) return false;
-    const a = this.cursor();
-    const b = other.cursor();
-    while (a.next() && b.next()) {
-      if (a.first !== b.first || a.last !== b.last) return false;
-    }
+    // A set has only one encoding.
+    if (this.count !== other.count || this.#length !== other.#length || this.#openLast !== other.#openLast)
+      return false;
+    for (let at = 0; at < this.#length; at++) if (this.#bytes[at] !== other.#bytes[at]) return false;
     return true;
   }
 
@@ -192,14 +196,29 @@ export class SequenceRanges implements Iterable<readonly [first: number, last: n
 
   /** Returns a copy of the packed ranges, for storage or another thread. */
   toBytes(): Uint8Array {
+    const copy = this.#copy();
+    copy.#close();
+    return copy.#bytes.slice(0, copy.#length);
+  }
+
+  /** Whether this is one range that includes all of `other`. */
+  #spans(other: SequenceRanges): boolean {
+    return this.runs === 1 && this.first <= other.first && this.last >= other.last;
+  }
+
+  /** Copies the bytes, which is far quicker than decoding them if every second sequence is missing. */
+  #copy(): SequenceRanges {
     const copy = new SequenceRanges();
-    copy.#bytes = this.#bytes.slice(0, this.#length + 2 * maxUvarintBytes);
+    if (this.#length > 0) copy.#bytes = this.#bytes.slice(0, this.#length + 2 * maxUvarintBytes);
     copy.#length = this.#length;
+    copy.#closedRuns = this.#closedRuns;
+    copy.#closedCount = this.#closedCount;
     copy.#closedLast = this.#closedLast;
     copy.#openFirst = this.#openFirst;
     copy.#openLast = this.#openLast;
-    copy.#close();
-    return copy.#bytes.slice(0, copy.#length);
+    copy.#first = this.#first;
+    copy.#marks = this.#marks.slice();
+    return copy;
   }
 
   /** Packs the open range. */

@@ -17,7 +17,8 @@ interface ColumnMemory {
 }
 
 interface Views {
-  readonly buffer: ArrayBufferLike;
+  /** The memory at the time of the views. */
+  readonly bytes: Uint8Array;
   readonly sequence: Float64Array;
   readonly timestamp: BigInt64Array;
   readonly flags: Uint8Array;
@@ -80,12 +81,14 @@ abstract class Rows {
   }
 
   protected get views(): Views {
-    const { buffer } = this.#memory.bytes;
-    if (this.#current?.buffer === buffer) return this.#current;
+    // This runs for each column of each message, and reading `buffer` is a slow native call.
+    const { bytes } = this.#memory;
+    if (this.#current?.bytes === bytes) return this.#current;
+    const { buffer } = bytes;
     const at = (column: number): number => this.addresses[column] as number;
     const { capacity } = this;
     this.#current = {
-      buffer,
+      bytes,
       sequence: new Float64Array(buffer, at(0), capacity),
       timestamp: new BigInt64Array(buffer, at(1), capacity),
       flags: new Uint8Array(buffer, at(2), capacity),

@@ -1,6 +1,5 @@
 import type { ReadOptions } from "../../archive/read/message-source.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
-import type { StagedMessage } from "../../formats/archive/staged-batch.ts";
 import { StagedBatch } from "../../formats/archive/staged-batch.ts";
 import { MessageFilter } from "../../formats/edit/message-filter.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
@@ -63,67 +62,97 @@ export async function* readParts(given: readonly Part[], take: Take, options: Re
   }
 }
 
-interface Copy extends StagedMessage {
-  /** Subject, headers and payload. */
+type Column = "sequence" | "timestamp" | "flags" | "offset" | "nameLength" | "headerLength" | "payloadLength";
+
+/** A batch is valid only during its call, so it is copied. An object for each message would double a merge's time. */
+interface CopiedBatch extends Pick<EntryBatch["rows"], Column> {
+  /** The memory from the first message to the end of the last one. */
   readonly bytes: Uint8Array;
 }
 
-/** The next messages of a part. A batch is valid only during its call, so they are copied. */
+function copyBatch({ kernels, rows, count }: EntryBatch): CopiedBatch {
+  const columns = {
+    sequence: rows.sequence.slice(0, count),
+    timestamp: rows.timestamp.slice(0, count),
+    flags: rows.flags.slice(0, count),
+    offset: rows.offset.slice(0, count),
+    nameLength: rows.nameLength.slice(0, count),
+    headerLength: rows.headerLength.slice(0, count),
+    payloadLength: rows.payloadLength.slice(0, count),
+  };
+  const end = (columns.offset[count - 1] as number) + sizeOf(columns, count - 1);
+  return { ...columns, bytes: kernels.bytes.slice(columns.offset[0], end) };
+}
+
+const sizeOf = ({ nameLength, headerLength, payloadLength }: Pick<CopiedBatch, Column>, row: number): number =>
+  (nameLength[row] as number) + (headerLength[row] as number) + (payloadLength[row] as number);
+
+/** The next messages of a part. */
 class CopyQueue {
   readonly reading: AsyncGenerator<void>;
-  copies: Copy[] = [];
-  at = 0;
+  readonly #batches: CopiedBatch[] = [];
+  #row = 0;
 
   constructor(read: (take: Take) => AsyncGenerator<void>) {
-    this.reading = read((batch) => this.#add(batch));
+    this.reading = read((batch) => this.#batches.push(copyBatch(batch)));
+  }
+
+  /** The sequence of the next message. The queue must not be empty. */
+  get next(): number {
+    return (this.#batches[0] as CopiedBatch).sequence[this.#row] as number;
   }
 
   /** Returns false at the end of the part. */
   async fill(): Promise<boolean> {
-    [this.copies, this.at] = [[], 0];
-    while (this.copies.length === 0 && !(await this.reading.next()).done);
-    return this.copies.length > 0;
+    while (this.#batches.length === 0 && !(await this.reading.next()).done);
+    return this.#batches.length > 0;
   }
 
-  #add({ kernels, rows, count }: EntryBatch): void {
-    const { sequence, timestamp, flags, offset, nameLength, headerLength, payloadLength } = rows;
-    const sizeOf = (row: number): number =>
-      (nameLength[row] as number) + (headerLength[row] as number) + (payloadLength[row] as number);
-    const start = offset[0] as number;
-    const all = kernels.bytes.slice(start, (offset[count - 1] as number) + sizeOf(count - 1));
-    for (let row = 0; row < count; row++) {
-      const at = (offset[row] as number) - start;
-      this.copies.push({
-        sequence: sequence[row] as number,
-        time: timestamp[row] as bigint,
-        flags: flags[row] as number,
-        nameLength: nameLength[row] as number,
-        headerLength: headerLength[row] as number,
-        payloadLength: payloadLength[row] as number,
-        bytes: all.subarray(at, at + sizeOf(row)),
-      });
-    }
+  /** Stages the next message. Returns false if the queue is empty then. */
+  moveTo(staged: StagedBatch, kernels: Kernels): boolean {
+    const batch = this.#batches[0] as CopiedBatch;
+    const row = this.#row++;
+    const from = (batch.offset[row] as number) - (batch.offset[0] as number);
+    const size = sizeOf(batch, row);
+    // This may grow the memory, which replaces `kernels.bytes`.
+    const to = staged.place(size);
+    kernels.bytes.set(batch.bytes.subarray(from, from + size), to);
+    staged.add({
+      sequence: batch.sequence[row] as number,
+      time: batch.timestamp[row] as bigint,
+      flags: batch.flags[row] as number,
+      nameLength: batch.nameLength[row] as number,
+      headerLength: batch.headerLength[row] as number,
+      payloadLength: batch.payloadLength[row] as number,
+    });
+    if (this.#row < batch.sequence.length) return true;
+    this.#row = 0;
+    this.#batches.shift();
+    return this.#batches.length > 0;
   }
 }
 
 /** After a purge of some subjects, the messages that stayed lie between those that come back. */
 async function* interleave(all: readonly CopyQueue[], staged: StagedBatch, kernels: Kernels): AsyncGenerator<void> {
-  const next = ({ copies, at }: CopyQueue): Copy => copies[at] as Copy;
   let open: CopyQueue[] = [];
   try {
     for (const queue of all) if (await queue.fill()) open.push(queue);
     while (open.length > 0) {
-      const queue = open.reduce((least, one) => (next(one).sequence < next(least).sequence ? one : least));
-      const copy = next(queue);
-      const at = staged.place(copy.bytes.length);
-      kernels.bytes.set(copy.bytes, at);
-      staged.add(copy);
-      if (++queue.at < queue.copies.length) continue;
+      const empty = stageUntilEmpty(open, staged, kernels);
       staged.flush();
       yield;
-      if (!(await queue.fill())) open = open.filter((one) => one !== queue);
+      if (!(await empty.fill())) open = open.filter((queue) => queue !== empty);
     }
   } finally {
     for (const { reading } of all) await reading.return(undefined);
+  }
+}
+
+/** Stages messages in the order of their sequences until a queue is empty, and returns that queue. */
+function stageUntilEmpty(queues: readonly CopyQueue[], staged: StagedBatch, kernels: Kernels): CopyQueue {
+  for (;;) {
+    let first = queues[0] as CopyQueue;
+    for (const queue of queues) if (queue.next < first.next) first = queue;
+    if (!first.moveTo(staged, kernels)) return first;
   }
 }
