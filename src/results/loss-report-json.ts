@@ -14,13 +14,18 @@ export interface LossReportJson {
 
 /** Data that a backup has, and the server has not. */
 export interface DataInBackupJson
-  extends Omit<PlainDataInBackup, "isOpen" | "isWanted" | "isOfWholeBucket" | "copyCommand" | "expiresAt"> {
+  extends Omit<
+    PlainDataInBackup,
+    "isOpen" | "isWanted" | "isOfWholeBucket" | "isFromIncident" | "copyCommand" | "expiresAt"
+  > {
   /** With `history` or `limits`: the command that restores the backup under another name, and so blocks nobody. */
   readonly copy_command?: string | undefined;
   /** With `history`: when `max_age` would have removed all of the backup; RFC 3339. The next backup then ends the loss. */
   readonly expires_at?: string | undefined;
   /** With `rewritten`: the command selects no keys, so the others go back too. */
   readonly whole_bucket?: boolean | undefined;
+  /** With `rewritten`: the restore has written values from between two losses, instead of keeping live ones. */
+  readonly from_incident?: boolean | undefined;
   /** It keeps a loss open: `status` shows that, and retention keeps the backup. */
   readonly open: boolean;
   /** The request asked for this data, so the exit code is 3. */
@@ -41,14 +46,17 @@ export interface DataGapJson extends Omit<DataGap, "atLeast" | "hasNoBackup" | "
 
 export const lossReportJson = ({ back, onlyInBackup, inNoBackup }: PlainLossReport): LossReportJson => ({
   back,
-  only_in_backup: onlyInBackup.map(({ isOpen, isWanted, isOfWholeBucket, copyCommand, expiresAt, ...one }) => ({
-    ...one,
-    open: isOpen,
-    wanted: isWanted,
-    whole_bucket: isOfWholeBucket,
-    copy_command: copyCommand,
-    expires_at: expiresAt,
-  })),
+  only_in_backup: onlyInBackup.map(
+    ({ isOpen, isWanted, isOfWholeBucket, isFromIncident, copyCommand, expiresAt, ...one }) => ({
+      ...one,
+      open: isOpen,
+      wanted: isWanted,
+      whole_bucket: isOfWholeBucket,
+      from_incident: isFromIncident,
+      copy_command: copyCommand,
+      expires_at: expiresAt,
+    }),
+  ),
   in_no_backup: inNoBackup.map(({ atLeast, hasNoBackup, isOfDirectory, isDuringSwap, ...one }) => ({
     ...one,
     during_swap: isDuringSwap,

@@ -50,8 +50,8 @@ export interface StreamState {
   readonly chosenSnapshot?: string | undefined;
   /** The filters of earlier partial restores of this backup. */
   readonly restoredParts?: readonly RestoredPart[] | undefined;
-  /** An earlier backup of this queue has jobs that were purged or finished, and nothing tells which. */
-  readonly unclear?: { readonly backup: string } | undefined;
+  /** An earlier backup of this queue has jobs that were purged or finished. `isProven`: the counters show a purge. */
+  readonly unclear?: { readonly backup: string; readonly isProven?: boolean | undefined } | undefined;
   /** A limit was lowered after the loss that follows this state, and has removed messages: the last backup before that. */
   readonly beforeLowerLimit?: string | undefined;
   /**

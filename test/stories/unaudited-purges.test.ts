@@ -61,6 +61,25 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       assert.deepEqual(await stage.texts("RETRIED"), retried);
     });
 
+    it("takes back both purges of an incident, because an undo rewrites the counters that prove them", async () => {
+      const waiting = new Map<string, string[]>([
+        ["UNDONE", []],
+        ["MERGED", []],
+      ]);
+      for (const name of waiting.keys()) await createQueue(name);
+      for (const round of ["first", "second"]) {
+        for (const [name, jobs] of waiting) {
+          jobs.push(...(await stage.publish(`${name}.a`, round, 20)).slice(5));
+          await work(name, 5);
+        }
+        await stage.expect(0, "backup");
+        for (const name of waiting.keys()) await purgeStream(stage.nc, name);
+      }
+      await stage.expect(0, "undo", "UNDONE", "--yes");
+      await stage.expect(0, "restore", "latest", "MERGED", "--if-exists", "merge", "--yes");
+      for (const [name, jobs] of waiting) assert.deepEqual(await stage.texts(name), jobs);
+    });
+
     it("proves a purge by subject, also with filtered consumers and after later backups", widens, async () => {
       const queues = { WORK: [], FILTERED: ["a", "b"], INTEREST: ["a", "b"] };
       const expected = new Map<string, string[]>();

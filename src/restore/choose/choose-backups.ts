@@ -297,7 +297,7 @@ function statesBeforeLoss(loss: FoundAccident, accidents: readonly FoundAccident
   const beforeLowerLimit = accidents.find((accident) => isLaterLimit(accident, accidents))?.backup;
   // No alarm keeps an unrecorded purge open, so the summary has to mention it.
   const otherPurge = accidents.slice(1).find(({ isUnrecordedPurge }) => isUnrecordedPurge);
-  const unclear = otherPurge && { backup: otherPurge.backup };
+  const unclear = otherPurge && { backup: otherPurge.backup, isProven: !otherPurge.isUnclear };
   return loss.states.map((state) => ({ ...state, beforeLowerLimit, unclear }));
 }
 

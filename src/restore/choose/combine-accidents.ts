@@ -22,8 +22,9 @@ export const combineRollbackOfBucket = (losses: FoundAccident[]): FoundAccident[
   losses.some(({ kind }) => kind === "went-back") ? joinNewest(losses, losses.length) : losses;
 
 /**
- * Joins the latest loss of a bucket with the earlier ones of its incident. The undo of only that loss would take the
- * values that were written in the middle of the incident for the good ones.
+ * Joins the latest loss with the earlier ones of its incident. In a bucket, the undo of only that loss would take the
+ * values that were written in the middle of the incident for the good ones. In a queue, it would rewrite the counters
+ * that are the only evidence of the earlier purges.
  */
 export function combineIncident(losses: readonly FoundAccident[]): FoundAccident[] {
   const first = losses.findIndex((loss, index) => !continuesIncident(losses[index + 1]?.seenAt, loss.backup));

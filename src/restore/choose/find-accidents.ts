@@ -211,7 +211,9 @@ export class Accidents {
     }
     const { purges, unproven } = await this.#checkQueue(lastBackup, info, deepSearch);
     const minorLoss = purges.length > 0 ? undefined : await this.#lossWithoutAlarm(lastBackup, info);
-    const accidents = [...purges, minorLoss, loweredLimit].filter((candidate) => candidate !== undefined);
+    const accidents = [...combineIncident(purges), minorLoss, loweredLimit].filter(
+      (candidate) => candidate !== undefined,
+    );
     if (accidents.length === 0) return { accidents, unproven };
     return { accidents: accidents.sort((a, b) => b.backup.localeCompare(a.backup)) };
   }
@@ -257,7 +259,7 @@ export class Accidents {
     const limit = mayJoinLimit ? await limitAccident(this.#search, lastBackup, info) : undefined;
     const losses = withLoweredLimit(open, limit).filter((loss) => loss !== limit);
     const queue = isAlarmingOnly ? undefined : await this.#checkQueue(lastBackup, info, shallowSearch);
-    const [newestPurge, earlierPurge] = withoutReported(queue?.purges ?? [], losses);
+    const [newestPurge, earlierPurge] = combineIncident(withoutReported(queue?.purges ?? [], losses));
     const toUndo = newestPurge ? [...losses.toReversed(), newestPurge] : losses.toReversed();
     // As in an undo, alarming losses come first.
     const restart =
@@ -271,7 +273,8 @@ export class Accidents {
     const possiblePurge = statesBeforeLosses.length === 0 ? queue?.unproven : undefined;
     const remainingPurge = earlierPurge ?? possiblePurge;
     if (!remainingPurge?.backup) return states;
-    return states.map((toMerge) => ({ ...toMerge, unclear: { backup: remainingPurge.backup } }));
+    const unclear = { backup: remainingPurge.backup, isProven: earlierPurge !== undefined };
+    return states.map((toMerge) => ({ ...toMerge, unclear }));
   }
 
   /**
@@ -375,7 +378,7 @@ export class Accidents {
     const ofConsumers = await this.#consumerAccidents(lastBackup, info, losses);
     const restart = await restartAccident(this.#search, lastBackup);
     const restarts = restart && !losses.some((loss) => isSameStart(loss, restart)) ? [restart] : [];
-    const ofStream = withLoweredLimit([...(queue?.purges ?? losses), ...restarts], loweredLimit);
+    const ofStream = withLoweredLimit([...(queue ? combineIncident(queue.purges) : losses), ...restarts], loweredLimit);
     const isUnverified = ofStream.length === 0 && queue?.unproven !== undefined;
     return { ofStream, ofConsumers, isUnverified };
   }

@@ -79,6 +79,33 @@ describe("the baseline of a bucket's incident", () => {
     });
   }
 
+  it("lists the values from within the incident apart from live ones, and names the backup with the history", async () => {
+    const scene = new Bucket();
+    scene.put("first", "a", "b", "c");
+    const baseline = await scene.fill();
+    scene.recreate();
+    scene.put("junk", "a");
+    await scene.backUp();
+    scene.recreate();
+    scene.put("new", "b");
+    await scene.backUp();
+    const { onlyInBackup } = reportOf(await scene.undo());
+    assert.deepEqual(
+      onlyInBackup.map(({ reason, count, names, backup, isFromIncident }) => [
+        reason,
+        count,
+        names,
+        backup,
+        isFromIncident,
+      ]),
+      [
+        ["revisions", 5, undefined, baseline, undefined],
+        ["rewritten", 1, ["a"], baseline, true],
+        ["rewritten", 1, ["b"], baseline, undefined],
+      ],
+    );
+  });
+
   it("is the backup before a restart, however many follow it", async () => {
     const scene = new Bucket({ storage: "memory" });
     const baseline = await scene.fill();

@@ -64,6 +64,8 @@ interface Step {
   readonly entry: StreamEntry;
   readonly result: CounterResult;
   readonly isPurge: boolean;
+  /** The time of the next state, unless that is the live one; RFC 3339. */
+  readonly seenAt?: string | undefined;
   /** By how many messages the backlog fell. */
   readonly fall: number;
 }
@@ -91,8 +93,8 @@ export async function findQueuePurges(
   const candidates = large.length === 0 && isNamed ? steps.filter(isSmallRemoval).slice(0, 1) : large;
   const releases = candidates.length > 0 ? await readReleases(search.repository) : [];
   const chosen = candidates.filter(({ entry }) => !isReleased(releases, entry));
-  const purges = chosen.map(({ entry, result }): FoundAccident => {
-    const purge = { ...accident("messages-lost", entry, [{ entry }]), isUnrecordedPurge: true } as const;
+  const purges = chosen.map(({ entry, result, seenAt }): FoundAccident => {
+    const purge = { ...accident("messages-lost", entry, [{ entry }]), seenAt, isUnrecordedPurge: true } as const;
     return result.kind === "unproven" ? { ...purge, isUnclear: true } : purge;
   });
   const [largestFall] = steps
@@ -140,7 +142,7 @@ async function checkSteps(
     const fall = before.sequences.count - after.sequences.count;
     const interval = { before, after, laterReadings: readingsAfter(following), maxPayload: sessionMaxPayload(session) };
     const result = await checkCounters(interval, () => new RepositorySource(repository, plainState(entry)));
-    return { entry, result, isPurge: provesPurge(result, before), fall };
+    return { entry, result, isPurge: provesPurge(result, before), seenAt: next.entry?.takenAt, fall };
   };
 
   let laterRecord: StreamRecord | undefined;

@@ -8,13 +8,13 @@ import { newestEntries } from "../../repository/log/latest-followed.ts";
 import { LossReader } from "../../repository/losses/read-losses.ts";
 import { listReports } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { TailOfBackup } from "../../repository/restores/restore-records.ts";
+import { readRestores, type TailOfBackup } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
 import { mayHaveLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import { RepositorySource } from "../../source/repository-source.ts";
+import { RepositorySource, repositoryStates } from "../../source/repository-source.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import { currentDate } from "../../system/context.ts";
 import { newestTime } from "../../time/newest-time.ts";
@@ -56,7 +56,8 @@ export async function readKnownBackups(
     !mayHaveLoss(source.state.entry);
   const takesAll =
     !choices.cut && !choices.missed && !choices.start && !choices.bucket?.keys && choices.ifExists !== "skip";
-  if (takesAll && sources.every(isLastBackup)) return { kind: "sources" };
+  if (takesAll && sources.every(isLastBackup) && !(await mayHaveLeftMessages(repository, sources)))
+    return { kind: "sources" };
   const read = async (): Promise<ReadBackups> => {
     const [account, entries, accidents] = await Promise.all([
       log.account(),
@@ -68,6 +69,15 @@ export async function readKnownBackups(
   const backups = alreadyRead.get(log) ?? (await read().catch(ignoring()));
   if (backups) alreadyRead.set(log, backups);
   return backups ? { kind: "read", ...backups } : { kind: "unreadable" };
+}
+
+/** A restore that has left messages in a backup opens a loss, which that backup's entry does not show. */
+async function mayHaveLeftMessages(repository: Repository, sources: readonly BackupSource[]): Promise<boolean> {
+  const lastBackups = repositoryStates(sources).map(({ entry }) => entry);
+  const restores = await readRestores(repository, { after: lastBackups }).catch(ignoring());
+  if (!restores) return true;
+  const keys = new Set(lastBackups.map(keyOf));
+  return restores.some((record) => keys.has(keyOf(record)) && record.compared?.some(({ missing }) => missing !== 0));
 }
 
 /** The last backup before a loss. */

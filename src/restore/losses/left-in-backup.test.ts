@@ -55,6 +55,15 @@ describe("a backlog that has expired", () => {
     assert.deepEqual([left?.expired, left?.lastSequence, left?.missing], [4, 6, 0]);
   });
 
+  it("keeps the loss open through a second merge of latest, although no backup has seen the loss", async () => {
+    const scene = await withBacklog({ max_age: hour });
+    scene.server.streams.delete(scene.name);
+    for (let run = 1; run <= 2; run++) {
+      const result = await scene.undo({}, { request: { purpose: "merge" } });
+      assert.deepEqual([verdictOf(result), (await scene.openLosses()).length], [[3, "4 expired"], 1], `run ${run}`);
+    }
+  });
+
   it("is no loss if the worker has received it since the backup", async () => {
     const scene = await withBacklog({ max_age: hour });
     scene.stream.setConsumer("worker", 10);
@@ -68,6 +77,22 @@ describe("a backlog that has expired", () => {
     const sources = [scene.source(await scene.lastBackup())];
     assert.deepEqual(verdictOf(await scene.undo({}, { sources })), [0]);
   });
+});
+
+it("an earlier purge of a queue ends a merge with 3 only if the counters prove it", async () => {
+  for (const isProven of [true, false]) {
+    const scene = new MergeScene({ retention: "workqueue" });
+    scene.publish(3);
+    const entry = await scene.backUp();
+    scene.stream.purge();
+    const sources = [
+      scene.source(entry, { relation: "before", unclear: { backup: "2027-01-04T10:00:00Z", isProven } }),
+    ];
+    assert.deepEqual(
+      verdictOf(await scene.undo({}, { sources })),
+      isProven ? [3, "null missing"] : [0, "null unclear"],
+    );
+  }
 });
 
 it("a backlog for which the stream has no room ends a merge with 3, and processed messages do not", async () => {

@@ -13,7 +13,7 @@ import type { EndedStream } from "../job/loss-review.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { nanosecondsOf } from "../merge/keys/plan-keys.ts";
 import { classifyLoss, givenUpByTime } from "./classify-loss.ts";
-import { countMissing, type Missing } from "./count-missing.ts";
+import { countLostRevisions, countMissing, type Missing } from "./count-missing.ts";
 import type { Loss } from "./find-losses.ts";
 import { type LeftHistory, startOf, withHistory } from "./left-history.ts";
 import { type LeftInBackup, sumLeft } from "./left-in-backup.ts";
@@ -57,10 +57,14 @@ export class LossComparer {
     const filterHasEnd = this.#filter?.before !== undefined || this.#filter?.lastSequence !== undefined;
     const isPart = this.#isPartialRestore();
     const leftCount = this.#left ? sumLeft(this.#left) : 0;
+    // Each backup has its own history of a bucket, and needs its own command.
+    const splitsRevisions = Boolean(this.#left?.revisions) && losses.filter(({ isRead }) => isRead).length > 1;
     return await Array.fromAsync(losses, async (loss): Promise<ComparedLoss> => {
       const isAfterChosenEnd = givenUpBackupTimes.includes(loss.backup) || (loss.isRead && filterHasEnd);
       const isCounted = loss.isRead && this.#left !== undefined;
       const verdict = classifyLoss({ isCounted, leftCount, isAfterChosenEnd, isPart });
+      if (verdict === "incomplete" && splitsRevisions)
+        return { ...loss, verdict: "compare", missing: await this.#countRevisions(loss) };
       if (verdict === "incomplete") return { ...loss, verdict, missing: { count: leftCount, unit: "message" } };
       if (verdict !== "compare") return { ...loss, verdict };
       return {
@@ -146,6 +150,15 @@ export class LossComparer {
     const missing = await this.#count(backups, { isRead, select });
     await Promise.all(backups.map((backup) => backup.close()));
     return { missing, isOfTail };
+  }
+
+  async #countRevisions({ repository, states }: Loss): Promise<Missing> {
+    const { context, session } = this.#job;
+    const backups = repositorySources(repository, states);
+    const comparison = { stream: this.#ended.plan.stream, backups, select: undefined, parts: [] };
+    const count = await countLostRevisions(context, session, comparison).catch(ignoring());
+    await Promise.all(backups.map((backup) => backup.close()));
+    return { count: count ?? null, unit: "message", isRevisions: true };
   }
 
   /** A comparison that fails gives a count of null, which keeps the loss open. */

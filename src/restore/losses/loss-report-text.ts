@@ -107,6 +107,7 @@ function inBackupSentences({
   names = [],
   backup,
   isOfWholeBucket,
+  isFromIncident,
   copyCommand,
 }: PlainDataInBackup): readonly [string, string] {
   const amount = count === null ? `${unit}s` : countText(count, unit);
@@ -157,8 +158,11 @@ function inBackupSentences({
       const rest = (count ?? 0) - shown.length;
       const list = shown.length > 0 ? ` (${nameList(rest > 0 ? [...shown, `${groupDigits(rest)} more`] : shown)})` : "";
       const values = count === 1 ? "value" : "values";
+      const outcome = isFromIncident
+        ? `${amount}${list} got the ${values} written between two losses`
+        : `kept the current ${values} of ${amount}${list}`;
       return [
-        `kept the current ${values} of ${amount}${list}. The previous ${values} ${are} in ${place}`,
+        `${outcome}. The previous ${values} ${are} in ${place}`,
         isOfWholeBucket
           ? `To revert all ${unit}s to that backup and delete newer ${unit}s`
           : `To restore the previous ${values}`,

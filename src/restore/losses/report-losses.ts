@@ -9,7 +9,7 @@ import type { StreamState } from "../../source/stream-state.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import type { EndedStream } from "../job/loss-review.ts";
 import { allKeysPattern, uncertainReason } from "../merge/keys/deleted-by-accident.ts";
-import { entryWord } from "../plan/keys-plan.ts";
+import { entryWord, type KeysPlan } from "../plan/keys-plan.ts";
 import type { DataGap, DataInBackup, LossReport } from "../plan/loss-report.ts";
 import type { LossVerdict } from "./classify-loss.ts";
 import type { Missing } from "./count-missing.ts";
@@ -303,10 +303,9 @@ function withoutRoom(facts: StreamFacts): Part[] {
   if (unresolved.length === 0 || !source.canUndo) return [{ reason: "limits", count, backup, command: copyCommand }];
   const isOpen = isRecorded || unresolved.some(({ seenAt }) => seenAt !== undefined);
   const isExpired = removedAgain.every(({ limit }) => limit === "max_age");
-  const command = isExpired
-    ? suggested`relight undo ${typedName} --lift-max-age`
-    : suggested`relight undo ${typedName}`;
-  return [{ reason: "limits", count, backup, isOpen, isWanted: true, command, copyCommand }];
+  const command = suggested`relight undo ${typedName} ${{ typed: isExpired ? [Flag.liftMaxAge] : [] }}`;
+  const backlog = isExpired && facts.left?.expired ? ({ reason: "expired", count: facts.left.expired } as const) : {};
+  return [{ reason: "limits", count, ...backlog, backup, isOpen, isWanted: true, command, copyCommand }];
 }
 
 function lowered({ source: { state }, typedName }: StreamFacts): Part[] {
@@ -329,8 +328,16 @@ function rewritten(facts: StreamFacts): Part[] {
       : [];
   }
   const isAfterLoss = hadLoss(facts, facts.losses.length) || source.isSetAside || source.isLostInOtherAccount;
-  if (!plan.keys?.rewritten || !isAfterLoss) return [];
-  const { count, names } = plan.keys.rewritten;
+  if (!isAfterLoss) return [];
+  const { rewritten: kept, fromIncident } = plan.keys ?? {};
+  return [
+    ...(fromIncident ? [{ ...previousValues(facts, fromIncident), isFromIncident: true }] : []),
+    ...(kept ? [previousValues(facts, kept)] : []),
+  ];
+}
+
+function previousValues(facts: StreamFacts, { count, names }: NonNullable<KeysPlan["rewritten"]>): Part {
+  const { source, typedName } = facts;
   const backup = source.state?.baselineAt ?? backupTime(facts);
   // A star in the name of an object would select others too.
   const isNamed = count <= typedKeys && !names.some((name) => name.includes("*"));
@@ -339,7 +346,7 @@ function rewritten(facts: StreamFacts): Part[] {
     ? suggested`relight undo ${typedName} --at ${backup} ${keys}`
     : restoreCommand(facts, backup, "replace");
   const isOfWholeBucket = !isNamed || !source.canUndo;
-  return [{ reason: "rewritten", count, names, backup, command, isOfWholeBucket, isOpen: source.isSetAside === true }];
+  return { reason: "rewritten", count, names, backup, command, isOfWholeBucket, isOpen: source.isSetAside === true };
 }
 
 function replaced({ plan: { leaving }, done, typedName }: StreamFacts): Part[] {
@@ -351,7 +358,7 @@ function replaced({ plan: { leaving }, done, typedName }: StreamFacts): Part[] {
   return [{ reason: "replaced", count: leaving?.messages ?? null, command }];
 }
 
-/** Jobs that left a queue without proof of a purge. An earlier backup may have more of them than the one that was read. */
+/** Jobs that left a queue without a recorded loss. An earlier backup may have more of them than the one that was read. */
 function unclear(facts: StreamFacts): Part[] {
   const { state } = facts.source;
   const skipped = facts.plan.merge?.consumed ?? 0;
@@ -360,7 +367,10 @@ function unclear(facts: StreamFacts): Part[] {
   const readBackup = state.chosenAt ?? state.entry.takenAt;
   const backup = state.unclear?.backup ?? readBackup;
   const count = backup === readBackup && skipped > 0 ? skipped : null;
-  return [{ reason: "unclear", backup, count, command: suggested`relight undo ${facts.typedName} --at ${backup}` }];
+  const command = suggested`relight undo ${facts.typedName} --at ${backup}`;
+  if (state.unclear?.isProven)
+    return [{ reason: "missing", backup, command, ...(facts.wantsAll && { isWanted: true }) }];
+  return [{ reason: "unclear", backup, count, command }];
 }
 
 function unchecked(facts: StreamFacts): Part[] {

@@ -16,6 +16,7 @@ import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import { type AsideStage, setAside } from "../../jetstream/set-aside-config.ts";
 import { openHistory } from "../../source/merge/history.ts";
 import { drain } from "../../source/read-edited.ts";
+import type { StreamRestoreResult } from "../job/restore-result.ts";
 import { RepositoryJournal } from "../journal/repository-journal.ts";
 import { cancelUndo } from "./cancel-undo.ts";
 import { withLatecomers } from "./latecomers.ts";
@@ -349,6 +350,19 @@ describe("the merge of a recreated stream together with its mirror", () => {
     assert.deepEqual(scene.stream.texts, all);
     assert.deepEqual(server.streams.get("COPY")?.messages, scene.stream.messages);
     assert.equal(await journalEntry(scene), undefined);
+  });
+
+  it("neither suspects deleted messages in the mirror, nor fails to check its consumers", async () => {
+    const scene = await withMirror();
+    scene.server.streams.get("COPY")?.setConsumer("audit", 0);
+    const results: StreamRestoreResult[] = [];
+    await scene.undo({}, { request, onResult: (result) => results.push(result) });
+    const [origin, mirror] = results as Extract<StreamRestoreResult, { status: "restored" }>[];
+    assert.deepEqual(
+      [origin?.status, mirror?.status, mirror?.plan.merge?.deletedSingly.messages],
+      ["restored", "restored", 0],
+    );
+    assert.doesNotMatch(mirror?.notes.join() ?? "", /cannot check for missing consumers/);
   });
 
   it("keeps the origin's journal entry until the mirror is restored", async () => {

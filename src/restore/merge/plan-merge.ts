@@ -198,8 +198,8 @@ function summarize({ facts, target, outcome, additions, resultingStream }: Draft
   const consumerMoves = findConsumerMoves(facts);
   return withMoveDuplicates({
     ...summaryOf({ merge: additions, merged: resultingStream, live, fromCopies, consumed, inNoBackup }, target),
-    // An earlier restore has left out the missing messages, so no client has deleted them.
-    ...(facts.isPartlyRestored && { deletedSingly: spanOf(new SequenceRanges()) }),
+    // No client has deleted these messages: an earlier restore has left them out, or the copy's origin has lost them.
+    ...((facts.isPartlyRestored || facts.situation.followsOrigin) && { deletedSingly: spanOf(new SequenceRanges()) }),
     ...(consumerMoves && { moved: consumerMoves }),
   });
 }

@@ -141,7 +141,8 @@ export function writtenBucket(
   { cut, bucket }: Choices,
 ): LoggedStream {
   // Two sets of servers have written these keys, and nothing tells which value is right. So the warning has to stay.
-  const hasConflicts = plan.keys?.rewritten !== undefined && backups.some(({ source }) => isSetAside(source));
+  const hasConflicts =
+    (plan.keys?.rewritten ?? plan.keys?.fromIncident) !== undefined && backups.some(({ source }) => isSetAside(source));
   const isPart = cut || bucket?.keys?.length || hasConflicts || left.some(({ outcome }) => outcome === "failed");
   const used = backups.filter(({ takenAt = "" }) => !bucket?.to || takenAt <= bucket.to.toISOString());
   const whole = isPart ? [] : used.flatMap(({ source }) => source.whole ?? []);

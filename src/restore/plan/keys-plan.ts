@@ -34,6 +34,8 @@ export interface KeysPlan {
   readonly isForeign?: true | undefined;
   /** Those of them that had another value in the last backup before the loss. `names` has the first 100. */
   readonly rewritten?: { readonly count: number; readonly names: readonly string[] } | undefined;
+  /** The keys that get a value from between two losses of one incident, and had another one before it. */
+  readonly fromIncident?: KeysPlan["rewritten"];
   /** Set if the bucket may have had writes that no backup has: the time of the backup before them, if that is known. */
   readonly unknownWrites?: { readonly since: string | null } | undefined;
 }

@@ -54,6 +54,8 @@ export interface DataInBackup extends OfStream {
   readonly names?: readonly string[] | undefined;
   /** With `rewritten`: the command selects no keys, so the others go back too. */
   readonly isOfWholeBucket?: boolean | undefined;
+  /** With `rewritten`: the restore has written values from between two losses, instead of keeping live ones. */
+  readonly isFromIncident?: boolean | undefined;
   /** The time of that backup; RFC 3339. Null for a directory. */
   readonly backup: string | null;
   /** It keeps a loss open: `status` shows that, and retention keeps the backup. */

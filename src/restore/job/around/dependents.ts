@@ -1,4 +1,4 @@
-import { ignoring } from "../../../errors.ts";
+import { ignoring, isRelightError } from "../../../errors.ts";
 import type { AccountInfo, ConsumerInfo, StreamInfo } from "../../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Context } from "../../../system/context.ts";
@@ -48,7 +48,10 @@ export async function recordDependents(
   streams: readonly StreamInfo[] | undefined,
 ): Promise<Dependents> {
   const { config, state } = stream;
-  const listed = state.consumer_count > 0 ? await api.consumers(config.name).catch(ignoring()) : { consumers: [] };
+  const none = { consumers: [] };
+  // The swap of its origin may have deleted a copy since the listing. The read-back checks the consumers of that one.
+  const unlessDeleted = (error: unknown) => (isRelightError(error, "STREAM_NOT_FOUND") ? none : ignoring()(error));
+  const listed = state.consumer_count > 0 ? await api.consumers(config.name).catch(unlessDeleted) : none;
   return {
     own: await readCapacity(api, stream),
     account: await api.accountInfo().catch(ignoring()),

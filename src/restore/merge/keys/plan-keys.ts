@@ -30,12 +30,14 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
   // `settled` counts the keys that a first pass found to need no write. They are not in the history.
   const counts = { unchanged: settled?.unchanged ?? 0, newer: settled?.newer ?? 0 };
   const rewritten = new RewrittenKeys(settled?.rewritten);
+  const fromIncident = new RewrittenKeys();
   for (const key of history.keys()) {
     if (!selection.has(key)) continue;
     const decision = decideKey(key, history, situation);
     if (decision === "absent") continue;
     const restored = typeof decision === "object" ? decision.old : undefined;
-    if (decision === "rewritten" || (restored && history.replacesBaseline(key, restored))) rewritten.add(key);
+    if (decision === "rewritten") rewritten.add(key);
+    if (restored && history.replacesBaseline(key, restored)) fromIncident.add(key);
     if (typeof decision === "object") changes.push(decision);
     else if (decision === "unchanged") counts.unchanged++;
     else counts.newer++;
@@ -50,6 +52,7 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     keys: changes.map(({ planned }) => planned).sort(byKey),
     ...counts,
     ...rewritten.field,
+    ...(fromIncident.field.rewritten && { fromIncident: fromIncident.field.rewritten }),
     ...(situation.isForeign && { isForeign: true }),
     ...(mayLackWrites && { unknownWrites: { since: gap?.since ?? null } }),
   };
@@ -59,8 +62,14 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
   if (refusals.length > 0) return { plan, warnings: [], refusals, writes };
 
   const doubts = to ? purgeDoubts(writes, situation, to) : massDeletionDoubts(plan, writes, history, situation);
-  const warnings = [...(gap ? [gap.warning] : []), ...doubts, ...keysWarnings(checked)];
+  const warnings = [...(gap ? [gap.warning] : []), ...doubts, ...incidentWarnings(plan), ...keysWarnings(checked)];
   return { plan, warnings, refusals, writes };
+}
+
+function incidentWarnings({ fromIncident, kind }: KeysPlan): string[] {
+  if (!fromIncident) return [];
+  const keys = countText(fromIncident.count, entryWord(kind));
+  return [`${keys} will get a value that was written between two losses, instead of the value from before the first`];
 }
 
 function massDeletionDoubts(
