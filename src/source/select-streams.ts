@@ -57,7 +57,7 @@ async function refuseExpectedDeletion(repository: Repository, name: string): Pro
   }
   throw new RelightError(
     "STREAM_NOT_FOUND",
-    `stream ${name} was deleted as expected, so it is not included in \`latest\``,
+    `stream ${name} was deleted as expected or merged into another account, so it is not included in \`latest\``,
     {
       hint: hintWith`Specify a snapshot ID. List the stream's snapshots with: ${suggested`relight snapshots ${name}`}`,
     },

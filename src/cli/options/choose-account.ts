@@ -74,9 +74,14 @@ async function findSuccessor(
 ): Promise<string | undefined> {
   const { latestEntries } = await import("../../repository/snapshots/latest-entries.ts");
   const { successorOf } = await import("../../repository/losses/unreachable-accounts.ts");
-  const entries = await latestEntries(await openRepositoryFromFlags(command.optsWithGlobals()));
+  const { readRestores } = await import("../../repository/restores/restore-records.ts");
+  const repository = await openRepositoryFromFlags(command.optsWithGlobals());
+  const entries = await latestEntries(repository);
   const reached = new Map(asked.map(({ name = "", logins = [] }) => [name, logins]));
-  return successorOf([...entries.values()], account ?? null, reached);
+  if (entries.values().some((entry) => entry.account === account))
+    return successorOf([...entries.values()], account ?? null, reached);
+  // Once all streams of a renamed account are merged, only the records of those restores name its successor.
+  return (await readRestores(repository)).findLast(({ fromAccount }) => fromAccount === account)?.account;
 }
 
 /** The streams that `--lost` selects, as ACCOUNT/STREAM. Throws NO_STREAMS. */
