@@ -15,6 +15,7 @@ async function judged(first: number, isRestoring: boolean) {
   const restores = { refresh, postpones: () => isKnown, since: () => [], tails: new Map() } as unknown as RestoreWatch;
   const deletions = {} as ExpectedDeletions;
   const context = {
+    repository: {} as Repository,
     session: { api: { connection: {} } } as Session,
     restores,
     deletions,

@@ -6,7 +6,10 @@ import { decideHistory, type History, type HistoryFacts, needsRefresh, type Obse
 import { findLossOfMessages } from "./find-loss.ts";
 import type { StoreContext } from "./store-context.ts";
 
-type Context = Pick<StoreContext, "session" | "signal" | "expectPurges" | "now" | "restores" | "deletions">;
+type Context = Pick<
+  StoreContext,
+  "repository" | "session" | "signal" | "expectPurges" | "now" | "restores" | "deletions"
+>;
 
 /**
  * Gathers the inputs of `decideHistory`, which distinguishes data loss from restores, and then applies expected

@@ -10,6 +10,7 @@ import { countKeys } from "../loss/count-keys.ts";
 import type { RunClock } from "../loss/evicted.ts";
 import type { CurrentStream } from "../loss/stream-change.ts";
 import type { StoreContext } from "./store-context.ts";
+import { lacksSubjects } from "./vanished-subjects.ts";
 
 /** A loss as a backup run reports it. */
 export type Loss = Pick<Unexpected, "code" | "text" | "backupAt" | "audit">;
@@ -28,24 +29,36 @@ export function findLoss(
 ): Loss | undefined {
   if (streamMatcher(expectPurges)(lastRecord)) return undefined;
   const code = compareStates({ record: lastRecord }, { messages: { stream, times } });
-  if (!code) return undefined;
+  return code && describeLoss(code, lastRecord, stream);
+}
+
+function describeLoss(code: Loss["code"], lastRecord: StreamRecord, stream: CurrentStream): Loss {
   const count = `${groupDigits(lastRecord.live.difference(stream.live).count)} of ${countText(lastRecord.live.count, "message")}`;
   return { code, text: `the stream lost ${count} since the last backup. Its limits do not explain the loss` };
 }
 
-/** Like `findLoss`, but also asks a bucket whether only deleted keys were removed. Throws only CANCELLED. */
+/**
+ * Like `findLoss`, but also asks the server whether subjects are gone, and a bucket whether only deleted keys were
+ * removed. Throws only CANCELLED.
+ */
 export async function findLossOfMessages(
-  context: RunClock & Pick<StoreContext, "session" | "signal" | "expectPurges">,
+  context: RunClock & Pick<StoreContext, "repository" | "session" | "signal" | "expectPurges">,
   lastRecord: StreamRecord,
   stream: CurrentStream,
 ): Promise<Loss | undefined> {
+  const unlessCancelled = (error: unknown): undefined => {
+    throwIfCancelled(context);
+    return ignoring()(error);
+  };
   const loss = findLoss(lastRecord, stream, context);
-  if (!loss || !lastRecord.stream.startsWith("KV_")) return loss;
+  if (!loss) {
+    const isExpected = streamMatcher(context.expectPurges)(lastRecord);
+    const isLost = !isExpected && (await lacksSubjects(context, lastRecord, stream).catch(unlessCancelled));
+    return isLost ? describeLoss("messages-lost", lastRecord, stream) : undefined;
+  }
+  if (!lastRecord.stream.startsWith("KV_")) return loss;
   const count = await countKeys(context, context.session, lastRecord, { ...stream, isExact: true }).catch(
-    (error: unknown) => {
-      throwIfCancelled(context);
-      return ignoring()(error);
-    },
+    unlessCancelled,
   );
   return findLoss(lastRecord, { ...stream, markers: count?.markers }, context);
 }
