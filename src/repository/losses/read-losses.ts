@@ -104,8 +104,12 @@ export class LossReader {
     const firstMs = state.messages > 0 ? Date.parse(state.first_ts) : Number.POSITIVE_INFINITY;
     const isRecreated = Date.parse(seenAt) < Date.parse(created) && Date.parse(created) <= firstMs;
     const seenThrough = isRecreated || wasMissing(sighting) ? 0 : sighting.lastSequence;
-    const limits = [config.max_age, config.max_msgs, config.max_bytes];
-    const keepsMessages = !removesAcknowledged(config) && limits.every((limit) => limitOf(limit) === Infinity);
+    // A size limit leaves the stream about full.
+    const mayHaveEvicted =
+      currentDate().getTime() - Date.parse(seenAt) >= limitOf(config.max_age) / 1e6 ||
+      state.messages >= limitOf(config.max_msgs) ||
+      state.bytes >= limitOf(config.max_bytes) / 2;
+    const keepsMessages = !removesAcknowledged(config) && !mayHaveEvicted;
     const removedBy = new Date(Math.min(firstMs, currentDate().getTime())).toISOString();
     // Overwrites remove the oldest entries of a bucket too, so there only a removal soon after the loss counts.
     const isRemoval = !overwritesMessages(config) || state.messages === 0 || continuesIncident(seenAt, removedBy);

@@ -182,9 +182,14 @@ describe("the unrecoverable period of an incident", () => {
     }
   }
 
-  for (const kind of ["delete", "purge"] as const) {
-    it(`ends at a second ${kind} without an audit event, after a backup of the empty stream`, async () => {
-      const scene = new MergeScene();
+  for (const [kind, limits] of [
+    ["delete", {}],
+    ["purge", {}],
+    ["purge", { max_age: 3_600e9, max_msgs: 100, max_bytes: 1e6 }],
+  ] as const) {
+    const stream = "max_age" in limits ? "stream with limits" : "stream";
+    it(`ends at a second ${kind} without an audit event, after a backup of the empty ${stream}`, async () => {
+      const scene = new MergeScene(limits);
       const { config } = scene.stream;
       scene.publish(20);
       let lastEventAt = "";

@@ -55,9 +55,11 @@ describe("a backlog that has expired", () => {
     assert.deepEqual([left?.expired, left?.lastSequence, left?.missing], [4, 6, 0]);
   });
 
-  it("keeps the loss open through a second merge of latest, although no backup has seen the loss", async () => {
+  it("keeps the loss open through a merge of latest, if only the record of a restore has that loss", async () => {
     const scene = await withBacklog({ max_age: hour });
     scene.server.streams.delete(scene.name);
+    // A plain restore of the last backup ends without a backup too.
+    scene.deniedWrites = /^snapshots\//;
     for (let run = 1; run <= 2; run++) {
       const result = await scene.undo({}, { request: { purpose: "merge" } });
       assert.deepEqual([verdictOf(result), (await scene.openLosses()).length], [[3, "4 expired"], 1], `run ${run}`);

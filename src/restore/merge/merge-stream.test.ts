@@ -354,6 +354,7 @@ describe("the merge of a recreated stream together with its mirror", () => {
 
   it("neither suspects deleted messages in the mirror, nor fails to check its consumers", async () => {
     const scene = await withMirror();
+    await scene.backUp();
     scene.server.streams.get("COPY")?.setConsumer("audit", 0);
     const results: StreamRestoreResult[] = [];
     await scene.undo({}, { request, onResult: (result) => results.push(result) });
@@ -362,7 +363,7 @@ describe("the merge of a recreated stream together with its mirror", () => {
       [origin?.status, mirror?.status, mirror?.plan.merge?.deletedSingly.messages],
       ["restored", "restored", 0],
     );
-    assert.doesNotMatch(mirror?.notes.join() ?? "", /cannot check for missing consumers/);
+    assert.doesNotMatch(JSON.stringify(mirror?.done), /cannot check for missing consumers/);
   });
 
   it("keeps the origin's journal entry until the mirror is restored", async () => {
