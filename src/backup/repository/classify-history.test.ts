@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { hour, sequences, sketchEntry, sketchInfo, sketchRecord } from "../../../test/support/sketch-backup.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { Repository } from "../../repository/repository.ts";
 import { classifyHistory } from "./classify-history.ts";
 import type { ExpectedDeletions } from "./expected-deletions.ts";
 import type { RestoreWatch } from "./restore-watch.ts";
