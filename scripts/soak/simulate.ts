@@ -5,6 +5,7 @@
 //   --replay FILE          a saved history instead. May be repeated
 //   --build DIRECTORY      another checkout, after `npm run build` there
 //   --focus upgrade        short histories of one recovery. upgrade: in a cluster of two versions. traffic: under load
+//   --focus losses         short histories of two or three accidents on one stream, on a single server without an agent
 //   --topology leaf        single, cluster or leaf
 //   --mode agent           agent or cron
 //   --routine              no accidents
@@ -59,12 +60,16 @@ async function chooseHistories(): Promise<History[]> {
   const numbers =
     values.only?.split(",").map(Number) ?? Array.from({ length: Number(values.count ?? 100) }, (_, index) => index + 1);
   const topology = values.topology as Setup["topology"] | undefined;
+  const hasAgent = values.mode === undefined ? undefined : values.mode === "agent";
+  if (values.focus === "losses") {
+    const options = { topology: topology ?? "single", hasAgent: hasAgent ?? false, isSeriesOnly: true };
+    return numbers.map((number) => planHistory(seed, number, options));
+  }
   if (values.focus !== undefined) {
     const focus = focuses.find((name) => name === values.focus);
-    if (!focus) throw new Error(`--focus must be ${focuses.join(" or ")}`);
+    if (!focus) throw new Error(`--focus must be losses, ${focuses.join(" or ")}`);
     return numbers.map((number) => planRecovery(seed, number, focus, topology));
   }
-  const hasAgent = values.mode === undefined ? undefined : values.mode === "agent";
   return numbers.map((number) => planHistory(seed, number, { topology, hasAgent, isRoutine: values.routine }));
 }
 

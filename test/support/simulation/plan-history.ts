@@ -26,6 +26,8 @@ export interface PlanOptions {
   readonly isRoutine?: boolean | undefined;
   /** Plans no traffic or election during commands, no postponed jobs and no deleted messages. */
   readonly isQuiet?: boolean | undefined;
+  /** Plans a series of accidents on one stream, and no routine events around it. */
+  readonly isSeriesOnly?: boolean | undefined;
 }
 
 /**
@@ -43,7 +45,7 @@ export function planHistory(seed: number, number: number, options: PlanOptions =
   const isRepeated = swarmFeature(dice);
   const repeat = (step: Step): Step => (step.do === "recover" && isRepeated() ? { ...step, isRepeated: true } : step);
   const repeated = paired.map(repeat);
-  const hasSeries = !options.isRoutine && dice.chance(35);
+  const hasSeries = options.isSeriesOnly || (!options.isRoutine && dice.chance(35));
   const history = {
     origin: `${seed}/${number}`,
     setup,
@@ -313,7 +315,7 @@ function planPolicy(dice: Dice, streams: readonly StreamSpec[]): Policy {
 /** Its weight, whether the setup allows it, and the steps of one occurrence. */
 type StepKind = readonly [weight: number, isPossible: boolean, plan: () => readonly Step[]];
 
-function planSteps(dice: Dice, setup: Setup, { isRoutine = false }: PlanOptions): Step[] {
+function planSteps(dice: Dice, setup: Setup, { isRoutine = false, isSeriesOnly }: PlanOptions): Step[] {
   const { topology, streams, hasAgent = false, hasCopy = false } = setup;
   const written = streams.filter((stream) => !isCopy(stream));
   const consumed = streams.filter(({ consumers }) => consumers.length > 0);
@@ -418,7 +420,7 @@ function planSteps(dice: Dice, setup: Setup, { isRoutine = false }: PlanOptions)
   const steps: Step[] = [start, ...written.map(publish), backup];
   const ending: Step[] = [start, backup, ...(isRoutine ? [] : [{ do: "recover", via: "alarms" } as const]), audit()];
   // Short histories are more likely, because they find most bugs at a lower cost.
-  const length = Math.min(dice.between(20, 90), dice.between(20, 90));
+  const length = isSeriesOnly ? 0 : Math.min(dice.between(20, 90), dice.between(20, 90));
   while (steps.length + ending.length < length) steps.push(...dice.pick(urn)());
   return [...steps.slice(0, 100 - ending.length), ...ending];
 }
