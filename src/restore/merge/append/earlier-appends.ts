@@ -1,5 +1,6 @@
 import type { EntryBatch } from "../../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
+import { SequenceSetBuilder } from "../../../formats/sequence-set-builder.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../../jetstream/limit-of.ts";
 import { interimNames } from "../../../jetstream/restore-leftovers.ts";
@@ -72,6 +73,13 @@ export class EarlierAppends {
   }
 }
 
+interface Run {
+  readonly first: Original;
+  readonly last: Original;
+  /** The sequences of the history's messages that were stored between the two. */
+  readonly sequences: SequenceRanges;
+}
+
 /**
  * The messages among `lacking` that an append has given to a queue. Its workers may have finished them, so the queue no
  * longer shows that. Throws what reading throws.
@@ -82,34 +90,53 @@ export async function findAppendedJobs(
   older: History,
   lacking: SequenceRanges,
 ): Promise<SequenceRanges> {
-  const found = new SequenceRanges();
-  if (originals.length === 0) return found;
-  const runs = originals.map(([first, last, firstTime, lastTime]) => ({
-    first: { sequence: first, time: BigInt(firstTime) },
-    last: { sequence: last, time: BigInt(lastTime) },
-  }));
+  if (originals.length === 0 || lacking.count === 0) return new SequenceRanges();
+  const runs = originals.map(
+    ([first, last, firstTime, lastTime]): Run => ({
+      first: { sequence: first, time: BigInt(firstTime) },
+      last: { sequence: last, time: BigInt(lastTime) },
+      sequences: new SequenceRanges(),
+    }),
+  );
+  let newest: Original = { sequence: 0, time: 0n };
   const take = ({ rows, count }: EntryBatch): void => {
     for (let row = 0; row < count; row++) {
       const job = { sequence: rows.sequence[row] as number, time: rows.timestamp[row] as bigint };
-      if (isInRun(job, runs)) found.append(job.sequence);
+      findRun(job, runs)?.sequences.append(job.sequence);
+      if (isBefore(newest, job)) newest = job;
     }
   };
-  await drain(readOnly(older.source, lacking, take, { signal }));
-  return found;
+  await drain(readOnly(older.source, older.sequences, take, { signal }));
+  const appended = new SequenceSetBuilder();
+  for (const { sequences } of runs.filter((run) => isOfSameBranch(run, newest)))
+    for (const [first, last] of sequences)
+      for (let sequence = first; sequence <= last; sequence++) appended.add(sequence);
+  return appended.build().intersection(lacking);
+}
+
+/**
+ * A run names only its ends. If it spans a rollback, the jobs that the rollback has taken lie between them too, although
+ * no append has had them. Their backup ends inside the run, and a merge of both branches has too many or renumbered jobs.
+ * In doubt, a job runs again.
+ */
+function isOfSameBranch({ first, last, sequences }: Run, newest: Original): boolean {
+  if (newest.time < last.time) return false;
+  const keepsNumbers = sequences.first >= first.sequence && sequences.last <= last.sequence;
+  return keepsNumbers || sequences.count === last.sequence - first.sequence + 1;
 }
 
 const isBefore = (one: Original, other: Original): boolean =>
   one.time < other.time || (one.time === other.time && one.sequence < other.sequence);
 
 /** The runs are in their order. */
-function isInRun(one: Original, runs: readonly { readonly first: Original; readonly last: Original }[]): boolean {
+function findRun(job: Original, runs: readonly Run[]): Run | undefined {
   let low = 0;
   let high = runs.length;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (isBefore(one, runs[middle]?.first ?? one)) high = middle;
+    if (isBefore(job, runs[middle]?.first ?? job)) high = middle;
     else low = middle + 1;
   }
   const run = runs[low - 1];
-  return run !== undefined && !isBefore(run.last, one);
+  return run && !isBefore(run.last, job) ? run : undefined;
 }
