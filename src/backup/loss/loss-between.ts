@@ -4,7 +4,7 @@ import { hasResetCreation, hasSameCreation, type StreamEvidence } from "./creati
 import { deletionsAfter, type Markers, markersOf } from "./stream-change.ts";
 
 /** A stream at a later moment: live, or in a later backup. */
-export interface LaterStream extends StreamEvidence {
+export interface LaterStream extends StreamEvidence, Partial<Pick<StreamRecord, "segments" | "exactThrough">> {
   /** A restore has made it, which can give it a new creation time. */
   readonly isRestored: boolean;
   /** Of a key-value bucket. `since`: the last sequence of the backup that it is compared with. */
@@ -13,12 +13,15 @@ export interface LaterStream extends StreamEvidence {
 
 /** A stream as a backup has it. Pure. */
 export function laterIn(record: StreamRecord): LaterStream {
-  const { stream, config, created, state, live, segments, takenAt, consumers, serverId } = record;
+  const { stream, config, created, state, live, segments, exactThrough, takenAt, consumers, serverId } = record;
   const markers = (since: number): Markers | undefined =>
     stream.startsWith("KV_") ? { all: markersOf(record), fresh: deletionsAfter(segments, live, since) } : undefined;
   return {
     info: { config, created, state },
     live,
+    // Without their outlines, any new message of an object store may have replaced an old object.
+    segments,
+    exactThrough,
     consumers,
     server: { id: serverId },
     at: takenAt,
@@ -32,12 +35,12 @@ export function laterIn(record: StreamRecord): LaterStream {
  * takes for the work of a program. The messages of a queue need the counter rule instead. Pure.
  */
 export function lossBetween(known: StreamRecord, later: LaterStream, evenSmall = false): LossKind | undefined {
-  const { info, live, at, isRestored } = later;
+  const { info, live, segments, exactThrough, at, isRestored } = later;
   const { state } = info;
   const hasOldMessages = state.messages > 0 && Date.parse(state.first_ts) <= Date.parse(known.state.last_ts);
   if (known.live.count === 0 && known.consumers.length === 0) return undefined;
   const messages = live && {
-    stream: { info, live, markers: later.markers?.(known.through) },
+    stream: { info, live, ...(segments && { segments }), exactThrough, markers: later.markers?.(known.through) },
     times: { now: () => at },
     evenSmall,
   };
