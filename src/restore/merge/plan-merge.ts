@@ -129,7 +129,11 @@ function withLostTimers({ facts, target, additions, work }: Draft, prepared: Pre
   const canTransfer = ({ config }: ConsumerInfo): boolean =>
     savesTimers && restoresTimers(prepared.plan, config, target);
   const lostInSwap = timersLostInSwap(additions, { newer, reported: live.reported, canTransfer, now });
-  const backup = { ...prepared.backup, lostTimers: [...lostInSwap, ...lostWithPosition] };
+  // Any pending message may be a delayed one, which a replay delivers again like a new one.
+  const replayed = live.reported.flatMap(({ name, num_ack_pending }) =>
+    num_ack_pending > 0 && facts.moved?.moves.some((move) => move.name === name && move.cause === "time") ? name : [],
+  );
+  const backup = { ...prepared.backup, lostTimers: [...lostInSwap, ...lostWithPosition, ...replayed] };
   return withContent({ ...prepared, backup }, prepared.content);
 }
 
