@@ -309,7 +309,8 @@ async function judgeAlarms(installation: Installation, status: Status): Promise<
       judgedNotifications: agent.notifications.length,
     };
   }
-  if (!status.alarms.some(isCritical)) installation.isDisturbed = false;
+  // A slow backup may still commit the messages that an accident has taken.
+  if (!status.alarms.some(isCritical) && !installation.endSlowBackup) installation.isDisturbed = false;
 }
 
 async function compareViews(installation: Installation, first: Status): Promise<Finding[]> {

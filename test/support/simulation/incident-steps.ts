@@ -44,8 +44,9 @@ export async function repeatAccident(installation: Installation, step: RepeatedA
   const report = (ran.summary as { loss_report?: LossReport }).loss_report;
   if (!report || ran.summary.error || installation.has("lost-packs")) return;
   if (kind === "kv") installation.report(judgeBaseline(report, before, ledger.view, afterFirst), stream);
-  // An agent may have backed up the writes in between.
-  if (middle === "at-once" && !agent) installation.report(judgeEnd(report, beforeLast), stream);
+  // An agent may have backed up the writes in between, and a mirror returns them.
+  const hasMirror = installation.parts.setup.streams.some((spec) => spec.kind === "mirror" && spec.origin === name);
+  if (middle === "at-once" && !agent && !hasMirror) installation.report(judgeEnd(report, beforeLast), stream);
 }
 
 /** Each key has its value from before the incident again, or the report names it with a backup that has that value. */
