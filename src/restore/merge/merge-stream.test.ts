@@ -366,6 +366,28 @@ describe("the merge of a recreated stream together with its mirror", () => {
     assert.doesNotMatch(JSON.stringify(mirror?.done), /cannot check for missing consumers/);
   });
 
+  it("puts the mirror back if what it has copied since the plan makes its merge impossible", async () => {
+    const scene = await withMirror();
+    const { server } = scene;
+    const results = new Map<string, string>();
+    await scene.undo(
+      {},
+      {
+        request,
+        afterPlan: () => server.streams.get("COPY")?.add("orders.a", "only here"),
+        onResult: (result) => results.set(result.stream, outcomeText(result)),
+      },
+    );
+    assert.equal(results.get("ORDERS"), "restored");
+    assert.match(
+      results.get("COPY") ?? "",
+      /^RESTORE_REFUSED: .*renumbered on its own.*rolled back to its original state/,
+    );
+    assert.deepEqual(server.streams.get("COPY")?.texts, ["m5", "only here"]);
+    const journal = await openJournal(scene);
+    assert.deepEqual([await journal.unfinished("ORDERS"), await journal.unfinished("COPY")], [undefined, undefined]);
+  });
+
   it("keeps the origin's journal entry until the mirror is restored", async () => {
     const scene = await withMirror();
     scene.server.intercept(/STREAM\.RESTORE\.COPY$/, refuse, { times: 1_000 });

@@ -1,4 +1,4 @@
-import { RelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import { holderOf, isUnfilled } from "../../jetstream/name-holder.ts";
@@ -11,14 +11,15 @@ import type { UnfinishedMerge } from "../journal/swap-journal.ts";
 import { configuredOrigins } from "../plan/copying-rules.ts";
 import { withCopiesElsewhere } from "../plan/external-copies.ts";
 import { copyName, type LiveCopy, liveCopies } from "../plan/live-copies.ts";
+import { refusal } from "../plan/prepare-restore.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { originNames, restoreOrder } from "../plan/schedule.ts";
 import { targetStreams } from "../plan/target-streams.ts";
-import { saveAndDeleteCopy } from "../swap/save-and-delete.ts";
-import type { Swapped } from "../swap/swap.ts";
+import { type Deleted, saveAndDeleteCopy } from "../swap/save-and-delete.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { PlanMergeOptions } from "./merge-facts.ts";
 import type { MergeRequest } from "./merge-stream.ts";
+import { MergedContent } from "./merged-content.ts";
 import { MergedCopies } from "./merged-copies.ts";
 import { planMerge } from "./plan-merge.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
@@ -34,7 +35,7 @@ interface Member {
   unfinished: UnfinishedMerge | undefined;
   planned?: PlannedMerge;
   /** Set once it is being saved and deleted, ahead of its origin's swap. */
-  away?: Promise<Swapped>;
+  away?: Promise<Deleted>;
   /** Its merge is complete. The note stays while a copy needs it to find the origin's new sequences. */
   ended?: { readonly endNote: () => Promise<void>; isNoted: boolean };
 }
@@ -120,8 +121,27 @@ export class RelatedMerges {
     // The plan may read from streams that have been deleted since.
     const isOutdated =
       away !== undefined || copies.length > 0 || member.origins.some(({ planned }) => planned?.work === "swap");
-    const request = this.#request(member, isOutdated ? await this.#plan(member) : lastPlan, copies);
+    const request = this.#request(member, isOutdated ? await this.#planOrPutBack(member, away) : lastPlan, copies);
     return { ...request, away: away?.deleted[0]?.taken.saved.place, blockedAt: away?.blockedAt };
+  }
+
+  /**
+   * A copy goes on copying until it is deleted, so its new plan can be refused although the approved one was not. A rerun
+   * would be refused too, and leave it missing.
+   */
+  async #planOrPutBack(member: Member, away: Deleted | undefined): Promise<PlannedMerge> {
+    const approved = member.planned as PlannedMerge;
+    try {
+      const planned = await this.#plan(member);
+      if (away && planned.prepared.plan.action === "refuse") throw refusal(planned.prepared);
+      return planned;
+    } catch (error) {
+      if (!away || !isRelightError(error, "RESTORE_REFUSED")) throw error;
+      return await away.rollBack(error, new MergedContent(this.#options, this.#session, approved)).finally(async () => {
+        member.unfinished = await this.#options.journal.unfinished(member.config.name);
+        for (const origin of member.origins) await this.#endNote(origin);
+      });
+    }
   }
 
   /** Whether the stream was deleted ahead of its origin's swap. */
@@ -250,7 +270,7 @@ export class RelatedMerges {
     return copies;
   }
 
-  #takeAway(member: Member, isReady: (stream: string) => boolean): Promise<Swapped> {
+  #takeAway(member: Member, isReady: (stream: string) => boolean): Promise<Deleted> {
     member.away ??= (async () => {
       await this.#takeCopiesAway(member, isReady);
       this.#options.signal?.throwIfAborted();

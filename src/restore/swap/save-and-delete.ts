@@ -13,8 +13,10 @@ export interface Leaving extends Pick<SwapOrder, "isContinued" | "mayGoUnblocked
   readonly live: StreamInfo;
 }
 
+export type Deleted = Swapped & Pick<Swap, "rollBack">;
+
 /** Blocks, saves and deletes a stream. Throws what {@link Swap} throws; the stream is open again then. */
-export function saveAndDeleteStream(context: Context, job: SwapJob, leaving: Leaving): Promise<Swapped> {
+export async function saveAndDeleteStream(context: Context, job: SwapJob, leaving: Leaving): Promise<Deleted> {
   const order: SwapOrder = {
     ...leaving,
     work: "swap",
@@ -22,11 +24,12 @@ export function saveAndDeleteStream(context: Context, job: SwapJob, leaving: Lea
     content: undefined,
     planAgain: () => Promise.reject(outdatedSwapError(leaving.live.config.name)),
   };
-  return new Swap({ signal: context.signal, clock: context.clock }, job, order).takeAway();
+  const swap = new Swap({ signal: context.signal, clock: context.clock }, job, order);
+  return { ...(await swap.takeAway()), rollBack: (error, content) => swap.rollBack(error, content) };
 }
 
 /** The same for a copy that must be gone during its origin's swap. Its errors are the origin's, so they name it. */
-export async function saveAndDeleteCopy(context: Context, job: SwapJob, leaving: Leaving): Promise<Swapped> {
+export async function saveAndDeleteCopy(context: Context, job: SwapJob, leaving: Leaving): Promise<Deleted> {
   try {
     return await saveAndDeleteStream(context, job, leaving);
   } catch (error) {

@@ -64,6 +64,8 @@ export class ServerSteps implements SwapSteps {
   readonly facts: ServerFact[];
   /** The stream as it was last observed or updated. */
   info: StreamInfo | undefined;
+  /** Stands in for the content of an order that only deletes. */
+  rollbackContent: SwapContent | undefined;
   #live: LiveStream | undefined;
   readonly #context: SwapContext;
   readonly #job: SwapJob;
@@ -286,7 +288,7 @@ export class ServerSteps implements SwapSteps {
   }
 
   get #content(): SwapContent {
-    return this.order.content as SwapContent;
+    return (this.order.content ?? this.rollbackContent) as SwapContent;
   }
 
   get #cancellable(): SwapContext {

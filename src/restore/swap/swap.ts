@@ -18,7 +18,7 @@ import { ServerSteps } from "./server-steps.ts";
 import { againHint, nameTaken, outdatedSwapError, withOutcome } from "./swap-errors.ts";
 import { allOf, hasDeleted, hasGivenUp, since } from "./swap-facts.ts";
 import { type SwapJob, takenStreams } from "./swap-job.ts";
-import type { SwapOrder, TakenStream } from "./swap-order.ts";
+import type { SwapContent, SwapOrder, TakenStream } from "./swap-order.ts";
 
 /** What a swap has done. */
 export interface Swapped {
@@ -72,6 +72,16 @@ export class Swap {
 
   run(): Promise<Swapped> {
     return this.#runUntil("swap");
+  }
+
+  /** Restores the stream that {@link takeAway} has deleted, and then throws `error` with the outcome. */
+  async rollBack(error: unknown, content: SwapContent): Promise<never> {
+    const steps = this.#steps;
+    steps.rollbackContent = content;
+    steps.facts.push({ kind: "setback", cause: "failure", error });
+    steps.giveUp();
+    await this.#runUntil("swap");
+    throw error;
   }
 
   /** The original stream, if a rollback has restored it. */
