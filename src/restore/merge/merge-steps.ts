@@ -218,7 +218,8 @@ export class MergeSteps {
     // After a rollback, new messages must not reuse sequences that a copy has seen. A shift has skipped those already.
     const mayBeBehindCopies = !config.mirror && newerShift === 0;
     const continuesAfter = mayBeBehindCopies ? highestSeen(relatives.copies, undefined) : undefined;
-    const { isRestoredSince } = this.#options;
+    // Like a restore, an earlier rollback has changed positions and counters without a trace in these backups.
+    const isRestoredSince = this.#options.isRestoredSince || (await followsRollback(this.backups[0]?.source));
     return { ...merge, continuesAfter, isRestoredSince, createdSince: await this.#consumersSinceFirstBackup() };
   }
 
@@ -339,6 +340,20 @@ const isCopied = ({ copies, backedUp }: Relatives): boolean => copies.length + b
 async function readBackupTime(backup: BackupSource): Promise<bigint | undefined> {
   if (!(backup instanceof RepositorySource)) return undefined;
   return backupTimeNs(await backup.repository.readRecord(backup.state.entry.record));
+}
+
+/** Whether a backup still pins the one before a rollback. An unreadable pin may be such a one. */
+async function followsRollback(backup: BackupSource | undefined): Promise<boolean> {
+  if (!(backup instanceof RepositorySource)) return false;
+  const { repository, state } = backup;
+  const { before, created } = await repository.readRecord(state.entry.record);
+  for (const pin of before.filter(
+    ({ isContinued, isRestart, restoredAt }) => !isContinued && !isRestart && !restoredAt,
+  )) {
+    const pinned = await repository.readRecord(pin.record).catch(ignoreUnlessCancelled);
+    if (!pinned || pinned.created === created) return true;
+  }
+  return false;
 }
 
 async function isContinuedBy(older: History, live: History, options: MergeOptions = {}): Promise<boolean> {

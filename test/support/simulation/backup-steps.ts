@@ -183,7 +183,6 @@ async function mergeSetAside(installation: Installation): Promise<void> {
     const merged = await relight.run<Report>([...(printedCommands(cure)[0] ?? []), "--yes"]);
     installation.note("recovery");
     await installation.observeCommand(announcementsOf(merged, installation));
-    if (JSON.stringify(merged.summary).includes("in a different order")) installation.note("set-aside-reordered");
     for (const { stream, reason } of merged.summary.loss_report?.only_in_backup ?? [])
       if (reason === "limits" || reason === "rewritten") leftInBackup.add(stream);
     if (reportsOnlyLostPacks(installation, merged))

@@ -60,16 +60,6 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["mirror-of-turned-over-origin"],
   },
   {
-    cause: "after two resets, a merge refuses to make room among the sequences of a stream that has copies",
-    codes: ["not-restored", "alarm-stays"],
-    after: ["reordered-origin"],
-  },
-  {
-    cause: "the undo of a purge does not count the duplicates that an earlier rollback causes",
-    codes: ["too-many-repeats"],
-    after: ["rollback", "purge"],
-  },
-  {
     cause: "before 2.15, a merge refuses a memory stream that has some of the backup's messages with new times",
     codes: ["not-restored", "alarm-stays"],
     after: ["republished-out-of-order"],
@@ -78,11 +68,6 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     cause: "a merge refuses a loss after the merge of an older one, or of a renamed account",
     codes: ["not-restored", "alarm-stays"],
     after: ["older-loss-undone-first"],
-  },
-  {
-    cause: "a merge refuses a set-aside backup whose messages the site has in another order",
-    codes: ["alarm-stays"],
-    after: ["set-aside-reordered"],
   },
   {
     cause: "if one consumer misses a message and another its appended copy, `--missed` appends both",

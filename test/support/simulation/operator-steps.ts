@@ -321,16 +321,13 @@ function noteKnownRefusals(installation: Installation, { summary }: Ran): void {
     const origin = streamKey({ place: spec.place, name: spec.origin ?? "" });
     if (message.includes("would corrupt the mirror") && installation.has("revert", origin))
       installation.note("mirror-of-reverted-origin", key);
-    const isMisaligned = /renumbered on its own|in a different order/.test(message);
+    const isMisaligned = message.includes("renumbered on its own");
     if (spec.kind === "mirror" && isMisaligned && installation.countResets(origin) > 1)
       installation.note("mirror-of-twice-reset-origin", key);
     const originSpec = installation.ledgers.get(origin)?.spec;
     const mayHaveTurnedOver = originSpec && (originSpec.maxMessages || expiresQuickly(originSpec));
     if (spec.kind === "mirror" && isMisaligned && mayHaveTurnedOver && installation.has("rollback"))
       installation.note("mirror-of-turned-over-origin", key);
-    const hasCopy = [...installation.ledgers.values()].some((other) => other.spec.origin === spec.name);
-    if (hasCopy && message.includes("in a different order") && installation.countResets(key) > 1)
-      installation.note("reordered-origin", key);
     if (message.includes("changed their timestamps") && installation.has("merged-snapshot", key))
       installation.note("republished-out-of-order", key);
     const isRenamedAndReset = installation.has("rename-account") && installation.countResets(key) > 1;
