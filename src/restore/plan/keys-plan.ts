@@ -35,7 +35,7 @@ export interface KeysPlan {
   /** Those of them that had another value in the last backup before the loss. `names` has the first 100. */
   readonly rewritten?: { readonly count: number; readonly names: readonly string[] } | undefined;
   /** The keys that get a value from between two losses of one incident, and had another one before it. */
-  readonly fromIncident?: KeysPlan["rewritten"];
+  readonly fromIncident?: { readonly count: number; readonly names: readonly string[] } | undefined;
   /** Set if the bucket may have had writes that no backup has: the time of the backup before them, if that is known. */
   readonly unknownWrites?: { readonly since: string | null } | undefined;
 }
