@@ -62,6 +62,24 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
     const deliver = (code: number, { name }: UndoScene, ...flags: readonly string[]): Promise<string> =>
       relight(code, "undo", name, "--consumer", "ship", "--missed", "--yes", ...flags);
 
+    it("appends a message once for a consumer that has missed both it and its appended copy", async () => {
+      const scene = await open("COPIES", { max_msgs: 5 });
+      await createConsumer(scene.nc, "COPIES", { durable_name: "audit" });
+      const sent: string[] = [];
+      const flood = async (count: number, maxMessages: number): Promise<void> => {
+        sent.push(...(await scene.publish(count)));
+        await scene.backUp();
+        await edit(scene, { max_msgs: maxMessages });
+      };
+      await flood(5, 5);
+      await flood(5, 10);
+      await deliver(0, scene);
+      await scene.backUp();
+      await flood(10, 100);
+      await relight(0, "undo", "COPIES", "--consumer", "audit", "--missed", "--yes");
+      assert.deepEqual((await scene.texts()).toSorted(), sent.toSorted());
+    });
+
     it("CU-14: warns once about a flood over several backups, and delivers it once the limit is raised", async () => {
       const scene = await open("FLOOD", { max_msgs: 10 });
       await createConsumer(scene.nc, "FLOOD", { durable_name: "audit" });

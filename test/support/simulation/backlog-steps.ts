@@ -21,12 +21,6 @@ export async function deliverMissed(installation: Installation): Promise<void> {
   // The operator turns to a warning once nothing worse is open.
   if (installation.isDisturbed || alarms.some(isCritical) || installation.has("lost-packs")) return;
   const warnings = alarms.filter(isBacklogWarning);
-  const keys = warnings.map(({ account, stream }) => installation.keyOf(account, stream));
-  for (const key of keys) {
-    const hasSeveralWarnings = keys.indexOf(key) !== keys.lastIndexOf(key);
-    if (hasSeveralWarnings && installation.has("delivered-missed", key)) installation.note("missed-copies", key);
-  }
-  for (const key of keys) installation.note("delivered-missed", key);
   for (const warning of warnings) {
     const key = installation.keyOf(warning.account, warning.stream);
     const ledger = installation.ledgers.get(key ?? "");

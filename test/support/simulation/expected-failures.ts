@@ -70,11 +70,6 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["older-loss-undone-first"],
   },
   {
-    cause: "if one consumer misses a message and another its appended copy, `--missed` appends both",
-    codes: ["stored-twice", "wrong-count"],
-    after: ["missed-copies"],
-  },
-  {
     cause: "a server that was reverted to a backup from before its lost disk, and restarts, looks like the old server",
     codes: ["false-claim"],
     after: ["lose-disk", "revert"],
