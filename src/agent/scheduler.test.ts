@@ -79,6 +79,8 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     await story.publish("ORDERS", 2);
     scheduler.backUpNow();
     await eventually(() => assert.equal(scheduler.backups.isRunning, false));
+    // A job's end only outdates the view, which its readers refresh.
+    await prepared.context.view.refresh();
     assert.deepEqual([scheduler.backups.last?.ok, prepared.context.view.facts.streams[0]?.messages], [true, 7]);
   });
 
