@@ -97,6 +97,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     scheduler.backUpNow();
     await eventually(() => assert.equal(scheduler.backups.isRunning, false));
     assert.equal(mock.callCount(), 1);
+    await context.view.refresh();
     assert.deepEqual([scheduler.backups.last?.ok, context.view.facts.streams[0]?.messages], [true, 7]);
   });
 
