@@ -171,8 +171,8 @@ export class Application implements AsyncDisposable {
 
   /** As the official clients do: a description that says so, and then a purge of the chunks. */
   async deleteObjects(store: StreamSpec, objects: readonly MessageView[]): Promise<void> {
-    for (const { id } of objects) {
-      const [chunk, description] = this.#messagesOf(store, id) as [Outgoing, Outgoing];
+    for (const { id, subject } of objects) {
+      const [, description] = this.#messagesOf(store, id) as [Outgoing, Outgoing];
       const marker = {
         ...JSON.parse(String(description.payload)),
         deleted: true,
@@ -181,7 +181,8 @@ export class Application implements AsyncDisposable {
         digest: undefined,
       };
       await publishAll(this.#nc(store), [{ ...description, payload: JSON.stringify(marker) }]);
-      await this.request(store, "PURGE", { filter: chunk.subject });
+      // A restored object has its chunks under a new nuid, which a client reads from the description.
+      await this.request(store, "PURGE", { filter: subject });
     }
   }
 
