@@ -104,7 +104,14 @@ export async function joinBackups(
   const needsRecord = addedPins.length > 0;
   const takenAt = newestTime([lastSeenAt, ...(needsRecord ? open.map((listed) => justAfter(listed.takenAt)) : [])]);
 
-  const missing = findDeletion(backups, backup, restores);
+  const deletion = findDeletion(backups, backup, restores);
+  const missing = deletion?.entry;
+  // The run that found the stream missing has explained that for its own base, which may be empty or older than a restart.
+  const serverId = deletion?.run?.streamServers?.[known.account];
+  const isNoRestart =
+    missing?.isRestart === true &&
+    !isSameRecord(missing, backup.entry) &&
+    lostAtRestart(backup.record, { kind: "vanished", serverId, now: facts.now }) === undefined;
   const lossRecords = [
     ...open.flatMap((listed) => listed.lossRecords.map((record) => ({ ...record, backupAt: listed.takenAt }))),
     ...(missing?.losses ?? []).flatMap((record) =>
@@ -117,7 +124,7 @@ export async function joinBackups(
     .reverse();
   const entry: StreamEntry = {
     ...asPresent(backup.entry),
-    ...(missing && { isRestart: missing.isRestart, unreachable: missing.unreachable }),
+    ...(missing && { isRestart: isNoRestart ? undefined : missing.isRestart, unreachable: missing.unreachable }),
     takenAt,
     vanishedAt: missing?.vanishedAt ? newestTime([missing.vanishedAt, takenAt]) : null,
     beforeLosses: beforeLosses.length > 0 ? beforeLosses : undefined,
@@ -128,15 +135,17 @@ export async function joinBackups(
     knownRecord?.through === backup.record.through && knownRecord.created === backup.record.created;
   const isAccountedFor =
     !needsRecord &&
+    !(isNoRestart && known.isRestart) &&
     hasSameMessages &&
     (entry.vanishedAt === null) === (known.vanishedAt === null) &&
     beforeLosses.join() === (known.beforeLosses ?? []).join();
   if (isAccountedFor) return undefined;
 
-  const losses = open.flatMap((listed) => {
+  const losses = open.flatMap((listed): Loss | [] => {
     const code = unreported.get(listed);
     return code ? { code, text: lossTexts[code], backupAt: listed.takenAt } : [];
   });
+  if (isNoRestart) losses.push({ code: "vanished", text: lossTexts.vanished, backupAt: takenAt });
   const recordTime = pins.some((pin) => pin.takenAt >= backup.record.takenAt) ? takenAt : backup.record.takenAt;
   const record = needsRecord ? { ...backup.record, takenAt: recordTime, before: pins } : undefined;
   return { entry, record, addedPins, losses };
@@ -294,7 +303,7 @@ function findDeletion(
   backups: readonly ConcurrentBackup[],
   newest: ConcurrentBackup,
   restores: JoinFacts["restores"],
-): StreamEntry | undefined {
+): ConcurrentBackup | undefined {
   const followsNewest = ({ entry: { vanishedAt, takenAt }, record, run }: ConcurrentBackup): boolean => {
     if (vanishedAt === null) return false;
     if (restores.some(({ at }) => takenAt < at && at <= newest.entry.takenAt)) return false;
@@ -302,7 +311,7 @@ function findDeletion(
     const mayBeLater = run !== undefined && vanishedAt >= run.started && run.finished > newest.entry.takenAt;
     return vanishedAt >= newest.entry.takenAt || (mayBeLater && record.created === newest.record.created);
   };
-  return [newest, ...backups].find(followsNewest)?.entry;
+  return [newest, ...backups].find(followsNewest);
 }
 
 const isSameRecord = (a: Pick<StreamEntry, "record">, b: Pick<StreamEntry, "record">): boolean =>

@@ -102,7 +102,7 @@ export function mergeEntries(snapshots: readonly Snapshot[], shard?: Shard): Map
 /** An entry, and the run that has committed it. A checkpoint's entry has none. */
 export interface RunEntry {
   readonly entry: StreamEntry;
-  readonly run?: Pick<Snapshot, "started" | "finished"> | undefined;
+  readonly run?: Pick<Snapshot, "started" | "finished" | "streamServers"> | undefined;
 }
 
 /** The entries that no later run has built on. A stream has several if its last runs overlapped. Oldest run first. Pure. */
