@@ -342,18 +342,11 @@ async function readBackupTime(backup: BackupSource): Promise<bigint | undefined>
   return backupTimeNs(await backup.repository.readRecord(backup.state.entry.record));
 }
 
-/** Whether a backup still pins the one before a rollback. An unreadable pin may be such a one. */
+/** A recreation counts too, because restarts change the creation time that would tell the two apart on older servers. */
 async function followsRollback(backup: BackupSource | undefined): Promise<boolean> {
   if (!(backup instanceof RepositorySource)) return false;
-  const { repository, state } = backup;
-  const { before, created } = await repository.readRecord(state.entry.record);
-  for (const pin of before.filter(
-    ({ isContinued, isRestart, restoredAt }) => !isContinued && !isRestart && !restoredAt,
-  )) {
-    const pinned = await repository.readRecord(pin.record).catch(ignoreUnlessCancelled);
-    if (!pinned || pinned.created === created) return true;
-  }
-  return false;
+  const { before } = await backup.repository.readRecord(backup.state.entry.record);
+  return before.some(({ isContinued, isRestart, restoredAt }) => !isContinued && !isRestart && !restoredAt);
 }
 
 async function isContinuedBy(older: History, live: History, options: MergeOptions = {}): Promise<boolean> {
