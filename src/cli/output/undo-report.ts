@@ -26,7 +26,7 @@ import { countText, shortNameList } from "../../text/text.ts";
 import { fallbackJson, printFallback, type WithFallback } from "./fallback-report.ts";
 import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
 import { printBacklogs, printSetAside, printUnreachable } from "./losses.ts";
-import { printMessage, printSummary, printText, reportError } from "./print-text.ts";
+import { printMessage, printNotice, printSummary, printText, reportError } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { restoreEvents } from "./restore-events.ts";
 import { routeJson } from "./site-notices.ts";
@@ -129,8 +129,11 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
     if (result.kind !== "listed") return;
     for (const { account, error } of result.failedAccounts)
       printMessage(`relight: failed to check account ${account}: ${error.context.reason ?? error.message}\n`);
-    for (const { name, error } of result.damaged) printMessage(`relight: failed to check ${name}: ${error.message}\n`);
-    if (result.damaged.length > 0)
+    for (const { name, error } of result.damaged) {
+      const hint = error.code === "MIRROR_CORRUPT" ? error.hint : undefined;
+      printNotice({ text: `failed to check ${name}: ${error.message}`, hint });
+    }
+    if (result.damaged.some(({ error }) => error.code !== "MIRROR_CORRUPT"))
       printMessage(suggest(hintWith`To list the damage and the intact backups, run: ${suggested`relight verify`}\n`));
   },
 };

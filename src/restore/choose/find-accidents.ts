@@ -1,6 +1,6 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { possibleLoadFailures } from "../../backup/loss/possible-load-failures.ts";
-import { ignoring, type RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import { findLoadFailures } from "../../jetstream/accounts/load-failures.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -141,7 +141,7 @@ export class Accidents {
     readonly consumers: readonly ConsumerAccident[];
     /** The streams that do not respond, and so could not be checked. */
     readonly unchecked: readonly string[];
-    /** The streams that could not be checked because their backups are damaged. */
+    /** The streams that could not be checked because their backups are damaged, or the server has corrupted them. */
     readonly damaged: readonly { readonly stream: string; readonly error: RelightError }[];
     /** How many queues without an accident lack messages that may have been finished or purged. */
     readonly unverifiedQueues: number;
@@ -160,7 +160,7 @@ export class Accidents {
     const damages = new Map<string, RelightError>();
     const inspect = (entry: StreamEntry) =>
       this.#inspectForListing(entry, infos.get(entry.stream), continuousBackups).catch((error: unknown) => {
-        if (!isDamage(error)) throw error;
+        if (!isDamage(error) && !isRelightError(error, "MIRROR_CORRUPT")) throw error;
         damages.set(entry.stream, error);
         return [];
       });

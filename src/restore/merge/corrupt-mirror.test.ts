@@ -5,6 +5,7 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { createConsumer } from "../../../test/support/stream-setup.ts";
 import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import { isCorruptMirror } from "../../jetstream/copies/corrupt-mirror.ts";
+import { Accidents } from "../choose/find-accidents.ts";
 import { mergePlanText } from "./report/merge-report.ts";
 
 it("merges the origin of a corrupt mirror, and prints a remedy that restores the mirror", async () => {
@@ -22,6 +23,15 @@ it("merges the origin of a corrupt mirror, and prints a remedy that restores the
   await site.publish("O.a", recent);
   // The mirror is corrupted once it notices the missing heartbeats and reconnects.
   await eventually(async () => assert.ok(isCorruptMirror(await api.streamInfo("M"))), 100);
+
+  const listing = await (await Accidents.open(site.repository, site.session)).all();
+  assert.deepEqual(
+    [
+      listing.streams.map(({ stream }) => stream),
+      listing.damaged.map(({ stream, error }) => `${stream} ${error.code}`),
+    ],
+    [["O"], ["M MIRROR_CORRUPT"]],
+  );
 
   const merge = { ifExists: "merge", repository: site.repository } as const;
   const remedy = /nats stream rm M.*relight undo M/;

@@ -45,6 +45,11 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     after: ["mirror-of-reverted-origin"],
   },
   {
+    cause: "before 2.12.9, the server corrupts a mirror whose origin was reset, and the operator must delete it first",
+    codes: ["alarm-stays"],
+    after: ["corrupt-mirror"],
+  },
+  {
     cause: "on 2.10, a server fails its health check after the restore of a replicated stream",
     codes: ["cannot-continue"],
     after: ["stopped-monitor"],
