@@ -64,7 +64,10 @@ export async function chooseMissed(
   );
   const runs = at ? afterPosition(position, info) : ranges.map(({ first, last }) => [first, last] as const);
   const wanted = runs.reduce((all, run) => all.union(SequenceRanges.from([run])), new SequenceRanges());
-  const { states, found } = await coverSequences(repository, history, wanted, end?.seenAt ?? "");
+  const { states, found } = await coverSequences(repository, history, wanted, {
+    until: end?.seenAt ?? "",
+    named: ranges.map(({ backupAt }) => backupAt),
+  });
   if (wanted.count > 0 && states.length === 0) {
     throw new RelightError("BACKUP_EXPIRED", `no backup contains the messages that consumer "${name}" missed`, {
       context: { stream: last.stream },
@@ -126,12 +129,15 @@ async function readHistory(
   return history;
 }
 
-/** Few states that together have the wanted messages, oldest first, and how many of those they have. */
+/**
+ * Few states that together have the wanted messages, oldest first, and how many of those they have. `named`: the times of
+ * the backups in which the warning has found them.
+ */
 async function coverSequences(
   repository: Repository,
   history: readonly StreamEntry[],
   wanted: SequenceRanges,
-  until: string,
+  { until, named }: { readonly until: string; readonly named: readonly string[] },
 ): Promise<{ readonly states: readonly StreamState[]; readonly found: number }> {
   const log = new LossesInLog(repository);
   const states: StreamState[] = [];
@@ -139,8 +145,8 @@ async function coverSequences(
   let found = 0;
   for (const [index, backup] of history.entries()) {
     if (needed.count === 0) break;
-    // A message is in the first backup after its arrival, if it is in any.
-    if ((history[index + 1]?.lastSequence ?? 0) >= needed.last) continue;
+    // A message is in the first backup after its arrival, unless a merge has restored it later.
+    if ((history[index + 1]?.lastSequence ?? 0) >= needed.last && !named.includes(backup.takenAt)) continue;
     const base = { entry: backup, record: await repository.readRecord(backup.record) };
     const nextAt = history[index - 1]?.takenAt ?? until;
     const followed = needed.last > backup.lastSequence ? (await log.queueStates(base, nextAt, true)).at(-1) : undefined;
