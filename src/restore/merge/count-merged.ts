@@ -19,7 +19,7 @@ export async function countMerged(job: RestoreJob, planned: PlannedMerge): Promi
     const removedSince = after.lastSequence - live.lastSequence - after.sequences.above(live.lastSequence).count;
     // The headers of an append take room, so it can leave out messages that a swap would have kept.
     const withoutRoom = merge.returning.count - append.sequences.count;
-    return (await check.count(context, after, removedSince + withoutRoom)).absent;
+    return (await check.count(context, after, { removedSince, withoutRoom })).absent;
   };
   return await count().catch(ignoring());
 }

@@ -80,11 +80,11 @@ export class MergeCheck {
 
   /**
    * Counts what a stream lacks of the backups, for a merge that deletes nothing. `removedSince`: how many messages that
-   * came after the plan are gone again. Throws what `countMessages` throws.
+   * came after the plan are gone again. `withoutRoom`: how many an append has left out. Throws what `countMessages` throws.
    */
-  count(context: Context, stream: Messages, removedSince = 0): Promise<MessageCounts> {
+  count(context: Context, stream: Messages, { removedSince = 0, withoutRoom = 0 } = {}): Promise<MessageCounts> {
     const removed = removedSince + (this.#inputs.planned?.sequences.difference(stream.sequences).count ?? 0);
-    return countMessages(stream, this.#options(context, removed));
+    return countMessages(stream, this.#options(context, removed, withoutRoom));
   }
 
   #countAll(context: Context, { merged, live }: MergeState, onProgress?: OnProgress): Promise<Counted> {
@@ -93,11 +93,16 @@ export class MergeCheck {
     return countMessages(merged, { ...this.#options(context, removed), live, onProgress });
   }
 
-  #options(context: Context, removed: number): CountOptions {
+  #options(context: Context, removed: number, withoutRoom = 0): CountOptions {
     const { finished = 0, superseded = 0, limit = 0, ...others } = this.#inputs.claims ?? {};
     return {
       ...this.#inputs,
-      claims: { ...others, finished: finished + removed, superseded: superseded + removed, limit: limit + removed },
+      claims: {
+        ...others,
+        finished: finished + removed,
+        superseded: superseded + removed,
+        limit: limit + removed + withoutRoom,
+      },
       now: clockOf(context).now() + this.#inputs.skewMs,
       signal: context.signal,
     };
