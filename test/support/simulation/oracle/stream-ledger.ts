@@ -77,6 +77,8 @@ export class StreamLedger {
   readonly #unneeded = new Set<number>();
   #unsavedLosses: number[] = [];
   #backedUpConfig: string | undefined;
+  /** What the backup at the end of a restore has stored. */
+  #restoredConfig: string | undefined;
   /** The publishes during the current command. */
   #attempts: Attempt[] = [];
   #hasWorkers = false;
@@ -153,6 +155,7 @@ export class StreamLedger {
 
   backedUp(): void {
     this.isReplacedSinceBackup = false;
+    if (this.view) this.#restoredConfig = undefined;
     if (this.view) for (const jobs of this.#jobs.values()) jobs.backedUp();
     this.#backedUpConfig = this.view?.config ?? this.#backedUpConfig;
     for (const id of idsOf(this.view)) this.#backedUp.add(id);
@@ -271,6 +274,7 @@ export class StreamLedger {
       this.#backedUp.delete(id);
       this.#appendedAfter.set(id, lastRank + (index + 1) * 1e-6);
     }
+    if (announcement && view) this.#restoredConfig = view.config;
     this.#attempts = [];
     this.#hasWorkers = false;
     if (announcement) this.backlogs.observe(this.view, view, true);
@@ -388,7 +392,7 @@ export class StreamLedger {
     if (before && !view) yield { invariant: 1, code: "removed-stream", text: "the stream was deleted" };
     if (!view || isCopy(this.spec)) return;
     // A missing stream returns as it was backed up, which may be with a lowered limit.
-    const expected = before ? [before.config] : [this.#declaredConfig, this.#backedUpConfig];
+    const expected = before ? [before.config] : [this.#declaredConfig, this.#backedUpConfig, this.#restoredConfig];
     const isSameConfig = expected.includes(view.config);
     if (!isSameConfig && !announcement?.changesSettings)
       yield {
