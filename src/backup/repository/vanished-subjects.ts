@@ -42,9 +42,9 @@ export async function lacksSubjects(context: Context, known: StreamRecord, curre
   const vanished = answers.filter(({ state }) => Object.keys(state.subjects ?? {}).length === 0);
   const { last_seq, messages, first_seq } = vanished.at(-1)?.state ?? {};
   if (last_seq === undefined || messages === undefined || Number(first_seq) <= known.through) return false;
-  // A key also vanishes if it is deleted and then compacted, which leaves a gap where its marker was.
-  const compacted = config.name.startsWith("KV_") ? last_seq - known.through - messages : 0;
-  return isLargeLoss(vanished.length - compacted, sample.length);
+  // A subject also vanishes with its successor, as when a deleted key is compacted. Each such case leaves a gap.
+  const gaps = last_seq - known.through - messages;
+  return isLargeLoss(vanished.length - gaps, sample.length);
 }
 
 /** The subjects of the backup's last `count` messages, as far as its last segment has them, except deleted keys. */
