@@ -215,6 +215,8 @@ describe("an account that can no longer be reached", () => {
     for (const stream of ["ORDERS", "PAY"])
       await scene.paste(0, `relight restore latest APP/${stream} --if-exists merge --yes`);
     await scene.status(0);
+    // Nothing of APP is left to merge. That is no usage error about missing credentials.
+    await scene.paste(1, "relight restore latest APP/PAY --if-exists merge --yes");
   });
 
   it("raises no alarm if its streams are restored before a backup has noticed", widens, async () => {

@@ -78,10 +78,11 @@ async function findSuccessor(
   const repository = await openRepositoryFromFlags(command.optsWithGlobals());
   const entries = await latestEntries(repository);
   const reached = new Map(asked.map(({ name = "", logins = [] }) => [name, logins]));
-  if (entries.values().some((entry) => entry.account === account))
+  if (account === undefined || entries.values().some((entry) => entry.account === account))
     return successorOf([...entries.values()], account ?? null, reached);
   // Once all streams of a renamed account are merged, only the records of those restores name its successor.
-  return (await readRestores(repository)).findLast(({ fromAccount }) => fromAccount === account)?.account;
+  const moves = (await readRestores(repository)).filter(({ copyOf, fromSite }) => !copyOf && !fromSite);
+  return moves.findLast(({ fromAccount }) => fromAccount === account)?.account;
 }
 
 /** The streams that `--lost` selects, as ACCOUNT/STREAM. Throws NO_STREAMS. */
