@@ -29,6 +29,8 @@ export async function repeatAccident(installation: Installation, step: RepeatedA
   await installation.startApplication();
   await publish();
   if (middle === "after-writes") await backUp(installation);
+  // A purge leaves no evidence in a bucket whose keys were all written again.
+  const isFirstReported = installation.isDisturbed;
   // By the servers' clock, which skips no days.
   const beforeLast = new Date().toISOString();
   await playAccident(installation, { do: accident, stream });
@@ -43,7 +45,8 @@ export async function repeatAccident(installation: Installation, step: RepeatedA
   await checkConsumers(installation);
   const report = (ran.summary as { loss_report?: LossReport }).loss_report;
   if (!report || ran.summary.error || installation.has("lost-packs")) return;
-  if (kind === "kv") installation.report(judgeBaseline(report, before, ledger.view, afterFirst), stream);
+  if (kind === "kv" && isFirstReported)
+    installation.report(judgeBaseline(report, before, ledger.view, afterFirst), stream);
   // An agent may have backed up the writes in between, and a mirror returns them.
   const hasMirror = installation.parts.setup.streams.some((spec) => spec.kind === "mirror" && spec.origin === name);
   if (middle === "at-once" && !agent && !hasMirror) installation.report(judgeEnd(report, beforeLast), stream);

@@ -284,7 +284,9 @@ export class StreamLedger {
 
   #settleJobs(view: StreamView | undefined, announcement: Announcement | undefined): Finding[] {
     // A replacement returns to the backup's positions, which may lie before a postponement.
-    const mayComeEarly = Boolean(announcement?.mayComeEarly || announcement?.removesMessages);
+    const isRewound = Boolean(announcement?.mayComeEarly || announcement?.removesMessages);
+    // A job may have expired since the last read, and a restored one has no delay.
+    const mayComeEarly = isRewound || (announcement !== undefined && expiresQuickly(this.spec));
     const received = [...this.#jobs.values()].flatMap((jobs) => jobs.receivedDuringCommand);
     for (const [name, jobs] of this.#jobs) {
       const finished = jobs.observeCommand(this.view, view, mayComeEarly);
