@@ -95,7 +95,8 @@ export class ExpectedDeletions {
     const usableEvents = isReported ? lateEvents(entry, events) : events;
     if (isReported && usableEvents.length === 0) return "the data loss was already reported";
     // The release of a deleted stream would end its other losses too.
-    if (!isReported && lossesToCarry(entry, restores).length > 0) return "an earlier data loss is unresolved";
+    if (!isReported && (lossesToCarry(entry, restores).length > 0 || (await this.#hasLossInOtherRun(entry))))
+      return "an earlier data loss is unresolved";
 
     const record = await this.#repository.readRecord(entry.record).catch(unlessUnreadable);
     if (!record) return "the last backup cannot be read";
@@ -105,6 +106,16 @@ export class ExpectedDeletions {
     // A replacement deletes the stream itself.
     if (entry.isSafety && restores.length === 0) return "a restore of the stream has not finished";
     return await this.#findDoubtAboutServers(last, observation);
+  }
+
+  /** Whether a run that overlaps this one has backed the stream up again, and has found a loss. */
+  async #hasLossInOtherRun(entry: StreamEntry): Promise<boolean> {
+    const later = (await this.#listSnapshots()).filter(({ time }) => time >= new Date(entry.takenAt));
+    const isNewerLoss = (other: StreamEntry): boolean =>
+      keyOf(other) === keyOf(entry) && other.takenAt > entry.takenAt && other.beforeLosses !== undefined;
+    for (const name of later.slice(-maxSnapshotsSearched))
+      if ((await this.#readSnapshot(name))?.streams.some(isNewerLoss)) return true;
+    return false;
   }
 
   /**
