@@ -227,7 +227,9 @@ export class StreamLedger {
     }
     // An old disk returns messages that were removed on purpose. Only the next backup protects them again.
     for (const id of without(idsOf(view), [...idsOf(this.view), ...this.#absent.keys()])) this.#backedUp.delete(id);
-    for (const jobs of this.#jobs.values()) jobs.observe(view);
+    // A rollback takes delays back too.
+    const isRolledBack = (view?.lastSequence ?? 0) < (this.view?.lastSequence ?? 0);
+    for (const jobs of this.#jobs.values()) jobs.observe(isRolledBack ? undefined : view);
     this.#declaredConfig ??= view?.config;
     this.#accept(view);
   }
