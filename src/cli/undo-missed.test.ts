@@ -80,6 +80,19 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
       assert.deepEqual((await scene.texts()).toSorted(), sent.toSorted());
     });
 
+    it("does not append below the start sequence of a consumer on a recreated stream", async () => {
+      const start = { deliver_policy: "by_start_sequence", opt_start_seq: 3 };
+      const scene = await open("START", { max_msgs: 10 }, start);
+      const sent = await scene.publish(10);
+      await scene.backUp();
+      await scene.publish(10);
+      await scene.backUp();
+      await scene.session.api.deleteStream("START");
+      await open("START", {}, start);
+      await deliver(0, scene);
+      assert.deepEqual(await scene.consume("ship", 8), sent.slice(2));
+    });
+
     it("CU-14: warns once about a flood over several backups, and delivers it once the limit is raised", async () => {
       const scene = await open("FLOOD", { max_msgs: 10 });
       await createConsumer(scene.nc, "FLOOD", { durable_name: "audit" });

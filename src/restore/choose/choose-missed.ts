@@ -80,6 +80,8 @@ export async function chooseMissed(
   const isComplete = found === wanted.count;
   const lacking = `no backup contains ${countText(wanted.count - found, "message")} of the range that the consumer missed`;
   const [first = plainState(last), ...later] = states;
+  // A consumer whose start sequence the stream has not reached would skip the first appended messages.
+  const startsBeyondEnd = Number(consumer.config.opt_start_seq ?? 0) > info.state.last_seq + 1;
   return {
     states: [isComplete || info.config.retention !== "limits" ? first : { ...first, warnings: [lacking] }, ...later],
     choices: {
@@ -96,7 +98,7 @@ export async function chooseMissed(
         isRepeat: ranges.some(({ reopenedAt }) => reopenedAt),
         proven: isComplete ? proven : 0,
       },
-      append: streamRefusal(info, false) === undefined,
+      append: !startsBeyondEnd && streamRefusal(info, false) === undefined,
       endsLoss: ranges.length > 0,
       evenIfConsumed: true,
     },
