@@ -319,7 +319,8 @@ function noteKnownRefusals(installation: Installation, { summary }: Ran): void {
   for (const [key, { spec }] of installation.ledgers) {
     const message = streams.find(({ stream }) => stream === spec.name)?.error?.message ?? "";
     const origin = streamKey({ place: spec.place, name: spec.origin ?? "" });
-    if (message.includes("its message count exceeds its sequence range")) installation.note("corrupt-mirror", key);
+    const isCorrupt = (text = ""): boolean => text.includes(`"${spec.name}" is corrupt: its message count exceeds`);
+    if (isCorrupt(message) || isCorrupt(summary.error?.message)) installation.note("corrupt-mirror", key);
     if (message.includes("would corrupt the mirror") && installation.has("revert", origin))
       installation.note("mirror-of-reverted-origin", key);
     const isMisaligned = message.includes("renumbered on its own");
