@@ -127,11 +127,14 @@ export function sighting(
   { record, takenAt }: Pick<ConsumersBefore, "record" | "takenAt">,
 ): Omit<FormerConsumer, "cause" | "foundAt"> {
   const { name, config, created } = consumer;
-  const own = { position: positionOf(consumer), backup: takenAt, lastTime: record.state.last_ts };
+  const { first_seq, last_ts } = record.state;
+  const firstSequence = first_seq > 1 ? first_seq : undefined;
+  const own = { position: positionOf(consumer), backup: takenAt, lastTime: last_ts, firstSequence };
   const beforeAhead = record.former?.find((one) => one.name === name && one.cause === "ahead");
-  const { position, backup, lastTime } = beforeAhead ?? own;
+  const { position, backup, lastTime, firstSequence: first } = beforeAhead ?? own;
   const aboveFloor = beforeAhead ? beforeAhead.aboveFloor : progressAboveFloor(consumer);
-  return { name, config: withoutHold(config), created, position, backup, lastTime, ...(aboveFloor && { aboveFloor }) };
+  const optional = { ...(first && { firstSequence: first }), ...(aboveFloor && { aboveFloor }) };
+  return { name, config: withoutHold(config), created, position, backup, lastTime, ...optional };
 }
 
 /** The furthest position that an undo can give back. */

@@ -119,6 +119,8 @@ export interface FormerConsumer {
   readonly backup?: string | undefined;
   /** The time of that backup's last message, by the server's clock. The position says nothing about later ones. */
   readonly lastTime?: string | undefined;
+  /** That backup's first sequence, if above 1. The consumer may never have received the messages before it. */
+  readonly firstSequence?: number | undefined;
   /** Of an interest stream, which drops them with the consumer: how many messages up to `last` were waiting for it. */
   readonly backlog?: { readonly messages: number; readonly last: number } | undefined;
   /** The consumer that has the name next. */

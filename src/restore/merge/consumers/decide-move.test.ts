@@ -46,6 +46,18 @@ describe("where an undo puts a consumer", () => {
     assert.deepEqual(told({ live: fromNew, config }), { ...counts, again: 10, because: "max_ack_pending" });
   });
 
+  it("CU-03: skips no restored message that was missing when the position was read", () => {
+    const former = [{ after: 0, position: 150, firstHeld: 121, mayHaveReached: 150 }];
+    const live = { after: 0, position: 100, delivered: 100 };
+    for (const cause of ["went-back", "time"] as const) {
+      const expected = { way: "swap", position: 100, pending: [[101, 120]], unsure: 20, skipped: 30 };
+      assert.deepEqual(told({ cause, former, live }), expected);
+      assert.equal(decide({ ...usual, cause, former, live, resetsFrom: 0 }).way, "none");
+      const stillMissing = { cause, former, live, sequences: upTo(210, 121), resetsFrom: 0 };
+      assert.deepEqual(told(stillMissing), { way: "reset", position: 150, skipped: 30 });
+    }
+  });
+
   it("CU-13: counts each missed message as a possible duplicate", () => {
     const former = [{ after: 0, position: 150, mayHaveReached: 0 }];
     const counts = { way: "swap", position: 150, missed: 50, unsure: 50 };

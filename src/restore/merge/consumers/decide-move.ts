@@ -15,6 +15,8 @@ import { findRewindReason, type GoBackReason } from "../../../source/merge/rewin
 export interface Tenure {
   readonly after: number;
   readonly position: number;
+  /** The stream had no earlier message when `position` was read. A floor also passes what is removed before delivery. */
+  readonly firstHeld?: number | undefined;
   /** The consumer may have advanced to this sequence after its last backup. */
   readonly mayHaveReached: number;
   /** Out-of-order acks above `position`. At most `maxCount` of those sequences match the consumer's filter. */
@@ -67,17 +69,15 @@ const between = (after: number, last: number): SequenceRanges =>
 const unionOf = (sets: readonly SequenceRanges[]): SequenceRanges =>
   sets.reduce((union, set) => union.union(set), new SequenceRanges());
 
+/** The messages ahead of the live consumer that had been removed when a position was read, and have come back since. */
+const findUnproven = ({ firstHeld = 0, position }: Tenure, { live, sequences }: MoveSituation): SequenceRanges =>
+  live ? sequences.above(live.delivered).upTo(Math.min(position, firstHeld - 1)) : new SequenceRanges();
+
 /** The acknowledged sequences. A rewind to a point in time discards the acks of the live consumer. */
-function findAcknowledged({
-  cause,
-  former,
-  live,
-  sequences,
-  lastSequence,
-  isWorkQueue,
-}: MoveSituation): SequenceRanges {
-  const tenures = [...former, ...(live && cause !== "time" ? [live] : [])];
-  const upToFloors = tenures.map(({ after, position }) => between(after, position));
+function findAcknowledged(situation: MoveSituation): SequenceRanges {
+  const { cause, former, live, sequences, lastSequence, isWorkQueue } = situation;
+  const upToFloors = former.map((one) => between(one.after, one.position).difference(findUnproven(one, situation)));
+  if (live && cause !== "time") upToFloors.push(between(live.after, live.position));
   const aboveFloors = former.map(({ aboveFloor }) => aboveFloor?.acknowledged ?? new SequenceRanges());
   const all = unionOf([...upToFloors, ...aboveFloors]).upTo(lastSequence);
   // A work queue deletes acknowledged jobs, so any job that it still has is unfinished.
@@ -258,9 +258,11 @@ function predictEffects(situation: MoveSituation, progress: Progress, redelivers
     aheadOfLive,
   } = progress;
   const replayed = outstandingBehindLive.intersection(receivedByLive);
-  const afterBackups = unionOf(former.map((tenure) => between(tenure.position, tenure.mayHaveReached)));
+  const unknown = unionOf(
+    former.map((tenure) => between(tenure.position, tenure.mayHaveReached).union(findUnproven(tenure, situation))),
+  );
   // Nothing proves that a missed message was never delivered: delivery counts restart or go back with a lost disk.
-  const maybeReceived = outstanding.intersection(afterBackups).union(outstandingBehindLive).difference(receivedByLive);
+  const maybeReceived = outstanding.intersection(unknown).union(outstandingBehindLive).difference(receivedByLive);
   const keptAcks = redelivers ? acknowledged : acknowledged.upTo(targetFloor);
   // The jobs that a work queue lacks were most likely finished.
   const countsGone = !isWorkQueue || cause === "time";

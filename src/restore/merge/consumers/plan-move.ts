@@ -205,6 +205,8 @@ async function readFormerTenure(
   return {
     after: sequenceBeforeStart,
     position: Math.min(await findFloor(consumer, context), lastBackedUpSequence),
+    // Other streams remove what is acknowledged, so there a missing message confirms the position.
+    firstHeld: stream.description.config.retention === "limits" ? consumer.firstSequence : undefined,
     mayHaveReached: Math.max(sequenceAtEnd, successor.isExact ? 0 : successor.sequenceBeforeStart),
     // A consumer that was ahead gets no redeliveries, so only its floor matters.
     aboveFloor:
