@@ -91,6 +91,8 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
       await open("START", {}, start);
       await deliver(0, scene);
       assert.deepEqual(await scene.consume("ship", 8), sent.slice(2));
+      // The tests share a repository, and a later one reads its status.
+      await relight(0, "release", "START");
     });
 
     it("CU-14: warns once about a flood over several backups, and delivers it once the limit is raised", async () => {
