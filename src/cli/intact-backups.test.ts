@@ -264,6 +264,11 @@ describe("a damaged backup", { concurrency: 2 }, () => {
       const pack = await site.corruptMessages(entryOf(snapshot, "A"));
       const { code, output } = await site.run(...command);
       assert.ok([3, 13, 15].includes(code ?? 0), output);
+      if (command === commands[0]) {
+        const status = await site.run("status", ...site.repository);
+        assert.equal(status.code, 1);
+        assert.match(status.output, /^The repository is damaged\./);
+      }
       snapshot = await site.backUp();
       assert.ok(!entryOf(snapshot, "A").packs.includes(pack), command[0]);
     }
@@ -278,15 +283,15 @@ describe("a damaged backup", { concurrency: 2 }, () => {
     const exportAll = () => site.run("export", "latest", "A", ...site.repository);
     const readOnly = (await site.story.open()).wrapped(readOnlyStore);
     await assert.rejects(site.story.restored({ streams: ["A"] }, readOnly), /packs\/\w+ is damaged at byte/);
-    assert.deepEqual(await readDamageLog(site.story.repository), []);
+    assert.deepEqual((await readDamageLog(site.story.repository)).packs, []);
 
     assert.deepEqual(await exportAll(), await exportAll());
-    assert.deepEqual(await readDamageLog(site.story.repository), [pack]);
+    assert.deepEqual((await readDamageLog(site.story.repository)).packs, [pack]);
     assert.equal((await readdir(reports)).filter((name) => name.endsWith("damaged-packs")).length, 1);
     assert.equal((await site.run("verify", ...site.repository)).code, 13, "reads the recorded pack");
 
     await site.losePack(entryOf(await site.backUp("B"), "B").record.pack);
     assert.equal((await site.run("restore", "latest", "B", "--as", "COPY", "--dry-run", ...site.locations)).code, 13);
-    assert.deepEqual(await readDamageLog(site.story.repository), [pack]);
+    assert.deepEqual((await readDamageLog(site.story.repository)).packs, [pack]);
   });
 });

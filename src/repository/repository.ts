@@ -6,15 +6,18 @@ import { suggested } from "../hints/shell-command.ts";
 import { currentDate } from "../system/context.ts";
 import { KeyRing } from "./keys/key-ring.ts";
 import type { KnownSite } from "./known-site.ts";
+import { logPrefix } from "./log/log-names.ts";
+import { readLogIndex } from "./log/log-object.ts";
 import { LogReader } from "./log/log-reader.ts";
 import { compress } from "./packs/compress.ts";
 import type { KeyHolder, KeyPair, RepositoryKeys, Unlock } from "./packs/keys.ts";
 import { groupPacks } from "./packs/pack-objects.ts";
 import { PackReader } from "./packs/pack-reader.ts";
-import { PackWriter, type PiecePlace, packPrefix } from "./packs/pack-writer.ts";
+import { objectOf, PackWriter, type PiecePlace, packPrefix } from "./packs/pack-writer.ts";
 import { ObjectReader, ObjectWriter } from "./packs/sealed-object.ts";
 import { withoutForgedGenerations } from "./packs/trimmed-pack.ts";
 import { DamageLog } from "./reports/damage-log.ts";
+import type { ReadTarget } from "./reports/read-failures.ts";
 import type { Catalogue, PackObject, SnapshotName, WantedSnapshots } from "./snapshots/catalogue.ts";
 import { perStreamMarker, perStreamMarkerText } from "./snapshots/expiry-notes.ts";
 import { KeyedHash } from "./snapshots/keyed-hash.ts";
@@ -210,6 +213,7 @@ export class Repository implements Catalogue {
       return this.timeline.corrections.snapshot(decodeSnapshot(id, await this.readNote(name)));
     } catch (error) {
       if (!isRelightError(error, "REPOSITORY_DAMAGED")) throw error;
+      await this.recordDamage({ object: name }, error);
       throw new RelightError("REPOSITORY_DAMAGED", error.message, {
         context: error.context,
         cause: error,
@@ -290,12 +294,12 @@ export class Repository implements Catalogue {
     return this.timeline.corrections.record(place, record);
   }
 
-  /** Records a damaged pack for the next backup. Throws OBJECT_MISSING, REPOSITORY_DAMAGED, WRONG_KEY. */
+  /** Records damage. Throws OBJECT_MISSING, REPOSITORY_DAMAGED, WRONG_KEY. */
   async readPiece(place: PiecePlace): Promise<Uint8Array> {
     try {
       return await this.#packs.read(place);
     } catch (error) {
-      await this.#damageLog?.record(place.pack, error);
+      await this.recordDamage({ object: objectOf(place.pack), piece: place }, error);
       throw error;
     }
   }
@@ -313,9 +317,22 @@ export class Repository implements Catalogue {
       }
     } catch (error) {
       const failed = places[readCount];
-      if (failed) await this.#damageLog?.record(failed.pack, error);
+      if (failed) await this.recordDamage({ object: objectOf(failed.pack), piece: failed }, error);
       throw error;
     }
+  }
+
+  /** Call it with the error of a read. If that shows damage, the status and the next backup will know. Never throws. */
+  async recordDamage(target: ReadTarget, error: unknown): Promise<void> {
+    await this.#damageLog?.record(target, error);
+  }
+
+  /** Repeats a read that has failed. Throws what that read can throw. */
+  async readAgain({ object, piece }: ReadTarget): Promise<unknown> {
+    if (piece) return await this.readPiece(piece);
+    if (!object.startsWith(logPrefix)) return await this.readNote(object);
+    const stored = (await this.store.list(object)).find(({ name }) => name === object);
+    return stored && (await readLogIndex(this, stored));
   }
 
   async #keyFor(content: keyof RepositoryKeys): Promise<KeyPair> {

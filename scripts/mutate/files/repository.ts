@@ -27,6 +27,7 @@ export const repositoryFiles: readonly string[] = [
   "src/repository/snapshots/needed-records.ts",
   "src/repository/snapshots/needed-pieces.ts",
   "src/maintenance/overview/overview.ts",
+  "src/maintenance/overview/found-damage.ts",
   "src/maintenance/overview/target-alarms.ts",
   "src/maintenance/overview/alarm-life.ts",
   "src/maintenance/overview/alarm-evidence.ts",

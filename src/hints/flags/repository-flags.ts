@@ -66,7 +66,7 @@ export const repositoryFlags = {
   readData: { name: "--read-data", help: "read all data and verify its checksums" },
   acceptDamage: {
     name: "--accept-damage",
-    help: "accept the damage found by the last verification and resolve its alarm; deletes nothing",
+    help: "accept the damage that was already reported and resolve its alarm; deletes nothing",
   },
   subset: {
     name: "--read-data-subset",

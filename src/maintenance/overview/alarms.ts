@@ -9,6 +9,7 @@ import { type AlarmObservation, nextAlarms } from "./alarm-life.ts";
 import { backlogAlarms } from "./backlog-alarms.ts";
 import { consumerAlarms } from "./consumer-alarms.ts";
 import type { RepositoryFacts } from "./facts.ts";
+import { findingAlarms } from "./finding-alarms.ts";
 import { contentAlarms, historyAlarms } from "./history-alarms.ts";
 import { loadAlarms } from "./load-alarms.ts";
 import type { RepositoryOverview } from "./overview.ts";
@@ -61,7 +62,9 @@ function findAlarms(
     // Their commands need no server, and name their sites.
     return completeAlarm(alarm, { ...nowhere, repository: whereabouts(null).repository });
   });
-  if (targets === undefined) return questions;
+  // Without an agent, there are no targets if every snapshot is damaged.
+  if (targets === undefined)
+    return [...questions, ...findingAlarms(facts).map((alarm) => completeAlarm(alarm, whereabouts(null)))];
   const losses = historyAlarms(facts, overview);
   if (facts.standing?.retired) {
     // No backup of it is due, but a decision about sites undoes no loss.

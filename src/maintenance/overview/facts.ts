@@ -1,7 +1,7 @@
 import { LossReader } from "../../repository/losses/read-losses.ts";
 import { readSetAsideBackups, type SetAsideBackup } from "../../repository/losses/set-aside-backups.ts";
 import { pieceLocationKey } from "../../repository/packs/pack-writer.ts";
-import { readDamageLog } from "../../repository/reports/damage-log.ts";
+import { type LoggedDamage, readDamageLog, unreadableObject } from "../../repository/reports/damage-log.ts";
 import {
   listReports,
   type ReportName,
@@ -27,6 +27,7 @@ import type { Failure } from "./alarm.ts";
 import { markDeletedStreams, type NewStream } from "./deleted-new-streams.ts";
 import { findingsOfRuns, hasSkippingConsumers, type RunFinding } from "./findings-of-runs.ts";
 import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
+import { type FoundDamage, readFoundDamage } from "./found-damage.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
 import { LifecycleReader } from "./lifecycle-reader.ts";
 import { wholeSeconds } from "./partial-drills.ts";
@@ -194,6 +195,8 @@ export interface RepositoryFacts extends FollowedFacts {
   readonly drills: ReadonlyMap<string, StreamDrills>;
   /** The packs that a command has failed to read. */
   readonly failedPacks?: readonly string[] | undefined;
+  /** Views ask `knownDamage`, which adds the damage of the last verification. */
+  readonly foundDamage?: readonly FoundDamage[] | undefined;
   /** Of the streams that would miss their `back within` and have a tail: its share of their bytes. */
   readonly tailShares?: ReadonlyMap<string, number> | undefined;
   /** Undefined if no backup and no agent has asked the system account. */
@@ -313,12 +316,15 @@ export class FactReader {
       if (content !== undefined) needed.set(name, content);
       return content as Content;
     };
+    const damagedSnapshots: string[] = [];
     const snapshots = await lastRuns(repository, {
       withEarlier: true,
-      read: (name) => {
+      read: async (name) => {
         // A snapshot is read without its expired backups, so what was read depends on the expiry notes.
         const version = [name.name, Number(name.time), ...repository.timeline.expiry.notes].join(" ");
-        return once(version, () => readUndamaged(repository, name));
+        const snapshot = await once<Snapshot | undefined>(version, () => readUndamaged(repository, name));
+        if (snapshot === undefined) damagedSnapshots.push(name.name);
+        return snapshot;
       },
     });
 
@@ -369,9 +375,15 @@ export class FactReader {
       id === undefined
         ? undefined
         : await once<SiteFacts | undefined>(`${id} ${backedUp}`, () => readSiteFacts(repository, id, backedUp));
-    const failedPacks = await once<string[]>(`damage ${reports.at(-1)?.name}`, () =>
-      readDamageLog(repository, reports),
-    );
+    const logged = await once<LoggedDamage>(`damage ${reports.at(-1)?.name}`, () => readDamageLog(repository, reports));
+    const foundDamage = await readFoundDamage(repository, {
+      reports,
+      // With read-only access, the log lacks what this read has found.
+      failures: [...logged.failures, ...damagedSnapshots.map((name) => unreadableObject(name, now))],
+      verified: newest.verification?.content,
+      last: streams,
+      cache: once,
+    });
     const isStandingKnown = quiet?.maySitesDiffer === false && last?.standing.questions.length === 0;
     const standing = isStandingKnown ? last.standing : await this.#standing.read();
     const spans = standing.site?.setAside?.filter(({ isReleased }) => !isReleased) ?? [];
@@ -394,7 +406,8 @@ export class FactReader {
       standing,
     };
     return {
-      failedPacks,
+      failedPacks: logged.packs,
+      foundDamage,
       streams,
       drills,
       newest,

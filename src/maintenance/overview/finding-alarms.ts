@@ -2,28 +2,34 @@ import { catalogue } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Damage, Unavailable } from "../../repository/verify/findings.ts";
-import type { VerifiedRepository } from "../../repository/verify/verify-repository.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { type Alarm, causedBy } from "./alarm.ts";
-import type { Reported } from "./facts.ts";
-import { isDamageRepaired } from "./present-damage.ts";
+import type { RepositoryFacts } from "./facts.ts";
+import { isDamageRepaired, knownDamage } from "./present-damage.ts";
 
 type Told = Pick<Alarm, "id" | "kind" | "text" | "cause" | "hint">;
 
-/** Alarms about what a verification has found. Pure. */
-export function findingAlarms(
-  { at, content: { damages, unavailable = [] } }: Reported<VerifiedRepository>,
-  last: readonly StreamEntry[],
-): readonly Alarm[] {
+/** Alarms about what a verification or a failed read has found. Pure. */
+export function findingAlarms(facts: RepositoryFacts): readonly Alarm[] {
+  const { at, content } = facts.newest.verification ?? {};
+  const damages = knownDamage(facts);
+  const times = [content?.damages.length ? at : undefined, ...(facts.foundDamage ?? []).map((damage) => damage.at)];
+  const [damagedSince] = times.filter((time) => time !== undefined).sort();
   const isOverwritten = ({ code }: Damage): boolean => code === "OBJECT_OVERWRITTEN";
   return [
     ...damageAlarms(
       damages.filter((one) => !isOverwritten(one)),
-      last,
+      facts.streams,
     ),
     ...overwriteAlarms(damages.filter(isOverwritten)),
-    ...unavailable.map(unavailableAlarm),
-  ].map((told) => ({ ...told, since: at, account: null, stream: null, until: null }));
+    ...(content?.unavailable ?? []).map(unavailableAlarm),
+  ].map((told) => ({
+    ...told,
+    since: told.kind === "damaged" ? damagedSince : at,
+    account: null,
+    stream: null,
+    until: null,
+  }));
 }
 
 const harmless = (objects: readonly string[]): string =>
@@ -33,7 +39,7 @@ function damageAlarms(damages: readonly Damage[], last: readonly StreamEntry[]):
   const [first] = damages;
   if (!first) return [];
   const streams = [...new Set(damages.flatMap((one) => one.streams))];
-  const objects = damages.map(({ object }) => object);
+  const objects = [...new Set(damages.map(({ object }) => object))];
   if (isDamageRepaired(damages, last)) {
     const hint = `Keep the affected snapshots, because their undamaged data can still be restored. To clear the alarm, run: ${shellCommand`relight verify --accept-damage`}`;
     const wrong = `older backups of ${shortNameList(streams)} are damaged, but the latest backups are intact`;
@@ -46,7 +52,7 @@ function damageAlarms(damages: readonly Damage[], last: readonly StreamEntry[]):
           "Run `relight backup` to re-upload any damaged messages that are still on the server. For further repair steps, run: relight verify",
         ]
       : [
-          `${countText(damages.length, "object")} in the repository cannot be read${harmless(objects)}`,
+          `${countText(objects.length, "object")} in the repository cannot be read${harmless(objects)}`,
           "For repair steps, run: relight verify",
         ];
   return [{ id: "damaged", kind: "damaged", ...causedBy(wrong, { text: `${first.object}: ${first.text}`, hint }) }];

@@ -29,6 +29,17 @@ export function withPresentDamage(
   return { ...verified, damages: [...verified.damages.filter(isPresent), ...awaitingBackup] };
 }
 
+interface DamageFacts {
+  readonly newest: { readonly verification?: { readonly content: VerifiedRepository } | undefined };
+  readonly foundDamage?: readonly Damage[] | undefined;
+}
+
+/** All damage that needs somebody to act, whichever command has found it. Pure. */
+export const knownDamage = ({ newest, foundDamage = [] }: DamageFacts): readonly Damage[] => [
+  ...(newest.verification?.content.damages ?? []),
+  ...foundDamage,
+];
+
 /** The streams whose last backups need a damaged pack, as "ACCOUNT/STREAM". Pure. */
 export const damagedLastBackups = (damages: readonly Damage[], last: readonly StreamEntry[]): readonly string[] =>
   damages.length === 0 ? [] : last.filter((entry) => damages.some((damage) => needs(entry, damage))).map(keyOf);

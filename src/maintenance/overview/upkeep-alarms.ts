@@ -14,6 +14,7 @@ import type { RepositoryOverview, StreamOverview } from "./overview.ts";
 export function upkeepAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
   const now = Date.parse(overview.at);
   return [
+    ...findingAlarms(facts),
     ...verificationAlarms(facts, now),
     ...retentionAlarms(facts, now),
     ...expiryAlarms(facts),
@@ -25,9 +26,9 @@ export function upkeepAlarms(facts: RepositoryFacts, overview: RepositoryOvervie
 
 const general = { account: null, stream: null, until: null } as const;
 
-function verificationAlarms({ newest, failures, streams }: RepositoryFacts, now: number): readonly Alarm[] {
+function verificationAlarms({ newest, failures }: RepositoryFacts, now: number): readonly Alarm[] {
   const { targets, verification } = newest;
-  const alarms: Alarm[] = [...(verification ? findingAlarms(verification, streams) : [])];
+  const alarms: Alarm[] = [];
   const last = verification?.at ?? targets?.at ?? "";
   if (ageOf(last, now) > (targets?.content.verifiedWithinMs ?? Number.POSITIVE_INFINITY)) {
     alarms.push({

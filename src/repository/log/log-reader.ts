@@ -3,6 +3,7 @@ import { systemClock } from "../../system/clock.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { KeyRing } from "../keys/key-ring.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
+import type { ReadTarget } from "../reports/read-failures.ts";
 import type { SnapshotName } from "../snapshots/catalogue.ts";
 import { retryIfForgotten } from "../snapshots/find-snapshot.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
@@ -22,6 +23,7 @@ export interface LogRepository {
   snapshots(): Promise<readonly SnapshotName[]>;
   readSnapshot(name: SnapshotName): Promise<Snapshot>;
   readRecord(place: PiecePlace): Promise<StreamRecord>;
+  recordDamage(target: ReadTarget, error: unknown): Promise<void>;
 }
 
 /** A part of the log. */
@@ -80,9 +82,18 @@ export class LogReader {
 
   /** Throws OBJECT_MISSING and REPOSITORY_DAMAGED too. */
   async indexOf(object: LogName): Promise<LogIndex> {
-    const index = this.#known.get(object.name)?.index ?? (await readLogIndex(this.#repository, object));
+    const index = this.#known.get(object.name)?.index ?? (await this.#readIndex(object));
     this.#known.set(object.name, { index, usedAt: systemClock.monotonic() });
     return index;
+  }
+
+  async #readIndex(object: LogName): Promise<LogIndex> {
+    try {
+      return await readLogIndex(this.#repository, object);
+    } catch (error) {
+      await this.#repository.recordDamage({ object: object.name }, error);
+      throw error;
+    }
   }
 
   /** Reads the objects that `isWanted` selects. `from`: none of them begins before this time, in ms. */

@@ -21,18 +21,22 @@ export interface LogCheck {
   readonly check: () => Promise<number>;
 }
 
-/** The checks of the log's objects. `share`: of how many the messages are read too. Throws the store's errors. */
+/**
+ * The checks of the log's objects. `share`: of how many the messages are read too, besides the `suspects`. Throws the
+ * store's errors.
+ */
 export async function logChecks(
   repository: Repository,
   share: DataSubset,
   shard?: Shard,
+  suspects?: Pick<ReadonlySet<string>, "has">,
 ): Promise<readonly LogCheck[]> {
   // Read first, so that the listing has each object that they name.
   const notes = await lastConfirmations(repository);
   const objects = (await listLog(repository.store)).objects.filter((one) => overlaps(one.shard, shard));
   const check = async (object: LogName): Promise<number> => {
     const changes = await readLog(repository, object);
-    if (!isInSubset(object.name, share)) return 0;
+    if (!isInSubset(object.name, share) && !(repository.readsMessages && suspects?.has(object.name))) return 0;
     await loadChanges(repository, changes);
     return changes.flatMap(({ segments }) => segments).reduce((sum, { messages }) => sum + messages, 0);
   };

@@ -37,8 +37,8 @@ export function acceptDamage(
   return { damages, accepted };
 }
 
-/** `known`: damage of the same object. Without offsets, the whole object counts as damaged. */
-function covers(known: readonly Damage[], { offsets }: Damage): boolean {
+/** `known`: damage of the same object. Without offsets, the whole object counts as damaged. Pure. */
+export function covers(known: readonly Damage[], { offsets }: Damage): boolean {
   if (known.some((one) => one.offsets === undefined)) return true;
   const knownOffsets = new Set(known.flatMap((one) => one.offsets ?? []));
   return offsets?.every((offset) => knownOffsets.has(offset)) ?? false;

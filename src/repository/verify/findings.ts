@@ -1,6 +1,7 @@
 import { asRelightError, type ErrorCode, isRelightError } from "../../errors.ts";
 import { countText } from "../../text/text.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
+import { type AffectedBackups, damagedOffset, isOfPack, type ReadFailure } from "../reports/read-failures.ts";
 import type { Repository } from "../repository.ts";
 import { NeededPieces } from "../snapshots/needed-pieces.ts";
 import { isStoreRefusal } from "../store/store.ts";
@@ -20,6 +21,14 @@ export interface Damage extends Users {
   readonly text: string;
   /** Set if only some segments of a pack are damaged: where they begin. */
   readonly offsets?: readonly number[] | undefined;
+}
+
+/** What a failed read shows. Like a verification, it has offsets only for a pack. Pure. */
+export function failureDamage(failure: ReadFailure, backups?: AffectedBackups): Damage {
+  const { code, object, text } = failure;
+  const offset = isOfPack(failure) ? damagedOffset(failure) : undefined;
+  const users = { streams: backups?.streams ?? [], snapshots: backups ? [backups.snapshot] : [] };
+  return { code, object, text, ...users, ...(offset !== undefined && { offsets: [offset] }) };
 }
 
 /** The objects that the store does not give out, for one reason. They may well be whole. */

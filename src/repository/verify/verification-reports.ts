@@ -40,7 +40,7 @@ export async function damagedPacks(
   const reports = listed ?? (await listReports(repository));
   const { damages = [], accepted = [], unavailable = [] } = (await lastVerification(repository, reports, shard)) ?? {};
   const objects = [
-    ...(await readDamageLog(repository, reports)),
+    ...(await readDamageLog(repository, reports)).packs,
     ...[...damages, ...accepted].map(({ object }) => object),
     ...unavailable.flatMap(({ code, objects }) => (code === "STORE_DENIED" ? [] : objects)),
   ];

@@ -9,7 +9,7 @@ import { logChecks } from "../log/verify-log.ts";
 import { groupPacks, type PackObject, readAvailableBytes } from "../packs/pack-objects.ts";
 import { type PiecePlace, packPrefix } from "../packs/pack-writer.ts";
 import { isTrimmed, packBytesOf, packIdOf } from "../packs/trimmed-pack.ts";
-import { readDamageLog } from "../reports/damage-log.ts";
+import { recheckDamageLog } from "../reports/damage-log.ts";
 import { ifWritable, listReports, readReport, reportPrefix, writeReport } from "../reports/reports.ts";
 import type { Repository } from "../repository.ts";
 import { verifySiteRecords } from "../sites/site-upkeep.ts";
@@ -28,7 +28,7 @@ import { objectArchived } from "../store/store.ts";
 import type { OriginalObject } from "../store/versions.ts";
 import { acceptDamage } from "./accept-damage.ts";
 import { archiveStates, listOriginals } from "./archived-objects.ts";
-import { type Damage, type Finding, sortFindings, toFinding } from "./findings.ts";
+import { type Damage, type Finding, failureDamage, sortFindings, toFinding } from "./findings.ts";
 import { lastVerification, type VerifiedRepository, verificationKind } from "./verification-reports.ts";
 
 export { damagedPacks } from "./verification-reports.ts";
@@ -129,7 +129,7 @@ export async function verifyRepository(
       }
     }
   }
-  await inParallel(await logChecks(repository, share, shard), 8, async ({ object, check }) => {
+  await inParallel(await logChecks(repository, share, shard, suspects), 8, async ({ object, check }) => {
     signal?.throwIfAborted();
     try {
       const count = await check();
@@ -249,7 +249,7 @@ const reportedDamages = 100;
 export interface ReportOptions extends Omit<VerifyOptions, "suspects"> {
   /** Without this, it also works with read-only access. */
   readonly mustReport?: boolean | undefined;
-  /** A person accepts the damage that the last verification has found. */
+  /** A person accepts the damage that the last verification or a failed read has found. */
   readonly accepts?: boolean | undefined;
 }
 
@@ -264,13 +264,19 @@ export async function verifyAndReport(
   const startedAt = systemClock.monotonic();
   const last = await lastVerification(repository, undefined, options.shard);
   const { damages: known = [], accepted: earlier = [] } = last ?? {};
-  const logged = (await readDamageLog(repository)).map((pack) => [`packs/${pack}`, undefined] as const);
-  const suspects = new Map([...logged, ...[...earlier, ...known].map((one) => [one.object, one] as const)]);
+  const { packs, failures } = await recheckDamageLog(repository.withoutDamageLog());
+  const logged = failures.map((failure) => failureDamage(failure));
+  const suspects = new Map([
+    ...packs.map((pack) => [`packs/${pack}`, undefined] as const),
+    ...[...logged, ...earlier, ...known].map((one) => [one.object, one] as const),
+  ]);
   const verified = await verifyRepository(repository.withoutDamageLog(), { ...options, suspects });
   const lifecycle = options.shard?.index ? undefined : await readLifecycle(repository.store, last?.lifecycle);
   const found = { ...verified, ...(lifecycle && { lifecycle }) };
   // A full report does not list all that its verification has shown.
-  const seen = known.length < reportedDamages ? known : found.damages;
+  const verifiedBefore = known.length < reportedDamages ? known : found.damages;
+  // A failed read stops at the first damaged piece, and its alarm is about the whole object.
+  const seen = [...verifiedBefore, ...logged.map(({ offsets: _offsets, ...damage }) => damage)];
   const now = accepts ? { at: (await repository.store.now()).toISOString(), seen } : undefined;
   const { damages, accepted } = acceptDamage(found.damages, { earlier, now });
   const report = { ...found, damages: damages.slice(0, reportedDamages), accepted: withEachSnapshotOnce(accepted) };

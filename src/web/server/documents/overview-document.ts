@@ -6,7 +6,7 @@ import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { judgedFacts } from "../../../maintenance/overview/judged-facts.ts";
 import { streamsWithoutBackup, unmatchedIncludes } from "../../../maintenance/overview/new-streams.ts";
 import { overviewOf } from "../../../maintenance/overview/overview.ts";
-import { isDamageRepaired } from "../../../maintenance/overview/present-damage.ts";
+import { isDamageRepaired, knownDamage } from "../../../maintenance/overview/present-damage.ts";
 import { siteFaults, streamsLeftOut } from "../../../maintenance/overview/site-alarms.ts";
 import { isUnfinished } from "../../../maintenance/overview/unfinished-alarms.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
@@ -143,8 +143,8 @@ function listUnreached(
   return [...unreached, ...failed.map((name) => ({ name, isTold: refused.has(name) }))];
 }
 
-function mayNotRestore({ newest, streams }: RepositoryFacts, alarms: readonly AlarmRow[]): boolean {
-  const isRepaired = isDamageRepaired(newest.verification?.content.damages ?? [], streams);
+function mayNotRestore(facts: RepositoryFacts, alarms: readonly AlarmRow[]): boolean {
+  const isRepaired = isDamageRepaired(knownDamage(facts), facts.streams);
   return alarms.some(
     ({ kind }) => kind === "unreadable" || kind === "failed-drill" || (kind === "damaged" && !isRepaired),
   );

@@ -1,5 +1,6 @@
 import type { Alarm } from "../../../maintenance/overview/alarm.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
+import { knownDamage } from "../../../maintenance/overview/present-damage.ts";
 import { unreleasedLosses } from "../../../repository/losses/unreleased-losses.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 
@@ -8,10 +9,12 @@ import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
  * backup than the last one, so damage in any backup of a stream counts, even if it was accepted. Pure.
  */
 export function restorableStreams(
-  { streams, restores, newest, drills, failedPacks = [] }: RepositoryFacts,
+  facts: RepositoryFacts,
   alarms: readonly Pick<Alarm, "code" | "streams">[],
 ): ReadonlySet<string> {
-  const { damages = [], accepted = [], unavailable = [] } = newest.verification?.content ?? {};
+  const { streams, restores, newest, drills, failedPacks = [] } = facts;
+  const damages = knownDamage(facts);
+  const { accepted = [], unavailable = [] } = newest.verification?.content ?? {};
   // A fault that names no stream may affect any.
   if ([...damages, ...unavailable].some((fault) => fault.streams.length === 0)) return new Set();
   const losses = unreleasedLosses(streams, restores);

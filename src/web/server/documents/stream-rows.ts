@@ -3,7 +3,7 @@ import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { isLeafAccount } from "../../../maintenance/overview/leaf-accounts.ts";
 import { isLoadAlarm } from "../../../maintenance/overview/load-alarms.ts";
 import type { RepositoryOverview, StreamOverview } from "../../../maintenance/overview/overview.ts";
-import { damagedLastBackups } from "../../../maintenance/overview/present-damage.ts";
+import { damagedLastBackups, knownDamage } from "../../../maintenance/overview/present-damage.ts";
 import { sharedAlarms } from "../../../maintenance/overview/shared-alarms.ts";
 import { isUnfinished } from "../../../maintenance/overview/unfinished-alarms.ts";
 import { restoresSince } from "../../../repository/restores/restore-records.ts";
@@ -183,8 +183,7 @@ function faultsOf(
         if (one.lossMs > one.target.loseAtMostMs) note(keyOf(one), kind);
       }
     } else if (kind === "damaged") {
-      for (const stream of damagedLastBackups(newest.verification?.content.damages ?? [], facts.streams))
-        note(stream, kind);
+      for (const stream of damagedLastBackups(knownDamage(facts), facts.streams)) note(stream, kind);
     } else if (kind === "archived" || kind === "unreadable") {
       for (const { code, streams } of newest.verification?.content.unavailable ?? []) {
         if ((code === "OBJECT_ARCHIVED") === (kind === "archived")) for (const stream of streams) note(stream, kind);

@@ -110,7 +110,7 @@ function repositorySize(overview: OverviewDocument): Reading {
   const value = storedBytes === undefined ? "Unknown" : formatBytes(storedBytes);
   if (trouble) return { value, detail: "Repository unreadable", state: "wrong" };
   if (alarmState(overview, "damaged", "unreadable", "archived"))
-    return { value, detail: "Verification found errors", state: "wrong" };
+    return { value, detail: "Errors found", state: "wrong" };
   const detail = verifiedAt ? `Verified ${age(verifiedAt, overview)} ago` : "Not verified yet";
   return { value, detail, state: alarmState(overview, "no-verification") };
 }
