@@ -4,6 +4,7 @@ import { eventually } from "../../test/support/eventually.ts";
 import { startHooks } from "../../test/support/hook-server.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
+import { TcpProxy } from "../../test/support/tcp-proxy.ts";
 import { type Watch, watchedStore } from "../../test/support/watched-store.ts";
 import { RelightError } from "../errors.ts";
 import { unfinishedDrills } from "../maintenance/overview/drill-attempts.ts";
@@ -19,6 +20,7 @@ import type { JobContext } from "./job-context.ts";
 import { Jobs } from "./jobs.ts";
 import { RepositoryView } from "./repository-view.ts";
 import { Scheduler } from "./scheduler.ts";
+import { ServerProbe } from "./server-probe.ts";
 
 async function startStory(): Promise<RepositoryStory> {
   const story = await RepositoryStory.start("2.15");
@@ -28,8 +30,13 @@ async function startStory(): Promise<RepositoryStory> {
 }
 
 /** A scheduler in this process, so that a test can disturb its store. */
-async function prepareScheduler(story: RepositoryStory, more: string, watch: Watch = (_, work) => work()) {
-  const text = `server: ${story.server.server.url}\nrepository: /b\n${more.includes("drill:") ? "" : "drill: {every: never}"}\n${more}`;
+async function prepareScheduler(
+  story: RepositoryStory,
+  more: string,
+  watch: Watch = (_, work) => work(),
+  url = story.server.server.url,
+) {
+  const text = `server: ${url}\nrepository: /b\n${more.includes("drill:") ? "" : "drill: {every: never}"}\n${more}`;
   const settings = readSettings(text, "/relight.yaml");
   const repository = await story.open(watchedStore(story.store, watch));
   const log: string[] = [];
@@ -82,6 +89,25 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     // A job's end only outdates the view, which its readers refresh.
     await prepared.context.view.refresh();
     assert.deepEqual([scheduler.backups.last?.ok, prepared.context.view.facts.streams[0]?.messages], [true, 7]);
+  });
+
+  it("notices that its server is frozen, and backs up as soon as it is back", async () => {
+    await using story = await startStory();
+    const targetPort = Number(new URL(story.server.server.url).port);
+    await using proxy = await TcpProxy.start({ targetPort });
+    await using prepared = await prepareScheduler(story, "lose at most: 1d\naudit events: false", undefined, proxy.url);
+    const { view, accounts, signal } = prepared.context;
+    await prepared.runUntil(/^backup: /m);
+    await eventually(() => assert.equal(prepared.scheduler.backups.isRunning, false));
+    proxy.stall();
+    await story.publish("ORDERS", 2);
+    const frozen = accounts.connected().map(({ session }) => session.api.connection);
+    const twoServers = readSettings(`server: ${proxy.url},${story.server.server.url}\nrepository: /b`, "/r.yaml");
+    await using ofTwo = new ServerProbe(twoServers, () => frozen);
+    assert.equal((await ofTwo.probe(signal)).kind, "answered");
+    await eventually(() => assert.match(view.facts.outage?.cause ?? "", /timed out/));
+    proxy.resume();
+    await eventually(() => assert.deepEqual([view.facts.outage, view.facts.streams[0]?.messages], [undefined, 7]));
   });
 
   it("repeats a requested backup that has waited for the cluster", async (test) => {

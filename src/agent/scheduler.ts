@@ -10,8 +10,10 @@ import { type DueAccount, dueWork, nextBackup, partOfShard } from "./due-work.ts
 import { Following } from "./following.ts";
 import type { JobContext } from "./job-context.ts";
 import { Jobs } from "./jobs.ts";
+import { OutageWatch } from "./outage-watch.ts";
 import { PurgeWatch } from "./purge-watch.ts";
 import { RepositoryWork } from "./repository-work.ts";
+import { ServerProbe } from "./server-probe.ts";
 import { ShardMailbox } from "./shard-mailbox.ts";
 import { drillWholeSite, isSiteDrillDue } from "./site-drills.ts";
 import { SiteWatch } from "./site-watch.ts";
@@ -26,6 +28,8 @@ export class Scheduler implements AgentWork {
   readonly #jobs: Jobs;
   readonly #backups: Backups;
   readonly #following: Following;
+  readonly #probe: ServerProbe;
+  readonly #outages: OutageWatch;
   /** Undefined with `audit events: false`. */
   readonly #purges: PurgeWatch | undefined;
   /** Undefined without a user of the system account. */
@@ -44,6 +48,14 @@ export class Scheduler implements AgentWork {
     const { signal } = context;
     const { shard } = context.settings;
     this.#jobs = new Jobs(context);
+    this.#probe = new ServerProbe(context.settings, () =>
+      context.accounts.connected().map(({ session }) => session.api.connection),
+    );
+    this.#outages = new OutageWatch(context, {
+      probe: (stop) => this.#probe.probe(stop),
+      record: (what, write) => this.#jobs.record(what, write),
+      isLeading: () => this.#whole !== undefined,
+    });
     this.#post = shard && new ShardMailbox(context, shard);
     this.#site = context.settings.site && new SiteWatch(context);
     this.#purges =
@@ -113,13 +125,14 @@ export class Scheduler implements AgentWork {
     view.failures = this.#jobs.failures;
     const stop = new AbortController();
     const signal = AbortSignal.any([this.#context.signal, stop.signal]);
-    const loops = [this.#following.run(signal), this.#purges?.run(signal)];
+    const loops = [this.#following.run(signal), this.#purges?.run(signal), this.#outages.run(signal)];
     if (!this.#following.follower)
       loops.push(this.#purges?.runBackups(signal, (streams) => this.#backups.runSome(streams, { signal })));
     await this.#run().finally(async () => {
       view.failures = undefined;
       stop.abort();
       await Promise.all(loops);
+      await this.#probe[Symbol.asyncDispose]();
       await this.#site?.[Symbol.asyncDispose]();
     });
   }
@@ -185,7 +198,8 @@ export class Scheduler implements AgentWork {
       this.#context.clock.monotonic() > (this.#site?.looksAgainAt ?? Infinity)
     )
       this.#isAsked = true;
-    if (request !== undefined && !jobs.isRunning("backup")) this.backUpNow();
+    const onCaughtUp = this.#outages.dueBackup();
+    if ((request !== undefined || onCaughtUp) && !jobs.isRunning("backup")) this.backUpNow();
     const { facts, overview } = partOfShard(view, settings.shard);
     const due = dueWork(settings, this.#accounts, facts, overview, view.facts.streams.length > 0);
     const late = accounts.all.filter(
@@ -198,6 +212,7 @@ export class Scheduler implements AgentWork {
     const onEnd = (ok: boolean): void => {
       const isDelayed = this.isPaused || this.#hasPostponed;
       if (!isDelayed) this.#lastBackup = { at: view.now.toISOString(), ok };
+      onCaughtUp?.(ok);
       if (request !== undefined) post?.answer(request, ok && !isDelayed);
     };
     if (isDue && !isResting) jobs.begin({ job: "backup", signal, onEnd }, () => this.#backups.run(late));

@@ -30,6 +30,7 @@ import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDamage, readFoundDamage } from "./found-damage.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
 import { LifecycleReader } from "./lifecycle-reader.ts";
+import { type Outage, type OutageReport, readOutage } from "./outage.ts";
 import { wholeSeconds } from "./partial-drills.ts";
 import { withPresentDamage } from "./present-damage.ts";
 import type { ReplicasReport } from "./replicas-report.ts";
@@ -59,6 +60,7 @@ export interface AgentReports {
   readonly alarms: AlarmsReport;
   /** Written whenever it changes. */
   readonly "site-faults": { readonly faults: readonly SiteFault[] };
+  readonly outage: OutageReport;
   readonly "new-streams": { readonly streams: readonly NewStream[] };
   /** Streams that the file of a standby or a shard covers, and the targets do not. It is renewed within `validMs`. */
   readonly uncovered: {
@@ -203,6 +205,8 @@ export interface RepositoryFacts extends FollowedFacts {
   readonly site?: SiteFacts | undefined;
   readonly standing?: SiteStanding | undefined;
   readonly setAside?: readonly SetAsideBackup[] | undefined;
+  /** Set while a running agent reaches no server. */
+  readonly outage?: Outage | undefined;
   /** Of the repository's bucket. */
   readonly lifecycle?: Lifecycle | undefined;
   /** What commands have left undone, in a repository that no agent has worked on. */
@@ -243,6 +247,7 @@ const isOfAgent = (kind: string): kind is keyof AgentReports =>
     "backup-request",
     "drill-site",
     "site-faults",
+    "outage",
     "uncovered",
   ].includes(kind) ||
   /^(?:copy-|drill-attempts)/.test(kind) ||
@@ -414,6 +419,7 @@ export class FactReader {
       site,
       standing,
       setAside,
+      outage: await readOutage(repository.store, { newest, streams }, now),
       lifecycle: await this.#lifecycle.read(newest.verification, now),
       withoutAgent: targets
         ? undefined

@@ -16,6 +16,8 @@ import { StreamHistories } from "./stream-histories.ts";
 const freshMs = 3_000;
 /** While somebody looks at the page, the repository is read this often. */
 const lookEveryMs = 10_000;
+/** Outside the working agent, only a read shows what the agent has found, such as an outage. */
+const lookWithoutAgentMs = 4_000;
 const timeoutMs = 20_000;
 /** Measuring the size lists every pack, so a large repository is measured less often. */
 const sizeInterval = { minMs: 60_000, timesListing: 200 };
@@ -74,7 +76,7 @@ export class PageView {
 
   /** A strict `lose at most` makes it shorter. */
   get lookEveryMs(): number {
-    return Math.min(lookEveryMs, 2 * this.#view.freshMs);
+    return Math.min(this.#view.failures ? lookEveryMs : lookWithoutAgentMs, 2 * this.#view.freshMs);
   }
 
   /** Throws what the repository throws, unless it was read before. */
@@ -121,7 +123,7 @@ export class PageView {
     this.#trouble = this.#view.trouble;
     this.#readAt = this.#view.clock.monotonic();
     // When a follower dies, only the time tells that the loss grows.
-    const isFollowed = this.facts.followed !== undefined || this.lookEveryMs < lookEveryMs;
+    const isFollowed = this.facts.followed !== undefined || 2 * this.#view.freshMs < lookEveryMs;
     const state = this.#state;
     if (isFollowed || state !== this.#notifiedState) this.onChange();
     this.#notifiedState = state;
@@ -159,7 +161,7 @@ export class PageView {
 
   /** Differs when the page would show something else, apart from the time. */
   get #state(): string {
-    const { streams, drills, newest, restores, abandoned, merging, followed, shards } = this.#view.facts;
+    const { streams, drills, newest, restores, abandoned, merging, followed, shards, outage } = this.#view.facts;
     const last = newestTime([...streams, ...(followed?.streams.values() ?? [])].map(({ takenAt }) => takenAt));
     const reports = [...Object.values(newest).map((one) => one?.at), ...(shards ?? []).map((one) => one.isRunning)];
     const drilled = newestTime([...drills.values()].map(({ lastAt }) => lastAt));
@@ -171,6 +173,7 @@ export class PageView {
       restores.at(-1)?.at,
       abandoned.length,
       merging.length,
+      outage?.since,
       ...reports,
     ].join(" ");
   }

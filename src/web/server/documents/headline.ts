@@ -1,8 +1,9 @@
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { Alarm } from "../../../maintenance/overview/alarm.ts";
+import type { Outage } from "../../../maintenance/overview/outage.ts";
 import type { OverviewTotal } from "../../../maintenance/overview/overview.ts";
 import type { KnownSite } from "../../../repository/known-site.ts";
-import { countText, groupDigits, shortNameList } from "../../../text/text.ts";
+import { countText, groupDigits, shortNameList, timeText } from "../../../text/text.ts";
 import { dayWords, spanText } from "../../../time/duration.ts";
 import type { Notice, ShardRow } from "../api.ts";
 import { titleOf, unreadableTitle } from "./problems.ts";
@@ -12,6 +13,7 @@ export interface HeadlineFacts {
   /** Worst first. */
   readonly alarms: readonly Pick<Alarm, "id" | "kind" | "account" | "accountName" | "stream">[];
   readonly isUnreadable?: boolean;
+  readonly outage?: Outage | undefined;
   readonly total: OverviewTotal | null;
   /** Streams with which nothing is wrong. */
   readonly safe: number;
@@ -53,7 +55,7 @@ export function headline(facts: HeadlineFacts): readonly string[] {
   } = facts;
   if (facts.isUnreadable) return [unreadableTitle, "The status shown may be out of date."];
   const [worst] = alarms;
-  const isWhole = [withoutBackup, stopped, unseen, refused, unmatched].flat().length === 0;
+  const isWhole = !facts.outage && [withoutBackup, stopped, unseen, refused, unmatched].flat().length === 0;
   if (!worst && !total && isWhole) {
     return deleted > 0
       ? [
@@ -66,7 +68,7 @@ export function headline(facts: HeadlineFacts): readonly string[] {
   const good = isWhole && !alarms.some(({ kind }) => kind === "expiring") ? "protected" : "backed up on schedule";
   return [
     ...(worst ? [titleOf(worst, alarms)] : []),
-    ...refusalNotices(facts).flatMap(({ title, text, hint }) => [title, text, hint]),
+    ...[...outageNotices(facts), ...refusalNotices(facts)].flatMap(({ title, text, hint }) => [title, text, hint]),
     ...coverageNotices(facts).flatMap(({ title, text }) => (text ? [title, text] : [title])),
     ...(total && safe > 0 ? [`${counted(safe, "stream is", "streams are")} ${good}.`] : []),
     ...(total && !totalCaveat(facts) ? costOf(total, now) : []),
@@ -77,7 +79,9 @@ export function headline(facts: HeadlineFacts): readonly string[] {
 
 /** The problems in the headline that raise no alarm. Pure. */
 export const listNotices = (facts: HeadlineFacts): readonly Notice[] =>
-  facts.isUnreadable ? [] : [...refusalNotices(facts), ...coverageNotices(facts), ...restoreNotices(facts)];
+  facts.isUnreadable
+    ? []
+    : [...outageNotices(facts), ...refusalNotices(facts), ...coverageNotices(facts), ...restoreNotices(facts)];
 
 /** Why the totals may understate the RPO and the RTO. Undefined if they are reliable. Pure. */
 export function totalCaveat({ isUnreadable, mayNotRestore, withoutBackup, unseen }: HeadlineFacts): string | undefined {
@@ -85,6 +89,17 @@ export function totalCaveat({ isUnreadable, mayNotRestore, withoutBackup, unseen
   if (mayNotRestore) return "A backup may not restore";
   if (withoutBackup?.length) return "Some streams have no backup";
   return unseen?.length ? "Last backup incomplete" : undefined;
+}
+
+function outageNotices({ outage }: HeadlineFacts): readonly (Notice & { readonly text: string })[] {
+  if (!outage) return [];
+  return [
+    {
+      title: "NATS is unreachable.",
+      text: `No server has responded to the agent since ${timeText(outage.since)}. Cause: ${outage.cause}.`,
+      hint: "Check the servers and the network. Backups will resume automatically.",
+    },
+  ];
 }
 
 /** Streams with the same remedy share a notice, which quotes the first one's error. */

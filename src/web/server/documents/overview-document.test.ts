@@ -138,3 +138,18 @@ it("counts a lost stream as restorable only while its backups have no known faul
   assert.equal(count({ drills: byStream({ A: { lastAt: ago(20), hasFailed: true, proven: null } }) }), 1);
   assert.equal(count({}, new RelightError("REPOSITORY_NOT_FOUND", "it is gone")), 0);
 });
+
+it("warns that NATS is unreachable, without an alarm, in place of an incomplete backup", () => {
+  const outage = { since: ago(0, 10_000), cause: "connection refused" };
+  const failed = { account: "APP", stream: "*", code: "failed" as const, text: "refused", at: ago(0) };
+  for (const unexpected of [[], [failed]]) {
+    const facts = sketchFacts([backedUp("ORDERS")], { outage, unexpected });
+    const { state, headline, notices, alarms, streams } = overviewDocument({ ...source, facts, now });
+    assert.deepEqual(
+      [state, headline[0], streams[0]?.note, alarms],
+      ["late", "NATS is unreachable.", "unreachable", []],
+    );
+    assert.equal(notices.length, 1);
+    assert.doesNotMatch(headline.join(" "), /protected|incomplete/);
+  }
+});

@@ -55,19 +55,22 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const stopped = shards.filter(({ isRunning }) => !isRunning);
   const withoutBackup = labelStreams(facts, [...streamsWithoutBackup(facts), ...streamsLeftOut(facts)]).sort();
   const refused = listRefused(facts, streams, alarms);
-  const unseen = listUnreached(facts, streams, new Set(refused.map(({ name }) => name)));
+  const { outage } = facts;
+  // An outage explains all that the last backup could not read.
+  const unseen = outage ? [] : listUnreached(facts, streams, new Set(refused.map(({ name }) => name)));
   const unfinished = alarmedStreamKeys(alarms.filter(isUnfinished));
   const restorable = restorableStreams(facts, alarms);
   const [worst] = alarms;
   const retired = worst || trouble ? undefined : facts.standing?.retired;
   const unmatched = unmatchedIncludes(facts);
-  const isWhole = total !== null && [withoutBackup, stopped, unseen, refused, unmatched].flat().length === 0;
+  const isWhole = total !== null && !outage && [withoutBackup, stopped, unseen, refused, unmatched].flat().length === 0;
   const stateWithoutAlarms = isWhole || retired ? "safe" : "late";
   const headlineFacts: HeadlineFacts = {
     now,
     alarms,
     total,
     isUnreadable,
+    outage,
     withoutBackup,
     unseen,
     refused,

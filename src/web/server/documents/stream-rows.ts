@@ -140,6 +140,7 @@ function lastBackupStatus(
   facts: RepositoryFacts,
   failedAt: ReadonlyMap<string, string>,
 ): StreamStatus {
+  if (facts.outage && stream.isPresent) return unreachable;
   const hasFailedSinceBackup = (key: string): boolean => (failedAt.get(key) ?? "") > stream.safeUntil;
   const hasAccountFailed = hasFailedSinceBackup(keyOf({ ...stream, stream: "*" }));
   if (hasAccountFailed && isLeafAccount(facts, stream.account)) return unreachable;
