@@ -7,6 +7,7 @@ import { describeUnmatchedPatterns, unmatchedPatternHint } from "../maintenance/
 import type { Targets } from "../repository/reports/targets.ts";
 import { hiddenRulesWords } from "../repository/store/lifecycle.ts";
 import { shortNameList } from "../text/text.ts";
+import type { AgentAccount } from "./agent-accounts.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
 import { Copies } from "./copies.ts";
 import type { DueWork } from "./due-work.ts";
@@ -129,6 +130,11 @@ export class RepositoryWork {
       const maxPauseMs = "everyMs" in copy.when ? copy.when.everyMs : Infinity;
       jobs.begin({ job: "copy", called: `copy to ${copy.name}`, signal, maxPauseMs }, () => this.#copies.run(copy));
     }
+  }
+
+  /** See `AlarmRound.awaitsBackup`. */
+  awaitsBackup(account: AgentAccount): boolean {
+    return this.#alarms.awaitsBackup(account);
   }
 
   /** Throws like `Jobs.record`. */

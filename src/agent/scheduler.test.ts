@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { connect } from "@nats-io/transport-node";
 import { eventually } from "../../test/support/eventually.ts";
 import { startHooks } from "../../test/support/hook-server.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
@@ -104,10 +105,25 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     const frozen = accounts.connected().map(({ session }) => session.api.connection);
     const twoServers = readSettings(`server: ${proxy.url},${story.server.server.url}\nrepository: /b`, "/r.yaml");
     await using ofTwo = new ServerProbe(twoServers, () => frozen);
-    assert.equal((await ofTwo.probe(signal)).kind, "answered");
+    await eventually(async () => assert.equal((await ofTwo.probe(signal)).kind, "answered"));
     await eventually(() => assert.match(view.facts.outage?.cause ?? "", /timed out/));
     proxy.resume();
     await eventually(() => assert.deepEqual([view.facts.outage, view.facts.streams[0]?.messages], [undefined, 7]));
+  });
+
+  it("AL-4: backs up the other streams after a purge, and so finds an emptied bucket", async () => {
+    await using story = await startStory();
+    await using hooks = await startHooks();
+    const { nc } = story.server;
+    await createStream(nc, { name: "KV_CONF", subjects: ["$KV.CONF.>"], max_msgs_per_subject: 1 });
+    for (let key = 0; key < 20; key++) await nc.request(`$KV.CONF.${key}`, "value");
+    await using prepared = await prepareScheduler(story, `lose at most: 1d\nalarms: {webhook: "${hooks.url}"}`);
+    await prepared.runUntil(/^backup: /m);
+    // Relight's own requests raise no alarm, so these come from another client.
+    await using application = await connect({ servers: story.server.server.url });
+    for (const request of ["PURGE.KV_CONF", "PURGE.ORDERS"]) await application.request(`$JS.API.STREAM.${request}`);
+    // The next scheduled backup is hours away.
+    await eventually(() => assert.match(hooks.calls.map(({ body }) => body).join(), /\$G\/KV_CONF/));
   });
 
   it("repeats a requested backup that has waited for the cluster", async (test) => {

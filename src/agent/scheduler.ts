@@ -203,7 +203,11 @@ export class Scheduler implements AgentWork {
     const { facts, overview } = partOfShard(view, settings.shard);
     const due = dueWork(settings, this.#accounts, facts, overview, view.facts.streams.length > 0);
     const late = accounts.all.filter(
-      (account) => this.#isAsked || due.backups.includes(account.label) || this.#backups.isPostponed(account),
+      (account) =>
+        this.#isAsked ||
+        due.backups.includes(account.label) ||
+        this.#backups.isPostponed(account) ||
+        this.#whole?.awaitsBackup(account),
     );
     const isDue = late.length > 0 || due.backups.includes(wholeSite) || (this.#isAsked && accounts.all.length === 0);
     const isResting = !this.#isAsked && this.#context.clock.monotonic() < this.#backups.restsUntil;

@@ -9,10 +9,11 @@ import {
   isSeenByAgent,
   type RaisedAlarm,
 } from "../../maintenance/overview/alarm.ts";
-import { nextAlarms } from "../../maintenance/overview/alarm-life.ts";
+import { type AlarmObservation, nextAlarms } from "../../maintenance/overview/alarm-life.ts";
 import { namedAlarm } from "../../maintenance/overview/alarms.ts";
 import { type AgentReports, reportOf } from "../../maintenance/overview/facts.ts";
 import { strictestLossMs } from "../../repository/reports/targets.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { ageOf } from "../../repository/snapshots/times.ts";
 import { endsWithin } from "../../system/ends-within.ts";
 import type { AgentAccount } from "../agent-accounts.ts";
@@ -21,7 +22,7 @@ import type { JobContext } from "../job-context.ts";
 import { RestoreLogger } from "../restore-logger.ts";
 import { AlarmService, resolvedMs } from "./alarm-service.ts";
 import { channelsOf, publishOnce } from "./channels.ts";
-import { foldChanges, foldIncidents, gatheringFinder, markTogether } from "./fold-alarms.ts";
+import { foldChanges, foldIncidents, markTogether, planGathering } from "./fold-alarms.ts";
 import { LeftSites } from "./left-sites.ts";
 import { alarmSender } from "./messages.ts";
 import { publishAlarms } from "./request.ts";
@@ -45,6 +46,8 @@ export class AlarmRound {
   #written: Omit<AgentReports["alarms"], "ended"> | undefined;
   #writing: Promise<void> | undefined;
   readonly #began: number;
+  /** Set while new alarms wait for backups that begin at this time or later; RFC 3339. */
+  #backupFrom: string | undefined;
 
   constructor(context: JobContext, watch: ClusterWatch | undefined) {
     this.#context = context;
@@ -63,6 +66,12 @@ export class AlarmRound {
     };
     const channels = channelsOf(context.settings.alarms, { ...context.origin, installation }, publish, context);
     return new AlarmService(channels, context.report, () => context.clock.monotonic());
+  }
+
+  /** Whether new alarms wait for a backup of this account, which may show more of their accident. */
+  awaitsBackup({ triedAt = "" }: AgentAccount): boolean {
+    const from = this.#backupFrom;
+    return from !== undefined && triedAt < from && from <= this.#context.view.now.toISOString();
   }
 
   /** Sends and records alarms until the scheduler ends. Never throws. */
@@ -139,12 +148,12 @@ export class AlarmRound {
   }
 
   #changes(): AlarmChanges {
-    const { view } = this.#context;
+    const { view, accounts } = this.#context;
     const before = this.#lasting ?? [];
     const { at, found, isOver } = view.observeAlarms(before);
     const ofCluster = this.#watch?.alarms(before.filter((alarm) => alarm.kind === "cluster" && isSeenByAgent(alarm)));
-    const isGathering = gatheringFinder(before, found, at);
-    const changes = nextAlarms(before, {
+    const mayBeExplained = (alarm: Alarm): boolean => this.#watch?.mayExplainSoon(alarm) === true;
+    const observation: AlarmObservation = {
       at,
       found: [
         ...found,
@@ -153,9 +162,22 @@ export class AlarmRound {
       ],
       // The watch reports an alarm until a probe has shown that its cause is gone.
       isOver: (alarm) => isSeenByAgent(alarm) || isOver(alarm),
-      mustWait: (alarm) => this.#watch?.mayExplainSoon(alarm) === true || isGathering(alarm),
-    });
-    return markTogether(changes);
+      mustWait: mayBeExplained,
+    };
+    const changes = nextAlarms(before, observation);
+    const began = new Set(changes.began.map(({ id }) => id));
+    const { waiting, backupFrom } = planGathering(
+      found.filter(({ id }) => began.has(id)),
+      {
+        at,
+        triedAt: accounts.all.map(({ triedAt }) => triedAt),
+        streams: began.size > 0 ? view.overview.streams.filter(({ isPresent }) => isPresent).map(keyOf) : [],
+      },
+    );
+    this.#backupFrom = backupFrom;
+    if (waiting.size === 0) return markTogether(changes);
+    const mustWait = (alarm: Alarm): boolean => waiting.has(alarm.id) || mayBeExplained(alarm);
+    return markTogether(nextAlarms(before, { ...observation, mustWait }));
   }
 
   /** Other alarms need the stored targets. This one is for an agent that can neither read nor store them. */

@@ -44,10 +44,12 @@ describe("the delivery of alarms", () => {
     assert.deepEqual([...open], ["n7"]);
   });
 
-  it("tells an incident and its end once in a chat, and each of its streams to a webhook", async () => {
+  it("tells an incident and its end once to a chat, a webhook and a subject", async () => {
     await using hooks = await startHooks();
     const [slack, webhook] = ["slack", "webhook"].map((path) => [{ url: `${hooks.url}/${path}`, headers: {} }]);
-    const service = new AlarmService(channelsOf({ slack, webhook }, origin, assert.fail), () => {});
+    const published: string[] = [];
+    const publish = async (_subject: string, message: string): Promise<void> => void published.push(message);
+    const service = new AlarmService(channelsOf({ slack, webhook, subject: "alarms" }, origin, publish), () => {});
     const began = Array.from({ length: 319 }, (_, index) => {
       return {
         ...alarm(`vanished S${index}`),
@@ -67,10 +69,29 @@ describe("the delivery of alarms", () => {
       got("/slack").map(({ text }) => /^\S+ (.*? more)/.exec(text)?.[1]),
       ["", "Resolved: "].map((over) => `${over}319 streams disappeared: S0, S1, S10 and 316 more`),
     );
-    assert.deepEqual(
-      got("/webhook").map((news) => news.began.length + news.ended.length),
-      [319, 1, 318],
-    );
+    for (const messages of [got("/webhook"), published.map((message) => JSON.parse(message))]) {
+      assert.deepEqual(
+        messages.map((news) => [news.began.length, news.ended.length]),
+        [
+          [1, 0],
+          [0, 1],
+        ],
+      );
+      const [{ id, account, stream, streams, severity }] = messages[0].began;
+      assert.deepEqual([account, stream, streams.length, severity], ["$G", null, 319, "critical"]);
+      assert.equal(messages[1].ended[0].id, id);
+    }
+  });
+
+  it("ends the alarms that 1.4.0 has sent to a program for each stream of an incident", async () => {
+    const ids: string[] = [];
+    const publish = async (_subject: string, message: string): Promise<void> =>
+      void ids.push(...JSON.parse(message).ended.map(({ id }: RaisedAlarm) => id));
+    const service = new AlarmService(channelsOf(receivers, origin, publish), () => {});
+    const ended = ["A", "B"].map((id) => ({ ...alarm(id), toldAs: { id: "A and others", text: "2 streams" } }));
+    service.announce({ lasting: [], began: [], ended });
+    await service.settled();
+    assert.deepEqual(ids, ["A", "B"]);
   });
 
   it("keeps a chat message under 4,000 characters", () => {

@@ -93,7 +93,7 @@ export class AlarmService {
   #tell(changes: AlarmChanges): void {
     this.#lasting = changes.lasting;
     for (const { channel, waiting } of this.#queues) {
-      const { lasting: _lasting, ...news } = channel.listsStreams ? changes : foldIncidents(changes);
+      const { lasting: _lasting, ...news } = foldIncidents(changes, channel);
       if (hasNews(news)) waiting.push(news);
       // The first message stays, because it may be on its way.
       if (waiting.length > maxWaiting) waiting.push(summaryOf(waiting.splice(1)));

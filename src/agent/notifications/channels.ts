@@ -19,8 +19,8 @@ export interface Channel {
   readonly name: string;
   /** It forgets alarms that are not repeated, so each message has all open alarms in `began`. */
   readonly repeats: boolean;
-  /** A program reads it, so it gets an alarm for each stream of an incident. */
-  readonly listsStreams?: boolean;
+  /** Releases up to 1.4.0 sent it an alarm for each stream of an incident. */
+  readonly listedStreams?: boolean;
   /** Resolves when the receiver has accepted the news. News without alarms tests the way, and alerts nobody. */
   send(news: SentNews): Promise<void>;
 }
@@ -43,7 +43,7 @@ export function channelsOf(
         key: `${kind} ${index}`,
         name: `${kind}${all.length > 1 ? ` ${index + 1}` : ""} (${new URL(to.url).host})`,
         repeats: kind === "Alertmanager",
-        listsStreams: kind === "webhook",
+        listedStreams: kind === "webhook",
         send: (news) => send(to, news),
       }),
     );
@@ -77,7 +77,7 @@ export function channelsOf(
             key: "subject",
             name: `subject ${subject}`,
             repeats: false,
-            listsStreams: true,
+            listedStreams: true,
             send: (news: SentNews) => publishParts(subject, news),
           },
         ]),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { stepAlarms } from "../../../test/support/sketch-overview.ts";
 import { type Alarm, causedBy, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
-import { foldChanges, foldIncidents, gatheringFinder, markTogether } from "./fold-alarms.ts";
+import { foldChanges, foldIncidents, markTogether, planGathering } from "./fold-alarms.ts";
 
 const unread = (account: string): Alarm => ({
   id: `no-access ${account}`,
@@ -45,6 +45,10 @@ const ofStream = (stream: string, more: Partial<Alarm>): Alarm => ({
   ...{ text: `APP/${stream} has a problem`, hint: `Undo ${stream}.`, ...more },
 });
 
+const waitingAt = (at: number, fresh: readonly Alarm[]): string[] => [
+  ...planGathering(fresh, { at: second(at), triedAt: [], streams: [] }).waiting,
+];
+
 it("AL-4: the skipping consumers and rollbacks of a power cut are one notification", () => {
   const tell = (...found: Alarm[]) => foldIncidents(markTogether(stepAlarms([], found, second(9)))).began;
   const skipping = [ofStream("A", {}), ofStream("B", {})];
@@ -66,7 +70,7 @@ it("AL-4: a renamed account is one notification with both remedies, which ends w
       ofStream(name, { kind: "history", code: "vanished", unreachableAccount: true, incident }),
     );
     const found = [{ ...successor, text: "SHOP is not backed up" }, ...lost];
-    assert.ok(found.every(gatheringFinder([], found, second(1))));
+    assert.equal(waitingAt(1, found).length, found.length);
     const changes = markTogether(stepAlarms([], found, second(9)));
     const { began } = foldIncidents(changes);
     assert.deepEqual(
@@ -80,10 +84,38 @@ it("AL-4: a renamed account is one notification with both remedies, which ends w
   }
 });
 
-it("AL-4: a deletion waits while further ones are being found, but not for long", () => {
-  const deleted = (at: number): Alarm => ofStream(`S${at}`, { kind: "history", code: "vanished", since: second(at) });
-  const waits = (at: number, ...later: Alarm[]) => gatheringFinder([], [deleted(0), ...later], second(at))(deleted(0));
-  assert.deepEqual([waits(1), waits(5), waits(5, deleted(3)), waits(31, deleted(30))], [true, false, true, false]);
-  const purged = ofStream("P", { kind: "history", code: "messages-lost" });
-  assert.equal(gatheringFinder([], [deleted(0), purged], second(1))(purged), false);
+it("AL-4: losses wait while further ones are being found, but not for long", () => {
+  const purged = (at: number): Alarm =>
+    ofStream(`S${at}`, { kind: "history", code: "messages-lost", since: second(at) });
+  const deleted = (at: number): Alarm => ({ ...purged(at), code: "vanished" });
+  assert.deepEqual([waitingAt(1, [purged(0)]), waitingAt(5, [purged(0)])], [["S0"], []]);
+  assert.deepEqual(waitingAt(5, [purged(0), deleted(3)]), ["S0", "S3"]);
+  assert.deepEqual(waitingAt(31, [deleted(0), deleted(30)]), []);
+  assert.deepEqual(waitingAt(1, [purged(0), ofStream("D", { kind: "damaged" })]), ["S0"]);
+});
+
+it("AL-4: a loss that an audit event has shown waits for a backup of the other streams", () => {
+  const audit = { kind: "purge", at: second(9), client: {} } as const;
+  const purged = ofStream("JOBS", { kind: "history", code: "messages-lost", since: second(10), audit });
+  const plan = (at: number, triedAt: number[], streams = ["APP/JOBS", "APP/KV_CONF"]) => {
+    const { waiting, backupFrom } = planGathering([purged], { at: second(at), triedAt: triedAt.map(second), streams });
+    return [waiting.size, backupFrom];
+  };
+  assert.deepEqual(plan(16, [11, 15]), [1, second(14)]);
+  assert.deepEqual(plan(16, [14, 15]), [0, undefined]);
+  assert.deepEqual(plan(40, [0]), [0, undefined]);
+  assert.deepEqual(plan(16, [0], ["APP/JOBS"]), [0, undefined]);
+});
+
+it("names the account of an incident at its beginning and its end, unless it has several", () => {
+  for (const [account, expected] of [
+    ["APP", "APP"],
+    ["SHOP", null],
+  ] as const) {
+    const lost = { kind: "history", code: "vanished", incident: "gone" } as const;
+    const found = [ofStream("A", lost), ofStream("B", { ...lost, account })];
+    const changes = markTogether(stepAlarms([], found, second(9)));
+    const { ended } = foldIncidents(stepAlarms(changes.lasting.slice(1), [], second(10)));
+    assert.deepEqual([foldIncidents(changes).began[0]?.account, ended[0]?.account], [expected, expected]);
+  }
 });

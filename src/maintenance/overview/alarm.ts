@@ -94,7 +94,7 @@ export interface Alarm {
   /** Its name for people, if `account` is a key. */
   readonly accountName?: string | undefined;
   readonly stream: string | null;
-  /** Of the cluster's alarms: the keys of the streams whose trouble it explains. They get no alarms of their own. */
+  /** Of the cluster's alarms: the keys of the streams whose trouble it explains. They get no alarms of their own. The first notification of an incident lists its streams here too. */
   readonly streams?: readonly string[] | undefined;
   /** Of a late shard or site: the keys of some late streams, whose backups will show that it has recovered. Not sent. */
   readonly witnesses?: readonly string[] | undefined;
@@ -183,8 +183,13 @@ export interface RaisedAlarm extends Omit<Alarm, "actions"> {
   readonly since: string;
   /** The id of the one alarm that receivers get for this one and others with its cause. */
   readonly together?: string | undefined;
-  /** The one alarm that people get for the streams of one accident. Programs get an alarm for each stream. */
-  readonly toldAs?: (Pick<Alarm, "id" | "text"> & Partial<Pick<Alarm, "hint" | "kind">>) | undefined;
+  /**
+   * The one alarm that receivers get for the streams of one accident. `account` is missing if a release up to 1.4.0 has
+   * raised it. That sent an alarm for each stream to `webhook` and `subject`.
+   */
+  readonly toldAs?:
+    | (Pick<Alarm, "id" | "text" | "accountName"> & Partial<Pick<Alarm, "hint" | "kind" | "account">>)
+    | undefined;
 }
 
 export interface AlarmChanges {

@@ -33,7 +33,7 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
   // One merge of `latest` would also bring back what a chosen point in time has given up.
   const incidents = incidentsOf(
     losses.filter((loss) => !loss.alarm.tail?.chosenAt && !salvaged.has(keyOf(loss))),
-    isWholeSite,
+    { isWholeSite, hasAgent: facts.withoutAgent === undefined },
   );
   const withMqtt = new Set(
     losses.filter(({ stream }) => isMqttStream(stream)).map((loss) => incidents.get(loss)?.id ?? loss),

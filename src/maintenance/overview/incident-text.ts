@@ -27,5 +27,7 @@ function whatHappened(alarms: readonly IncidentAlarm[]): string {
   const [request] = requests;
   if (request !== undefined && requests.size === 1) return request;
   if (alarms.every(({ code }) => code === "vanished")) return "disappeared";
-  return alarms.every(({ code }) => code === "tail") ? "were restored without their older messages" : "lost data";
+  if (alarms.every(({ code }) => code === "tail")) return "were restored without their older messages";
+  const [client, ...otherClients] = new Set(alarms.flatMap(({ audit }) => (audit ? clientText(audit.client) : [])));
+  return client && otherClients.length === 0 ? `lost data after requests${client}` : "lost data";
 }

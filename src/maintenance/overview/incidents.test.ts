@@ -5,7 +5,7 @@ import { hintText } from "../../hints/hint.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { noFacts, type RepositoryFacts } from "./facts.ts";
 import { historyAlarms } from "./history-alarms.ts";
-import { belongsTo, type FoundLoss, incidentsOf } from "./incidents.ts";
+import { belongsTo, type FoundLoss, type IncidentScope, incidentsOf } from "./incidents.ts";
 import { judgedFacts } from "./judged-facts.ts";
 import { overviewOf } from "./overview.ts";
 import { siteFactsOf } from "./site-facts.ts";
@@ -16,8 +16,14 @@ function loss(key: string, code: FoundLoss["code"] = "went-back", minute = 0): F
 }
 
 /** The streams that the id of each incident means. */
-function grouped(losses: readonly FoundLoss[], isWholeSite = false, later = losses): readonly (readonly string[])[] {
-  const ids = new Set([...incidentsOf(losses, isWholeSite).values()].map(({ id }) => id));
+function grouped(
+  losses: readonly FoundLoss[],
+  scope: Partial<IncidentScope> = {},
+  later = losses,
+): readonly (readonly string[])[] {
+  const ids = new Set(
+    [...incidentsOf(losses, { isWholeSite: false, hasAgent: false, ...scope }).values()].map(({ id }) => id),
+  );
   return [...ids].map((id) => later.filter((one) => belongsTo(id, one)).map(keyOf));
 }
 
@@ -30,7 +36,7 @@ describe("an incident", () => {
   });
 
   it("still means the rest of its streams, and none that was lost after it was told", () => {
-    assert.deepEqual(grouped(together, false, [...together.slice(1), loss("APP/LATE", "vanished", 66)]), [["APP/A"]]);
+    assert.deepEqual(grouped(together, {}, [...together.slice(1), loss("APP/LATE", "vanished", 66)]), [["APP/A"]]);
     assert.equal(belongsTo("ORDERS", loss("APP/ORDERS")), false);
   });
 
@@ -39,7 +45,7 @@ describe("an incident", () => {
   });
 
   it("may be of several accounts of a whole site", () => {
-    assert.deepEqual(grouped([loss("APP/A"), loss("SHOP/B")], true), [["APP/A", "SHOP/B"]]);
+    assert.deepEqual(grouped([loss("APP/A"), loss("SHOP/B")], { isWholeSite: true }), [["APP/A", "SHOP/B"]]);
   });
 
   it("spans accounts without an agent too, if all accounts are backed up", () => {
@@ -54,6 +60,20 @@ describe("an incident", () => {
       incidents({ ...facts, site: undefined }).map(({ incident }) => incident),
       [undefined, undefined],
     );
+  });
+
+  it("has all that an agent finds within a minute of each other, whatever its kind", () => {
+    const purges = [loss("APP/A", "messages-lost", 10), loss("APP/B", "messages-lost", 11)];
+    const testRun = [...purges, loss("APP/C", "vanished", 12)];
+    const others = [
+      loss("APP/EARLY", "messages-lost", 8),
+      loss("APP/TAIL", "tail", 11),
+      loss("SHOP/D", "vanished", 11),
+    ];
+    const all = [...testRun, ...others, loss("APP/LATE", "messages-lost", 24)];
+    assert.deepEqual([grouped(all, { hasAgent: true }), grouped(all)], [[testRun.map(keyOf)], []]);
+    assert.deepEqual(grouped(purges, { hasAgent: true }), [purges.map(keyOf)]);
+    assert.deepEqual(grouped([loss("APP/A", "messages-lost"), loss("APP/A", "vanished")], { hasAgent: true }), []);
   });
 
   it("may be many purges, but not a few", () => {

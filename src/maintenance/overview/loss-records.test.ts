@@ -62,8 +62,11 @@ describe("loss records", () => {
       ({ account: "APP", stream, audit: { kind: "purge", at: "", client: { user } } }) as const;
     const both = [purgedBy("A", "deploy"), purgedBy("B", "deploy")];
     assert.equal(incidentText(both), '2 streams were purged by user "deploy": APP/A and APP/B');
-    assert.match(incidentText([...both, purgedBy("C", "ops")]), /^3 streams lost data/);
-    assert.match(incidentText([...both, { account: "APP", stream: "C" }]), /^3 streams lost data/);
+    assert.match(incidentText([...both, purgedBy("C", "ops")]), /^3 streams lost data:/);
+    assert.match(
+      incidentText([...both, { account: "APP", stream: "C" }]),
+      /^3 streams lost data after requests by user "deploy":/,
+    );
   });
 
   it("show a client's name as harmless text", () => {

@@ -28,8 +28,8 @@ export interface Status {
   }[];
 }
 
-/** The agent tells its receivers within this time. */
-const settleMs = 8_000;
+/** The agent notifies its receivers within this time. It collects the losses of an accident for up to 30 s. */
+const settleMs = 35_000;
 const purgeAlarmMs = 15_000;
 
 export async function readStatus({ parts }: Installation): Promise<Status> {

@@ -184,7 +184,7 @@ describe("a release in the web UI", () => {
       code: "vanished" as const,
       at: scene.entry(stream).vanishedAt!,
     }));
-    const incident = [...incidentsOf(losses, true).values()][0]!.id;
+    const incident = [...incidentsOf(losses, { isWholeSite: true, hasAgent: true }).values()][0]!.id;
     const { jobs, release } = newServices(scene.repository);
     await assert.rejects(release({ incident, confirm: "2 streams" }, "ann"), /other unresolved data loss/);
     await finished(jobs, release({ account: "APP", stream: "MIXED", confirm: "MIXED" }, "ann"));

@@ -12,6 +12,8 @@ export interface Alarm {
   readonly cure: string;
   /** Shared by the streams that were lost together. */
   readonly incident?: string;
+  /** In a notification: the streams of its incident, or those that an alarm of the cluster explains. */
+  readonly streams?: readonly string[];
   /** Only in the web API: the commands that the page offers by themselves. */
   readonly actions?: readonly { readonly role: string; readonly words: readonly string[] }[];
 }
@@ -39,6 +41,11 @@ export function replayNotifications(notifications: readonly Notification[]): { o
       if (open.has(alarm.id)) findings.push({ invariant: 7, code: "began-twice", text: `"${alarm.id}" began twice` });
       open.set(alarm.id, alarm);
     }
+    for (const [incident, alarms] of Map.groupBy(began.filter(isCritical), (alarm) => alarm.incident)) {
+      if (incident === undefined || alarms.length === 1) continue;
+      const text = `one notification has ${alarms.length} critical alarms for incident ${incident}`;
+      findings.push({ invariant: 7, code: "began-twice", text });
+    }
   }
   return { open: [...open.values()], findings };
 }
@@ -53,6 +60,22 @@ export function judgeEnds(
   return ended.map(({ id }) => ({ invariant: 7, code: "ended-early", text: `"${id}" ended ${why}` }));
 }
 
+/** Replaces the one alarm that a receiver has got for an accident by the alarms of `status` that it stands for. */
+function unfold(alarms: readonly Alarm[], status: readonly Alarm[]): Alarm[] {
+  const ownIds = new Set(alarms.map(({ id }) => id));
+  const members = alarms.flatMap((alarm) => {
+    const { id, text, streams } = alarm;
+    if (streams === undefined || !id.includes(" and others ")) return alarm;
+    const isMember = (other: Alarm): boolean =>
+      other.stream === null
+        ? text.includes(other.text)
+        : ["history", "consumer"].includes(other.kind) && streams.includes(`${other.account}/${other.stream}`);
+    const open = status.filter((other) => isCritical(other) && !ownIds.has(other.id) && isMember(other));
+    return open.length > 0 ? open : alarm;
+  });
+  return [...new Set(members)];
+}
+
 /** Compares the critical alarms of each view with those of `status`. Pure. */
 export function judgeAgreement(
   status: readonly Alarm[],
@@ -65,7 +88,7 @@ export function judgeAgreement(
       .sort()
       .join(", ");
   return Object.entries(others)
-    .filter(([, alarms]) => idsText(alarms) !== idsText(status))
+    .filter(([, alarms]) => idsText(unfold(alarms, status)) !== idsText(status))
     .map(([view, alarms]) => ({
       invariant: 7,
       code: "views-differ",
