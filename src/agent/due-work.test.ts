@@ -102,6 +102,17 @@ describe("the work that is due", () => {
     assert.deepEqual(drillsOf(["A", "B"], 200, 2), []);
   });
 
+  it("is a drill of the latest backup, an hour after a drill of an old one", () => {
+    const dueAfter = (minutes: number, backupMinutes: number): readonly string[] => {
+      const backup = { at: before(backupMinutes), ageMs: (backupMinutes - minutes) * 60_000 };
+      const proven = { at: before(minutes), backup, messages: 20, restoreMs: 1 };
+      const drills = new Map([["APP/FILES", { lastAt: proven.at, hasFailed: false, proven }]]);
+      return due([entry("FILES", 1)], { drills }).drills;
+    };
+    const old = 24 * 24 * 60;
+    assert.deepEqual([dueAfter(61, old), dueAfter(59, old), dueAfter(61, 70)], [["APP/FILES"], [], []]);
+  });
+
   it("is an early drill of a stream that has grown tenfold", () => {
     const proven = { at: before(90), messages: 20, restoreMs: 1 };
     const drills = new Map([["APP/FILES", { lastAt: before(90), hasFailed: false, proven }]]);

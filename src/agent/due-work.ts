@@ -137,7 +137,9 @@ function mayRetry(when: Schedule, attempt: DrillAttempt | undefined, now: Date):
 const drillGroups = 28;
 
 function isDrillDue(when: Schedule, stream: StreamOverview, drills: StreamDrills | undefined, now: Date): boolean {
-  const last = drills && new Date(drills.lastAt);
+  // A drill of an old backup postpones the next one only by an hour.
+  const isSettled = drills?.hasFailed === false && ageOf(drills.lastAt, now.getTime()) > hourMs;
+  const last = drills && new Date((isSettled && stream.testedBackup?.isOld && stream.provenAt) || drills.lastAt);
   if (isDue(when, { last, name: `drill ${crc32(keyOf(stream)) % drillGroups}` }, now)) return true;
   if (!drills?.proven || drills.hasFailed || "cron" in when || !Number.isFinite(when.everyMs)) return false;
   // The drill of a much smaller stream says little about how long a restore takes now.

@@ -1,25 +1,33 @@
 import type { DrillReport } from "../drill/cluster/drill-report.ts";
 import { ExitCode } from "../errors.ts";
 import type { DrillHistory, PastDrill } from "../maintenance/overview/last-drills.ts";
-import type {
-  DrilledMessages,
-  DrilledStream,
-  RestoreDrillReport,
+import {
+  type DrilledMessages,
+  type DrilledStream,
+  type RestoreDrillReport,
+  storedVerdict,
 } from "../maintenance/overview/restore-drill-report.ts";
 import { type DrilledMessagesJson, type PastDrillJson, type Summary, summaryJson } from "./summary-json.ts";
 
 /** What a drill restored, and what differed. */
 export function restoreDrillJson(report: RestoreDrillReport): Summary<"drill restore"> {
-  const { passed, snapshot, serverVersion, streams, site, seconds } = report;
-  const exitCode = passed ? ExitCode.ok : ExitCode.drillFailed;
+  const { isSkipped, snapshot, serverVersion, streams, site, seconds } = report;
+  const exitCode = storedVerdict(report) || isSkipped ? ExitCode.ok : ExitCode.drillFailed;
   const content = { snapshot, server_version: serverVersion, streams: streams.map(streamJson), site, seconds };
-  return summaryJson("drill restore", exitCode, content);
+  return summaryJson("drill restore", exitCode, { ...content, ...(isSkipped && { skipped: true }) });
 }
 
 function streamJson(drilled: DrilledStream): Summary<"drill restore">["streams"][number] {
   const { account, stream, takenAt, restoreSeconds, messages, consumers, differences, notes } = drilled;
-  const about = { account, stream, taken_at: takenAt, restore_seconds: restoreSeconds };
+  const about = { account, stream, taken_at: takenAt, ...backupJson(drilled), restore_seconds: restoreSeconds };
   return { ...about, messages, consumers, differences, notes, ...partialJson(drilled) };
+}
+
+function backupJson({
+  backedUpAt,
+  backupAgeSeconds,
+}: DrilledStream): Pick<PastDrillJson, "backed_up_at" | "backup_age_seconds"> {
+  return backedUpAt === undefined ? {} : { backed_up_at: backedUpAt, backup_age_seconds: backupAgeSeconds };
 }
 
 function partialJson({ partial }: DrilledStream): Pick<PastDrillJson, "partial"> {
@@ -52,6 +60,7 @@ function pastJson(past: PastDrill | undefined): PastDrillJson | null {
     at: time.toISOString(),
     server_version: serverVersion,
     taken_at: stream.takenAt,
+    ...backupJson(stream),
     messages: stream.messages,
     restore_seconds: stream.restoreSeconds,
     ...partialJson(stream),

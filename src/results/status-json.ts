@@ -30,8 +30,12 @@ export interface StatusJson extends HoldsJson {
     readonly backed_up_at: string;
     /** The messages of so many seconds would be lost now. */
     readonly loss_seconds: number;
-    /** When a drill last restored it; null: never. */
+    /** When a drill last restored it; null: never. After a drill of an outdated backup, the time of that backup. */
     readonly proven_at: string | null;
+    /** The time of the backup that this drill restored; RFC 3339. Absent if releases up to 1.4.0 did not record it. */
+    readonly tested_backup_at?: string;
+    /** The age of that backup when the drill began. */
+    readonly tested_backup_age_seconds?: number;
     /** Set if that drill restored only its newest part, and read the rest. Its time to restore is then an estimate. */
     readonly proven_in_part?: true;
     /** Set if it would miss its `back within`, and has a tail: an estimate for `restore --tail`. */
@@ -112,6 +116,7 @@ export function statusJson({
         safeUntil,
         lossMs,
         provenAt,
+        testedBackup,
         isPartlyDrilled,
         tailMs,
       }) => ({
@@ -124,6 +129,10 @@ export function statusJson({
         backed_up_at: safeUntil,
         loss_seconds: lossMs / 1_000,
         proven_at: provenAt,
+        ...(testedBackup && {
+          tested_backup_at: testedBackup.at,
+          tested_backup_age_seconds: testedBackup.ageMs / 1_000,
+        }),
         ...(isPartlyDrilled && { proven_in_part: true }),
         ...(tailMs !== undefined && { tail_restore_seconds: tailMs / 1_000 }),
       }),

@@ -273,10 +273,16 @@ interface Summaries {
   "drill restore": Drill &
     LateShardsJson &
     Pick<RestoreDrillReport, "snapshot" | "site" | "seconds"> & {
-      readonly streams: readonly (Omit<DrilledStream, "takenAt" | "restoreSeconds" | "partial"> & Restored)[];
+      readonly streams: readonly (Omit<
+        DrilledStream,
+        "takenAt" | "backedUpAt" | "backupAgeSeconds" | "restoreSeconds" | "partial"
+      > &
+        Restored)[];
+      /** Nothing was tested, because all selected streams belong to other shards. */
+      readonly skipped?: true;
     };
   "drill list": {
-    /** `proven` is the last drill in which the stream came back as it was. `failed` is the last one, if it did not. */
+    /** `proven` is the successful drill of the newest backup. `failed` lasts until a backup that is not older has passed. */
     readonly streams: readonly {
       readonly account: string;
       readonly stream: string;
@@ -303,6 +309,10 @@ type Restores = {
 type Drill = { readonly exit_code?: 0 | 15; readonly server_version: string };
 type Restored = {
   readonly taken_at: string;
+  /** The time of the backup that was restored, or the point in time. Releases up to 1.4.0 did not record it. */
+  readonly backed_up_at?: string | undefined;
+  /** The age of that backup when the drill began. */
+  readonly backup_age_seconds?: number | undefined;
   /** As measured. With `partial`, this and `messages` are of the restored part. */
   readonly restore_seconds: number;
   /** Set if the stream did not fit, so that only its newest part was restored. */

@@ -101,10 +101,15 @@ export class Metrics {
     );
     streamGauge(
       "stream_proven_timestamp_seconds",
-      "Time of the stream's last successful restore drill, full or partial",
+      "Time of the last successful restore drill, or of its backup if that was outdated",
       ({ provenAt }) => {
         return provenAt === null ? null : Date.parse(provenAt) / 1_000;
       },
+    );
+    streamGauge(
+      "stream_tested_backup_timestamp_seconds",
+      "Time of the backup that the last successful drill restored",
+      ({ testedBackup }) => (testedBackup ? Date.parse(testedBackup.at) / 1_000 : null),
     );
     streamGauge(
       "stream_compared_timestamp_seconds",

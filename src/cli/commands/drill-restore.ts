@@ -14,7 +14,7 @@ import { drillHistoryJson, restoreDrillJson } from "../../results/drill-json.ts"
 import { expiredJson } from "../../results/expired-json.ts";
 import { lateShardsJson } from "../../results/repository-json.ts";
 import { countText, groupDigits } from "../../text/text.ts";
-import { formatSeconds } from "../../time/duration.ts";
+import { formatSeconds, spanText } from "../../time/duration.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { snapshotName } from "../options/moments.ts";
 import { openRepositoryFromFlags } from "../options/open-sites.ts";
@@ -67,15 +67,16 @@ export function registerDrillRestore(parent: Command): void {
         "  relight drill restore latest ORDERS --server-version 2.12 -r /backups/nats\n" +
         "  relight drill restore --all-accounts --system-creds sys.creds \\\n" +
         "    --signing-keys ./keys -r /backups/nats\n" +
-        "\nExit codes: 0 drill passed, 3 some backups have expired, 10 repository not found, 12 wrong password or\n" +
-        "write-only key, 15 drill failed, 130 cancelled.\n",
+        "\nExit codes: 0 drill passed or the shard has no streams, 1 the backup has no streams, 3 some backups have\n" +
+        "expired, 10 repository not found, 12 wrong password or write-only key, 15 drill failed, 130 cancelled.\n",
     );
   addSiteOptions(command, "on-request").action(async (snapshot: string, streams: readonly string[], flags: Flags) => {
     const { RestoreDrillPrinter } = await import("../output/restore-drill-printer.ts");
     const printer = new RestoreDrillPrinter();
     await performCommand<Drilled, RestoreDrillEvent>(command, {
       call: (context) => drill(context, snapshot, streams, flags),
-      exitCode: ({ report, expired }) => (report.passed ? exitCodeOfExpired(expired) : ExitCode.drillFailed),
+      exitCode: ({ report, expired }) =>
+        report.passed || report.isSkipped ? exitCodeOfExpired(expired) : ExitCode.drillFailed,
       renderer: {
         eventText: (event) => printer.take(event),
         eventJson: (event) => event.kind === "preparing" && printMessage(`${event.text}\n`),
@@ -150,11 +151,14 @@ export function registerDrillList(parent: Command): void {
           const rows = histories.map(({ account, stream, proven, failed }) => [
             `${account}/${stream}`,
             proven ? minute(proven.time) : "never",
+            proven?.backup ? spanText(proven.backup.ageMs) : "",
             ...(proven ? restoredCells(proven.stream) : ["", ""]),
             proven?.serverVersion ?? "",
             failed ? `FAILED ${minute(failed.time)}` : "",
           ]);
-          printText(renderTable(["Stream", "Last passed (UTC)", "Messages", "Restore time", "Server", ""], rows));
+          printText(
+            renderTable(["Stream", "Last passed (UTC)", "Backup age", "Messages", "Restore time", "Server", ""], rows),
+          );
         },
         json: (histories) => printJson(drillHistoryJson(histories)),
       },
@@ -196,13 +200,14 @@ export function registerDrillVerifyReport(parent: Command): void {
       renderer: {
         text: async (signed) => {
           const { drillDocument } = await import("../../web/server/documents/drills-document.ts");
-          const { at, passed, serverVersion, messages, totalMs, results } = drillDocument(signed);
+          const { at, passed, serverVersion, messages, totalMs, results, backup } = drillDocument(signed);
           const time = `${at.slice(0, 16).replace("T", " ")} UTC`;
           const took = `${formatSeconds(totalMs / 1_000)} (nats-server ${serverVersion})`;
           printText(
             "The signature is valid. Your copy should match this stored report:\n\n" +
               `Time:     ${time}\n` +
               `Result:   ${passed ? passedText(signed.report.streams) : "drill failed"}\n` +
+              (backup ? `Backup:   ${backup.text}\n` : "") +
               `Streams:  ${groupDigits(results.length)} (${countText(messages, "message")})\n` +
               `Duration: ${took}\n\n`,
           );

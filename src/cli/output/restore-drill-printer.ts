@@ -1,5 +1,6 @@
 import { partialText, wholeSeconds } from "../../maintenance/overview/partial-drills.ts";
 import type { RestoreDrillEvent, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
+import { oldestTestedBackup, testedBackupText } from "../../maintenance/overview/tested-backups.ts";
 import { type Clock, systemClock } from "../../system/clock.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
@@ -69,7 +70,12 @@ export class RestoreDrillPrinter {
     }
   }
 
-  end({ passed, streams, site, seconds }: RestoreDrillReport): void {
+  end(report: RestoreDrillReport): void {
+    const { passed, isSkipped, streams, site, seconds } = report;
+    if (isSkipped) {
+      this.#out.line("Drill skipped: none of the selected streams belongs to this shard.");
+      return;
+    }
     const messages = streams.reduce((sum, stream) => sum + stream.messages, 0);
     const failed = streams.filter(({ differences }) => differences.length > 0).length;
     if (this.#notes.length > 0) this.#out.line(["", ...remarkLines("Note: ", this.#notes)].join("\n"));
@@ -87,6 +93,8 @@ export class RestoreDrillPrinter {
       : `Drill failed: ${what}.`;
     this.#out.line(this.#out.bold(headline));
     if (partial) this.#out.line(`${partial}.`);
+    const backup = oldestTestedBackup(report, new Date(this.#clock.now()));
+    if (backup) this.#out.line(`Backup tested: ${testedBackupText(backup)}`);
     this.#out.line(
       `Restore time: ${formatSeconds(seconds.restore)} (total drill time: ${formatSeconds(seconds.total)})`,
     );

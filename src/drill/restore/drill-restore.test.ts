@@ -3,6 +3,8 @@ import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { eventually } from "../../../test/support/eventually.ts";
+import { hoursAgo } from "../../../test/support/plain-catalogue.ts";
+import { RepositoryScene } from "../../../test/support/repository-scene.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
@@ -10,6 +12,7 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { lastDrills } from "../../maintenance/overview/last-drills.ts";
 import type { DrilledStream, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { isInShard } from "../../repository/snapshots/shard.ts";
 import { drillRestore } from "./drill-restore.ts";
 import { checkDrillSpace, findDrillSpace } from "./drill-space.ts";
 import { MessageAges } from "./message-ages.ts";
@@ -90,7 +93,12 @@ describe("a restore drill", () => {
       await story.publish(stream, 10);
       await story.backUp();
     }
-    await drill(story.repository);
+    const { snapshot } = await story.backUp();
+    assert.deepEqual(
+      (await drill(story.repository)).streams.map(({ backedUpAt }) => backedUpAt).sort(),
+      snapshot.streams.map(({ takenAt }) => takenAt).sort(),
+      "the time of the backup, although it has reused the records",
+    );
     const packs = await readdir(join(story.store.address, "packs"));
     const [entry] = (await story.repository.readSnapshot((await story.repository.snapshots()).at(-1) ?? assert.fail()))
       .streams;
@@ -114,6 +122,21 @@ describe("a restore drill", () => {
       ["BAD", true, true],
       ["GOOD", true, false],
     ]);
+  });
+
+  it("neither passes nor stores a report without a stream", async (context) => {
+    const scene = await RepositoryScene.start(context);
+    const orders = await scene.backup("ORDERS", 2);
+    await scene.snapshot(2, [orders]);
+    const shard = [0, 1].map((index) => ({ index, count: 2 })).find((candidate) => !isInShard(orders, candidate));
+    const options = { snapshot: "latest", streams: [], tool: "relight test", shard };
+    const { passed, isSkipped } = await drillRestore(scene.repository, options);
+    assert.deepEqual([passed, isSkipped], [false, true]);
+
+    await scene.snapshot(1, [{ ...orders, vanishedAt: hoursAgo(1) }]);
+    await assert.rejects(drill(scene.repository), { code: "NO_STREAMS" });
+    await assert.rejects(drillRestore(scene.repository, options), { code: "NO_STREAMS" });
+    assert.deepEqual(await scene.names("reports/"), []);
   });
 
   it("does not begin where the disk, the budget or the memory is too small", async () => {

@@ -1,5 +1,7 @@
 import { tmpdir } from "node:os";
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { openSettingsSession } from "../../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
@@ -19,8 +21,8 @@ import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import { overlaps } from "../../repository/snapshots/shard-cover.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
 import { originNames } from "../../restore/plan/schedule.ts";
-import { findStreams, type StreamSelection } from "../../source/select-streams.ts";
-import { type Context, type EventContext, throwIfCancelled } from "../../system/context.ts";
+import { findStreams, matchStreams, type StreamSelection } from "../../source/select-streams.ts";
+import { type Context, currentDate, type EventContext, throwIfCancelled } from "../../system/context.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { type FoundServer, findBundledServer, findServer } from "../servers/find-server.ts";
 import { LocalServer } from "../servers/local-server.ts";
@@ -30,7 +32,7 @@ import { type DrillRoom, findDrillSpace } from "./drill-space.ts";
 import type { RestoredStream } from "./drilled-backup.ts";
 import { type DrillPlan, newestServer } from "./plan-drill.ts";
 import { planRounds } from "./plan-rounds.ts";
-import { type PlannedStream, plannedStream } from "./planned-stream.ts";
+import { backupTimeOf, type PlannedStream, plannedStream } from "./planned-stream.ts";
 import { restoreBatch } from "./restore-batch.ts";
 
 export interface RestoreDrillOptions extends EventContext<RestoreDrillEvent>, StreamSelection {
@@ -55,13 +57,14 @@ export interface RestoreDrillOptions extends EventContext<RestoreDrillEvent>, St
  * restores the newest part, and reads the rest.
  *
  * Always cleans up. Differences are part of the report. Throws WRONG_KEY with a key that reads no messages, FILE_SYSTEM
- * where not even such a part fits, SERVER_NOT_FOUND, SERVER_START_FAILED, CANCELLED, and what selecting the streams throws.
+ * where not even such a part fits, SERVER_NOT_FOUND, SERVER_START_FAILED, NO_STREAMS, CANCELLED, and what selecting the
+ * streams throws.
  */
 export async function drillRestore(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
   return await reportDrill(repository, options, () => runDrill(repository, options));
 }
 
-/** Checks the key, runs a drill, and stores its report. Throws WRONG_KEY, CANCELLED, and what `run` throws. */
+/** Checks the key, runs a drill, and stores its report. Throws WRONG_KEY, NO_STREAMS, CANCELLED, and what `run` throws. */
 export async function reportDrill(
   repository: Repository,
   options: RestoreDrillOptions,
@@ -73,7 +76,16 @@ export async function reportDrill(
     });
   }
   try {
-    const report = withLateShards(await run(), await lateShardsOf(repository, options));
+    const startedAt = currentDate();
+    const report = withLateShards(withBackupAges(await run(), startedAt), await lateShardsOf(repository, options));
+    if (report.streams.length === 0 && !report.site?.differences.length) {
+      // One idle shard must not fail a job whose other shards drill all streams.
+      if (options.shard && (await matchStreams(repository, options)).states.length > 0)
+        return { ...report, isSkipped: true };
+      throw new RelightError("NO_STREAMS", "nothing was tested: the selected backup has no streams", {
+        hint: hintWith`Specify another snapshot, or a deleted stream by name. List the snapshots with: ${suggested`relight snapshots`}`,
+      });
+    }
     await writeReport(repository, restoreDrill, report).catch((error: unknown) => {
       if (!options.onUnreported || !isRelightError(error)) throw error;
       options.onUnreported(error);
@@ -84,6 +96,14 @@ export async function reportDrill(
     const message = "the drill was cancelled; its test server and temporary files were removed";
     throw new RelightError("CANCELLED", message, { cause: error });
   }
+}
+
+function withBackupAges(report: RestoreDrillReport, now: Date): RestoreDrillReport {
+  const streams = report.streams.map((stream) => ({
+    ...stream,
+    backupAgeSeconds: Math.max(0, now.getTime() - Date.parse(stream.backedUpAt ?? stream.takenAt)) / 1_000,
+  }));
+  return { ...report, streams };
 }
 
 /** The shards that have not backed up their part of what is drilled. Throws the store's errors. */
@@ -143,6 +163,10 @@ export async function prepareRestoreDrill(
 export async function runDrill(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
   const sinceBegin = stopwatch(options);
   const states = (await findStreams(repository, options)).filter(({ entry }) => isInShard(entry, options.shard));
+  if (states.length === 0) {
+    const seconds = { start: 0, restore: 0, restart: 0, compare: 0, total: sinceBegin() };
+    return { passed: false, snapshot: options.snapshot, serverVersion: "", streams: [], seconds };
+  }
   const planned = await Array.fromAsync(states, (state) => plannedStream(repository, state));
   const plan = (version: ServerVersion, room: DrillRoom): readonly DrillPlan[] => planRounds(planned, version, room);
   const { found, rounds } = await prepareRestoreDrill(planned, plan, options);
@@ -251,7 +275,14 @@ async function runRound(
         onEvent?.({ kind: "compared", comparison });
         const { planned, seconds: restoreSeconds, partial } = one;
         const { takenAt } = planned.record;
-        streams.push({ ...comparison, account, takenAt, restoreSeconds, ...(partial && { partial }) });
+        streams.push({
+          ...comparison,
+          account,
+          takenAt,
+          backedUpAt: backupTimeOf(planned),
+          restoreSeconds,
+          ...(partial && { partial }),
+        });
       }
     });
   }

@@ -20,6 +20,10 @@ export async function plannedStream(repository: Repository, state: StreamState):
   return { state, record, added: segments.filter(({ last }) => last > record.through) };
 }
 
+/** Between two backups, the later one has the messages up to the point in time. Pure. */
+export const backupTimeOf = ({ state: { entry, next, until } }: PlannedStream): string =>
+  next && until ? until.toISOString() : entry.takenAt;
+
 export const isCopy = ({ record: { config } }: PlannedStream): boolean =>
   Boolean(config.mirror || config.sources?.length);
 

@@ -102,7 +102,8 @@ async function differencesOf({ change, hasFailed, refusesLogin }: Drill): Promis
   for (const text of "abc") stream.add("subject", text);
   const { info, outline } = await readStreamContent({}, server.session, "S", outlinerFor(undefined));
   const record = { ...info, account: "APP", stream: "S", consumers: [], through: 3, live: outline.sequences };
-  const restored = { planned: { record }, outline, mayDrop: 0, notes: [], error: hasFailed ? error : undefined };
+  const planned = { record, state: { entry: {} } };
+  const restored = { planned, outline, mayDrop: 0, notes: [], error: hasFailed ? error : undefined };
   change?.(server);
   const open = async () => {
     if (refusesLogin) throw new RelightError("NO_CREDENTIALS", "refused");

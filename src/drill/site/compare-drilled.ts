@@ -18,6 +18,7 @@ import { until } from "../../system/until.ts";
 import { notCompared } from "../read-stream.ts";
 import { compareRestored } from "../restore/compare-restored.ts";
 import type { RestoredStream } from "../restore/drilled-backup.ts";
+import { backupTimeOf } from "../restore/planned-stream.ts";
 
 /**
  * Adds to each stream what the restore's own comparison has found. `restored` is by key. `inFiles`: the accounts that
@@ -84,7 +85,13 @@ export async function compareAll(
               one.error ? `restore failed: ${one.error.message}` : `failed to read the stream: ${session?.message}`,
             )
           : await compareRestored(options, session, one);
-      streams.push({ ...comparison, account, takenAt, restoreSeconds: one.seconds });
+      streams.push({
+        ...comparison,
+        account,
+        takenAt,
+        backedUpAt: backupTimeOf(one.planned),
+        restoreSeconds: one.seconds,
+      });
     }
   }
   return streams;

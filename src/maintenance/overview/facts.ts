@@ -39,6 +39,7 @@ import { isShardKind, ShardReader, type ShardReport, type ShardState } from "./s
 import { accountsWithStreams, faultsOfRuns, readSiteFacts, type SiteFacts, type SiteFault } from "./site-facts.ts";
 import type { AlarmsReport, StoredAlarms } from "./stored-alarms.ts";
 import { readStoredAlarms, storedAlarms } from "./stored-alarms.ts";
+import type { TestedBackup } from "./tested-backups.ts";
 
 /** The reports that an agent writes, by their kind. */
 export interface AgentReports {
@@ -155,14 +156,15 @@ export interface Reported<Content> {
 
 /** What the drills of a stream have shown. */
 export interface StreamDrills {
-  /** When it was restored last, and whether all came back; RFC 3339. */
+  /** The time of the drill that has failed, or else of `proven`; RFC 3339. */
   readonly lastAt: string;
   readonly hasFailed: boolean;
   /** The first thing that differed then. */
   readonly difference?: string | undefined;
-  /** The last time that all came back; null: never. */
+  /** The drill of the newest backup of which all came back; null: there is none. */
   readonly proven: {
     readonly at: string;
+    readonly backup?: TestedBackup | undefined;
     /** Of the whole stream. */
     readonly messages: number;
     readonly restoreMs: number;
@@ -457,14 +459,15 @@ async function unendedRestores(
   return { abandoned, merging, restoring };
 }
 
-function streamDrills({ latest, proven }: FoundDrills): StreamDrills {
+function streamDrills({ failed, proven }: FoundDrills): StreamDrills {
   return {
-    lastAt: latest.time.toISOString(),
-    hasFailed: latest !== proven,
-    difference: latest.stream.differences[0],
+    lastAt: (failed ?? proven)?.time.toISOString() ?? "",
+    hasFailed: failed !== undefined,
+    difference: failed?.stream.differences[0],
     proven: proven
       ? {
           at: proven.time.toISOString(),
+          backup: proven.backup,
           messages: proven.stream.messages + (proven.stream.partial?.read.messages ?? 0),
           restoreMs: wholeSeconds(proven.stream) * 1_000,
           ...(proven.stream.partial && { isPartial: true }),

@@ -31,3 +31,49 @@ it("a stream is restore-tested by its last drill without differences, and failed
     UNTESTED: [undefined, undefined],
   });
 });
+
+it("a drill of an older backup neither replaces nor ends the result for a newer one", async (context) => {
+  const scene = await RepositoryScene.start(context);
+  // Three drills, oldest first: the result, and the backup's age in hours.
+  const histories = {
+    KEEPS_PROOF: ["+4", "+500", "+600"],
+    KEEPS_FAILURE: ["+5", "-4", "+500"],
+    HEALED: ["-500", "+500", "+600"],
+    NEWER: ["+600", "+500", "+4"],
+  };
+  await scene.snapshot(
+    4,
+    Object.keys(histories).map((stream) => entryOf(stream, 4)),
+  );
+  for (const drill of [0, 1, 2]) {
+    const streams = Object.entries(histories).map(([stream, { [drill]: result = "" }]) => ({
+      account: "APP",
+      stream,
+      backedUpAt: hoursAgo(Math.abs(Number(result))),
+      differences: Number(result) < 0 ? ["differs"] : [],
+    }));
+    const report = { snapshot: drill === 0 ? "latest" : "5f1c", serverVersion: `drill ${drill}`, streams };
+    await scene.at(3 - drill, () => writeReport(scene.repository, restoreDrill, report));
+  }
+  const found = (await lastDrills(scene.repository)).map(({ stream, proven, failed }) => [
+    stream,
+    [proven?.serverVersion, failed?.serverVersion],
+  ]);
+  assert.deepEqual(Object.fromEntries(found), {
+    KEEPS_PROOF: ["drill 0", undefined],
+    KEEPS_FAILURE: ["drill 0", "drill 1"],
+    HEALED: ["drill 1", undefined],
+    NEWER: ["drill 2", undefined],
+  });
+});
+
+it("a report of an earlier release dates the backup only if its drill named a snapshot", async (context) => {
+  const scene = await RepositoryScene.start(context);
+  await scene.snapshot(4, [entryOf("IDLE", 4), entryOf("NAMED", 4)]);
+  for (const [stream, snapshot] of Object.entries({ IDLE: "latest", NAMED: "5f1c" })) {
+    const streams = [{ account: "APP", stream, takenAt: hoursAgo(500), differences: [] }];
+    await scene.at(1, () => writeReport(scene.repository, restoreDrill, { snapshot, streams }));
+  }
+  const backups = (await lastDrills(scene.repository)).map(({ proven }) => proven?.backup?.at);
+  assert.deepEqual(backups, [undefined, hoursAgo(500)]);
+});

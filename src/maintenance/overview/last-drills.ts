@@ -5,20 +5,22 @@ import { wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { entriesOf } from "../../source/choose-state.ts";
 import type { DrilledStream, RestoreDrillReport } from "./restore-drill-report.ts";
 import { restoreDrill } from "./restore-drill-report.ts";
+import { type TestedBackup, testedBackup } from "./tested-backups.ts";
 
 /** A stream's part in one drill. */
 export interface PastDrill {
   readonly time: Date;
   readonly serverVersion: string;
   readonly stream: DrilledStream;
+  readonly backup: TestedBackup | undefined;
 }
 
 export interface DrillHistory {
   readonly account: string;
   readonly stream: string;
-  /** The last drill in which the stream came back as it was. */
+  /** Of the drills in which the stream came back as it was, that of the newest backup. */
   readonly proven: PastDrill | undefined;
-  /** The last drill, if the stream differed in it. */
+  /** The last drill in which the stream differed, unless a backup that is not older has passed since. */
   readonly failed: PastDrill | undefined;
 }
 
@@ -30,18 +32,18 @@ export async function lastDrills(repository: Repository): Promise<readonly Drill
     return await readIntactReport<RestoreDrillReport>(repository, report);
   });
   return entries.map((entry) => {
-    const { latest, proven } = found.get(keyOf(entry)) ?? {};
-    return { account: entry.account, stream: entry.stream, proven, failed: latest === proven ? undefined : latest };
+    const { proven, failed } = found.get(keyOf(entry)) ?? {};
+    return { account: entry.account, stream: entry.stream, proven, failed };
   });
 }
 
-export interface FoundDrills {
-  readonly latest: PastDrill;
-  /** The last one in which the stream came back as it was. */
-  readonly proven: PastDrill | undefined;
-}
+/** At least one of the two is set. */
+export type FoundDrills = Pick<DrillHistory, "proven" | "failed">;
 
-/** Reads reports from the newest back, until each of the streams was found proven. Throws what `read` throws. */
+/**
+ * Reads reports from the newest back, until each of the streams has passed a drill of what was then its latest backup.
+ * Invariant: a drill of an older backup neither replaces nor ends the result for a newer one. Throws what `read` throws.
+ */
 export async function findDrills(
   reports: readonly ReportName[],
   keys: readonly string[],
@@ -49,17 +51,24 @@ export async function findDrills(
 ): Promise<ReadonlyMap<string, FoundDrills>> {
   const open = new Set(keys);
   const found = new Map<string, FoundDrills>();
-  for (const report of reports.toReversed()) {
+  for (const name of reports.toReversed()) {
     if (open.size === 0) break;
-    const { serverVersion = "", streams = [] } = (await read(report)) ?? {};
+    const report = await read(name);
+    if (report === undefined) continue;
+    const { serverVersion = "", snapshot = "latest", streams = [] } = report;
     for (const stream of streams) {
       const key = keyOf(stream);
       if (!open.has(key)) continue;
-      const drill: PastDrill = { time: report.time, serverVersion, stream };
-      const proven = stream.differences.length > 0 ? undefined : drill;
-      found.set(key, { latest: found.get(key)?.latest ?? drill, proven });
-      if (proven) open.delete(key);
+      const drill = { time: name.time, serverVersion, stream, backup: testedBackup(stream, report, name.time) };
+      const { proven, failed } = found.get(key) ?? {};
+      const isSuperseded = proven !== undefined && backupTime(proven) >= backupTime(drill);
+      const hasPassed = stream.differences.length === 0;
+      if (hasPassed && snapshot === "latest") open.delete(key);
+      if (isSuperseded) continue;
+      found.set(key, hasPassed ? { proven: drill, failed } : { proven, failed: failed ?? drill });
     }
   }
   return found;
 }
+
+const backupTime = ({ backup, time }: PastDrill): string => backup?.at ?? time.toISOString();

@@ -58,6 +58,22 @@ describe("the proofs in an overview", () => {
     assert.deepEqual(total, { streams: 3, lossMs: 7 * minute, restoreMs: 7_000, partlyDrilled: 1, provenAt: ago(50) });
   });
 
+  it("count from the time of an old backup, once there is a newer one", () => {
+    const day = 24 * 60;
+    const tested = (minutes: number, last: StreamEntry, loseAtMostMs = 15 * minute) => {
+      const backup = { at: ago(minutes), ageMs: (minutes - 30) * minute };
+      const drills = byStream({ A: proven(minute, { backup }) });
+      const { total } = overview([last], { drills }, { loseAtMostMs });
+      return [total?.provenAt, total?.oldTestedBackupAt];
+    };
+    const [recent, old] = [backedUp("A", ago(2)), ago(24 * day)];
+    assert.deepEqual(tested(24 * day, recent), [old, old]);
+    assert.deepEqual(tested(24 * day, backedUp("A", old)), [ago(30), old], "no drill could test a newer one");
+    assert.deepEqual(tested(24 * day, { ...recent, isSafety: true }), [ago(30), old]);
+    assert.deepEqual(tested(day, recent), [ago(30), undefined]);
+    assert.deepEqual(tested(6 * day, recent, 7 * day * minute), [ago(30), undefined], "weekly backups");
+  });
+
   it("of comparisons and verifications are those that have ended", () => {
     const compared = [undefined, { at: null, since: ago(9), next: 5 }, { at: ago(40), since: ago(9), next: 5 }];
     const times = compared.map((one) => rowOf(backedUp("A", ago(1), { compared: one })).comparedAt);

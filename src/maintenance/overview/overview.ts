@@ -6,6 +6,7 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isInFuture } from "../../repository/snapshots/times.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import type { RepositoryFacts, StreamDrills } from "./facts.ts";
+import { isOldBackup, type TestedBackup } from "./tested-backups.ts";
 
 /** What would happen to one stream if it were lost now. */
 export interface StreamOverview {
@@ -23,8 +24,13 @@ export interface StreamOverview {
   readonly isPartlyDrilled?: true;
   /** Only if it would miss its `back within`, and has a tail: an estimate for `restore --tail`. */
   readonly tailMs?: number;
-  /** When a drill last restored it and found it right; null: never. */
+  /**
+   * When a drill last restored it and found it right; null: never. If that drill restored an old backup and there are
+   * newer ones, it is the time of that backup.
+   */
   readonly provenAt: string | null;
+  /** What that drill restored, if it is known. */
+  readonly testedBackup?: TestedBackup & { readonly isOld: boolean };
   /** When all its stored messages were last compared with the server; null: never. */
   readonly comparedAt: string | null;
   /** The last drill found differences. */
@@ -56,6 +62,8 @@ export interface OverviewTotal {
   readonly partlyDrilled?: number;
   /** Since when every stream is proven; null: some never were. */
   readonly provenAt: string | null;
+  /** Set if some stream was tested only with an old backup: the time of the oldest one. */
+  readonly oldTestedBackupAt?: string;
 }
 
 /**
@@ -84,6 +92,7 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
       const row = streamOverview(last, {
         target,
         drills: facts.drills.get(keyOf(entry)),
+        backup: entry,
         status: statusOf(stored),
         now,
       });
@@ -116,11 +125,13 @@ const fewMessages = 10_000;
 interface StreamContext {
   readonly target: StreamTarget;
   readonly drills: StreamDrills | undefined;
+  /** The stream's entry in the last snapshot, without what followers have added. */
+  readonly backup: StreamEntry;
   readonly status: LossStatus;
   readonly now: Date;
 }
 
-function streamOverview(entry: StreamEntry, { target, drills, status, now }: StreamContext): StreamOverview {
+function streamOverview(entry: StreamEntry, { target, drills, backup, status, now }: StreamContext): StreamOverview {
   const { account, stream, messages, takenAt } = entry;
   const { isPresent, missingSince, returnedAt } = status;
   // The new messages of a restored stream are at risk from the restore on.
@@ -140,9 +151,24 @@ function streamOverview(entry: StreamEntry, { target, drills, status, now }: Str
     lossMs: isPresent ? lossMs : 0,
     restoreMs: proven ? proven.restoreMs * growth : null,
     ...(proven?.isPartial && { isPartlyDrilled: true }),
-    provenAt: proven?.at ?? null,
+    ...restoreTest(proven, backup, target),
     comparedAt: entry.compared?.at ?? null,
     hasFailedDrill: drills?.hasFailed ?? false,
+  };
+}
+
+function restoreTest(
+  proven: StreamDrills["proven"] | undefined,
+  last: StreamEntry,
+  { loseAtMostMs }: StreamTarget,
+): Pick<StreamOverview, "provenAt" | "testedBackup"> {
+  if (!proven?.backup) return { provenAt: proven?.at ?? null };
+  const isOld = isOldBackup(proven.backup, loseAtMostMs);
+  // Without a newer backup that a drill can restore, another drill would be due for ever.
+  const hasNewerBackup = last.takenAt > proven.backup.at && !last.isSafety;
+  return {
+    provenAt: isOld && hasNewerBackup ? proven.backup.at : proven.at,
+    testedBackup: { ...proven.backup, isOld },
   };
 }
 
@@ -151,12 +177,16 @@ function totalOf(streams: readonly StreamOverview[], siteMs: number): OverviewTo
   if (present.length === 0) return null;
   const restores = present.map(({ restoreMs }) => restoreMs);
   const proofs = present.map(({ provenAt }) => provenAt);
+  const [oldTestedBackupAt] = present
+    .flatMap(({ testedBackup }) => (testedBackup?.isOld ? testedBackup.at : []))
+    .sort();
   const partlyDrilled = present.filter(({ isPartlyDrilled }) => isPartlyDrilled).length;
   return {
     streams: present.length,
     lossMs: present.reduce((most, { lossMs }) => Math.max(most, lossMs), 0),
     restoreMs: restores.includes(null) ? null : restores.reduce<number>((sum, one) => sum + (one ?? 0), siteMs),
     ...(partlyDrilled > 0 && { partlyDrilled }),
+    ...(oldTestedBackupAt && { oldTestedBackupAt }),
     provenAt: proofs.includes(null) ? null : ([...proofs].sort()[0] ?? null),
   };
 }

@@ -1,8 +1,12 @@
 /** One stream of a drill. */
 export interface DrilledStream extends StreamComparison {
   readonly account: string;
-  /** The moment that the backup shows; RFC 3339. */
+  /** When the stream's record was stored; RFC 3339. Later backups of an unchanged stream reuse it. */
   readonly takenAt: string;
+  /** The time of the backup that was restored, or the point in time; RFC 3339. Releases up to 1.4.0 did not record it. */
+  readonly backedUpAt?: string | undefined;
+  /** The age of that backup when the drill began. */
+  readonly backupAgeSeconds?: number | undefined;
   /** From the repository into the server, as measured. With `partial`, this and `messages` are of the restored part. */
   readonly restoreSeconds: number;
   /** Set if the stream did not fit, so that only its newest part was restored. */
@@ -31,6 +35,8 @@ export interface DrilledMessages {
 export interface RestoreDrillReport {
   /** Every restored message and every consumer came back, and no message that was only read is damaged. */
   readonly passed: boolean;
+  /** The selected streams all belong to other shards, so the drill has neither passed nor failed. It is not stored. */
+  readonly isSkipped?: true | undefined;
   /** What was asked for: "latest", or a part of a snapshot's id. */
   readonly snapshot: string;
   readonly serverVersion: string;
@@ -101,4 +107,7 @@ export interface StreamComparison {
 
 /** The verdict of every kind of drill. `ofSite`: the differences that are not about one stream. Pure. */
 export const hasPassed = (streams: readonly StreamComparison[], ofSite: readonly string[] = []): boolean =>
-  ofSite.length === 0 && streams.every(({ differences }) => differences.length === 0);
+  streams.length > 0 && ofSite.length === 0 && streams.every(({ differences }) => differences.length === 0);
+
+/** The verdict of a stored report. Releases up to 1.4.0 stored a drill of no stream as passed. Pure. */
+export const storedVerdict = ({ passed, streams }: RestoreDrillReport): boolean => passed && streams.length > 0;

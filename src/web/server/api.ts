@@ -423,6 +423,8 @@ export interface DrillRow {
   readonly totalMs: number;
   /** Says what was only read, if a stream did not fit. `messages` counts the restored ones. */
   readonly partial?: string | undefined;
+  /** The time and the age of the oldest backup that was restored, if the report has them. */
+  readonly backup?: { readonly text: string; readonly isOld: boolean };
 }
 
 export interface DrillDocument extends DrillRow {

@@ -1,6 +1,10 @@
 import type { AgentReports, CopyReport } from "../../../maintenance/overview/facts.ts";
 import { partialText } from "../../../maintenance/overview/partial-drills.ts";
-import { type RestoreDrillReport, restoreDrill } from "../../../maintenance/overview/restore-drill-report.ts";
+import {
+  type RestoreDrillReport,
+  restoreDrill,
+  storedVerdict,
+} from "../../../maintenance/overview/restore-drill-report.ts";
 import type { TimedReport } from "../../../repository/reports/reports.ts";
 import { type RestoreRecord, restoreKind } from "../../../repository/restores/restore-records.ts";
 import { restoreText } from "../../../repository/restores/restore-text.ts";
@@ -70,12 +74,13 @@ function verificationOutcome(report: VerifiedRepository & TimedReport): Outcome 
   return outcome(text, [findingsText(report), lifecycle?.expiry?.text], durationMs);
 }
 
-function drillOutcome({ passed, streams, site, seconds }: RestoreDrillReport): Outcome {
+function drillOutcome(report: RestoreDrillReport): Outcome {
+  const { streams, site, seconds } = report;
   const differences = streams.map((stream) => stream.differences[0] && `${keyOf(stream)}: ${stream.differences[0]}`);
   const text = `Restore test of ${countText(streams.length, "stream")}${partialText(streams) ? " (partial)" : ""}`;
   return {
     ...outcome(text, [...(site?.differences ?? []), ...differences], seconds.total * 1_000),
-    result: passed ? "ok" : "failed",
+    result: storedVerdict(report) ? "ok" : "failed",
   };
 }
 

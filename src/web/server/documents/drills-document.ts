@@ -1,22 +1,30 @@
 import type { PastDrillReport } from "../../../drill/restore/sign-report.ts";
 import { partialText } from "../../../maintenance/overview/partial-drills.ts";
-import { type RestoreDrillReport, restoreDrill } from "../../../maintenance/overview/restore-drill-report.ts";
+import {
+  type RestoreDrillReport,
+  restoreDrill,
+  storedVerdict,
+} from "../../../maintenance/overview/restore-drill-report.ts";
+import { isOldBackup, oldestTestedBackup, testedBackupText } from "../../../maintenance/overview/tested-backups.ts";
 import { listReports, type ReportName, readIntactReport } from "../../../repository/reports/reports.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import type { DrillDocument, DrillRow } from "../api.ts";
 
 /** Pure. */
-export function drillRow({ id, at, report: { passed, streams, seconds } }: PastDrillReport): DrillRow {
+export function drillRow({ id, at, report }: PastDrillReport): DrillRow {
+  const { streams, seconds } = report;
+  const backup = oldestTestedBackup(report, new Date(at));
   const messages = streams.reduce((sum, one) => sum + one.messages, 0);
   return {
     id,
     at,
-    passed,
+    passed: storedVerdict(report),
     messages,
     streams: streams.length,
     totalMs: seconds.total * 1_000,
     partial: partialText(streams),
+    ...(backup && { backup: { text: testedBackupText(backup), isOld: isOldBackup(backup) } }),
   };
 }
 

@@ -20,6 +20,13 @@ describe("the headline", () => {
     );
   });
 
+  it("does not present the drill of an old backup as a restore test of today's backups", () => {
+    assert.match(
+      text({ now, alarms: [], total: { ...total, oldTestedBackupAt: yesterday }, safe: 38 }),
+      /Estimated restore time: 6 minutes\. Restore-tested only with a backup from yesterday\.$/,
+    );
+  });
+
   it("begins with the worst that is wrong, in a short sentence", () => {
     assert.equal(
       text({ now, alarms: [late, slow], total: { ...total, streams: 2, lossMs: 30 * minute }, safe: 1 }),

@@ -170,14 +170,19 @@ function restoreNotices({ restoring: streams = [] }: HeadlineFacts): readonly No
   ];
 }
 
-function costOf({ lossMs, restoreMs, provenAt, partlyDrilled }: OverviewTotal, now: Date): readonly string[] {
+function costOf(total: OverviewTotal, now: Date): readonly string[] {
+  const { lossMs, restoreMs, provenAt, partlyDrilled, oldTestedBackupAt } = total;
   const atRisk = `Data at risk: the last ${spanWords(lossMs)} of messages.`;
   if (restoreMs === null) return [atRisk, "Estimated restore time: unknown until all streams are restore-tested."];
   const estimate = `Estimated restore time: ${spanWords(restoreMs)}`;
-  if (partlyDrilled) {
-    const partial = `Drills restored only the newest messages of ${countText(partlyDrilled, "stream")} and verified the rest.`;
-    return [atRisk, `${estimate}.`, partial];
-  }
+  const caveats: string[] = [];
+  if (partlyDrilled)
+    caveats.push(
+      `Drills restored only the newest messages of ${countText(partlyDrilled, "stream")} and verified the rest.`,
+    );
+  if (oldTestedBackupAt)
+    caveats.push(`Restore-tested only with a backup from ${dayWords(new Date(oldTestedBackupAt), now)}.`);
+  if (caveats.length > 0) return [atRisk, `${estimate}.`, ...caveats];
   const tested = provenAt === null ? "" : ` (restore-tested ${dayWords(new Date(provenAt), now)})`;
   return [atRisk, `${estimate}${tested}.`];
 }

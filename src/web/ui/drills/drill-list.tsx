@@ -43,7 +43,7 @@ export function DrillList() {
               </tr>
             </thead>
             <tbody>
-              {drills.map(({ id, at, passed, streams, messages, totalMs, partial }) => (
+              {drills.map(({ id, at, passed, streams, messages, totalMs, partial, backup }) => (
                 <tr key={id}>
                   <th scope="row">
                     <a href={linkTo(["drills", id])}>
@@ -54,6 +54,7 @@ export function DrillList() {
                     <Mark state={passed ? "safe" : "wrong"} />
                     {passed ? "passed" : "failed"}
                     {passed && partial && " (partial restore)"}
+                    {backup?.isOld && " (old backup)"}
                   </td>
                   <td class="number streams">{groupDigits(streams)}</td>
                   <td class="number messages">{groupDigits(messages)}</td>

@@ -25,7 +25,7 @@ export function DrillReport({ id, repository }: Props) {
           <Mark state={passed ? "safe" : "wrong"} />
           {passed
             ? `Drill passed: restored ${countText(messages, "message")} in ${countText(streams, "stream")}.`
-            : "Drill failed."}
+            : `Drill failed${streams === 0 ? ": no stream was restored" : ""}.`}
         </h1>
         {partial && <p>{sentence(partial)}</p>}
         {site && site.accounts > 0 && (
@@ -50,6 +50,12 @@ export function DrillReport({ id, repository }: Props) {
           <dt>Restored into</dt>
           <dd>nats-server {serverVersion}</dd>
         </div>
+        {drill.backup && (
+          <div>
+            <dt>Backup tested</dt>
+            <dd>{drill.backup.text}</dd>
+          </div>
+        )}
         {phases.map(({ name, ms }) => (
           <div key={name}>
             <dt>{name}</dt>

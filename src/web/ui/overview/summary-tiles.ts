@@ -102,6 +102,8 @@ function lastDrill(overview: OverviewDocument): Reading {
   const hasFailed = alarmState(overview, "failed-drill") || existingStreams(overview).some((row) => row.hasFailedDrill);
   if (hasFailed) return { value, detail: "Failed", state: "wrong" };
   if (alarmState(overview, "no-drill")) return { value, detail: "Overdue", state: "late" };
+  const oldBackupAt = overview.total?.oldTestedBackupAt;
+  if (oldBackupAt) return { value, detail: `Tested a backup from ${age(oldBackupAt, overview)} ago` };
   return lastDrillAt ? { value, detail: "Passed", state: "safe" } : { value, detail: "No restore test yet" };
 }
 

@@ -148,6 +148,7 @@ function Facts({ row, momentsSince }: Pick<StreamDocument, "row" | "momentsSince
         <dd>
           {provenAt ? dayWords(new Date(provenAt), new Date()) : "never"}
           {row.isPartlyDrilled && <small class="soft"> partially</small>}
+          {row.testedBackup?.isOld && <small class="soft"> old backup</small>}
         </dd>
       </div>
       <div>
