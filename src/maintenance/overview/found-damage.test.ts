@@ -6,6 +6,7 @@ import { objectOf, type PiecePlace } from "../../repository/packs/pack-writer.ts
 import { readDamageLog } from "../../repository/reports/damage-log.ts";
 import { writeReport } from "../../repository/reports/reports.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
+import type { Damage } from "../../repository/verify/findings.ts";
 import { type ReportOptions, verifyAndReport } from "../../repository/verify/verify-repository.ts";
 import { alarmsOf } from "./alarms.ts";
 import { FactReader } from "./facts.ts";
@@ -30,6 +31,7 @@ async function start(context: TestContext) {
     a,
     b,
     entryA,
+    entryB,
     snapshot,
     open,
     facts,
@@ -69,6 +71,19 @@ describe("RP-113: damage that a command finds", () => {
     await site.flip(site.b);
     await site.failToRead(site.b);
     assert.match(await site.alarm(), /backups of APP\/B may not be restorable/);
+  });
+
+  it("is accepted only as far as it was found", async (context) => {
+    const site = await start(context);
+    for (const piece of [site.a, site.b, site.entryB.record]) await site.flip(piece);
+    for (const piece of [site.a, site.entryB.record]) await site.failToRead(piece);
+    const objects = (damages: readonly Damage[] = []) => damages.map(({ object }) => object).sort();
+    assert.deepEqual(
+      objects((await site.verify({ accepts: true })).accepted),
+      [site.a.pack, site.entryB.record.pack].map(objectOf).sort(),
+    );
+    await site.flip(site.entryB.record);
+    assert.deepEqual(objects((await site.verify({ accepts: true })).damages), [objectOf(site.b.pack)]);
   });
 
   it("of an older backup is read by verify, and ends when that backup is forgotten", async (context) => {
@@ -141,6 +156,7 @@ describe("RP-113: damage that a command finds", () => {
     await site.verify();
     assert.equal(await site.alarm(), "none");
 
+    site.scene.advance(1_000);
     await site.flip(site.a);
     for (const index of [0, 1]) await site.verify({ share: 1, shard: { index, count: 2 } });
     assert.match(await site.alarm(), /backups of APP\/A may not be restorable/);

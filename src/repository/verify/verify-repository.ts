@@ -275,8 +275,10 @@ export async function verifyAndReport(
   const found = { ...verified, ...(lifecycle && { lifecycle }) };
   // A full report does not list all that its verification has shown.
   const verifiedBefore = known.length < reportedDamages ? known : found.damages;
-  // A failed read stops at the first damaged piece, and its alarm is about the whole object.
-  const seen = [...verifiedBefore, ...logged.map(({ offsets: _offsets, ...damage }) => damage)];
+  // A verification has no offsets for a damaged record, so the same error identifies it.
+  const isLogged = ({ object, text }: Damage): boolean =>
+    logged.some((failure) => failure.object === object && failure.text === text);
+  const seen = [...verifiedBefore, ...logged, ...found.damages.filter((damage) => !damage.offsets && isLogged(damage))];
   const now = accepts ? { at: (await repository.store.now()).toISOString(), seen } : undefined;
   const { damages, accepted } = acceptDamage(found.damages, { earlier, now });
   const report = { ...found, damages: damages.slice(0, reportedDamages), accepted: withEachSnapshotOnce(accepted) };

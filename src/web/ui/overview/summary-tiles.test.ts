@@ -50,3 +50,13 @@ it("does not hide an empty copy behind a current one", () => {
   const copies = [copy, { ...copy, name: "b", state: "late", newestAt: null } as const];
   assert.deepEqual(readTile("Off-site copy", [], { copies }), ["Empty", "b (oldest of 2)", "late"]);
 });
+
+it("does not show the drill of an old backup as passed", () => {
+  const total = { streams: 1, lossMs: 0, restoreMs: 1_000, provenAt: ago(0) };
+  const lastDrill = (changes: object) =>
+    (
+      readTile("Last drill", [streamRow("A")], { lastDrillAt: ago(0), total: { ...total, ...changes } }) as unknown[]
+    ).slice(1);
+  assert.deepEqual(lastDrill({}), ["Passed", "safe"]);
+  assert.match(String(lastDrill({ oldTestedBackupAt: ago(600) })), /^Tested a backup from \d+ \w+ ago,$/);
+});
