@@ -86,6 +86,31 @@ describe("RP-113: damage that a command finds", () => {
     assert.deepEqual(objects((await site.verify({ accepts: true })).damages), [objectOf(site.b.pack)]);
   });
 
+  it("is not hidden by what a verification says about other damage", async (context) => {
+    const site = await start(context);
+    await site.flip(site.a);
+    await site.failToRead(site.a);
+    await writeReport(site.open(), "damaged-packs", { packs: [site.entryB.record.pack] });
+    site.scene.advance(-1_000);
+    const damage = (code: string, { pack }: PiecePlace) => ({
+      code,
+      object: objectOf(pack),
+      streams: [],
+      snapshots: [],
+    });
+    const accepted = [damage("OBJECT_MISSING", site.entryB.record)];
+    await writeReport(site.open(), "verification", { damages: [damage("OBJECT_OVERWRITTEN", site.a)], accepted });
+    const { foundDamage = [] } = await site.facts();
+    assert.deepEqual(
+      foundDamage.map(({ object }) => object),
+      [objectOf(site.a.pack)],
+    );
+
+    // The search through the snapshots is not repeated.
+    site.scene.fail("get", "snapshots/", "STORE_FAILED");
+    assert.deepEqual((await site.facts()).foundDamage, foundDamage);
+  });
+
   it("of an older backup is read by verify, and ends when that backup is forgotten", async (context) => {
     for (const isVerified of [false, true]) {
       const site = await start(context);
@@ -110,6 +135,7 @@ describe("RP-113: damage that a command finds", () => {
       await site.flip(site.a);
       await site.failToRead(site.a);
       assert.equal((await site.verify()).damages.length, 1, "verify reads the pack without --read-data");
+      assert.equal(knownDamage(await site.facts()).length, 1);
       await site.flip(site.a);
       await site.verify();
       assert.equal(await site.alarm(), "none");
@@ -134,6 +160,9 @@ describe("RP-113: damage that a command finds", () => {
     const [oldest = assert.fail()] = await site.open().snapshots();
     await assert.rejects(site.open().readSnapshot(oldest), { code: "REPOSITORY_DAMAGED" });
     assert.match(await site.alarm(), /cannot be read/);
+    site.scene.fail("get", site.snapshot, "STORE_FAILED");
+    assert.match(await site.alarm(), /cannot be read/, "a store error is no repair");
+    site.scene.heal();
     await site.scene.damage(site.snapshot, () => intact);
     assert.equal(await site.alarm(), "none");
   });

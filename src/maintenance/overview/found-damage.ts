@@ -19,7 +19,7 @@ import {
 } from "../../repository/verify/verification-reports.ts";
 import { withPresentDamage } from "./present-damage.ts";
 
-/** Damage that the last verification of the whole repository does not list. */
+/** Damage that a failed read or the verification of one shard has found. */
 export interface FoundDamage extends Damage {
   /** When a command found it; RFC 3339. */
   readonly at: string;
@@ -42,18 +42,14 @@ interface DamageSources {
 export async function readFoundDamage(site: Repository, sources: DamageSources): Promise<readonly FoundDamage[]> {
   const { reports, failures, verified, last, cache } = sources;
   const verifications = lastVerificationReports(reports);
-  const listed = [...(verified?.damages ?? []), ...(verified?.accepted ?? [])];
   const found: FoundDamage[] = [];
   for (const report of verifications.filter(({ kind }) => kind !== verificationKind())) {
     const ofShard = await cache(report.name, () => readIntactReport<VerifiedRepository>(site, report));
-    listed.push(...(ofShard?.accepted ?? []));
     if (!ofShard?.damages.length) continue;
     const { damages } = withPresentDamage(ofShard, await site.withSetAside.snapshots(), last);
-    const unlisted = damages.filter((damage) => !isListed(damage, listed));
-    found.push(...unlisted.map((damage) => ({ ...damage, at: report.time.toISOString() })));
-    listed.push(...unlisted);
+    found.push(...damages.map((damage) => ({ ...damage, at: report.time.toISOString() })));
   }
-  const open = unverifiedFailures(failures, listed, verifications[0]?.time.toISOString());
+  const open = failures.filter((failure) => !isVerified(failure, verified, verifications[0]?.time));
   if (open.length === 0) return found;
 
   const repository = site.withoutDamageLog();
@@ -67,23 +63,11 @@ export async function readFoundDamage(site: Repository, sources: DamageSources):
   return found;
 }
 
-function isListed(damage: Damage, listed: readonly Damage[]): boolean {
-  return covers(
-    listed.filter(({ object, code }) => object === damage.object && code !== "OBJECT_OVERWRITTEN"),
-    damage,
-  );
-}
-
-/** The failures that no verification accounts for. `listed`: its damage, accepted or not. Pure. */
-function unverifiedFailures(
-  failures: readonly ReadFailure[],
-  listed: readonly Damage[],
-  verifiedAt = "",
-): readonly ReadFailure[] {
-  const isVerified = (failure: ReadFailure): boolean =>
-    lacksPiece(failure)
-      ? failure.at < verifiedAt || listed.some(({ object }) => object === failure.object)
-      : isListed(failureDamage(failure), listed);
-  const unique = new Map(failures.toReversed().map((failure) => [failureKey(failure), failure]));
-  return [...unique.values()].reverse().filter((failure) => !isVerified(failure));
+/** Whether a verification accounts for the failure, so that its own alarm or acceptance applies. Pure. */
+function isVerified(failure: ReadFailure, verified: VerifiedRepository | undefined, verifiedAt?: Date): boolean {
+  const listed = [verified?.damages, verified?.accepted]
+    .flatMap((damages) => damages ?? [])
+    .filter(({ object, code }) => object === failure.object && code !== "OBJECT_OVERWRITTEN");
+  if (!lacksPiece(failure)) return covers(listed, failureDamage(failure));
+  return listed.length > 0 || Date.parse(failure.at) < Number(verifiedAt);
 }

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { entryOf, hoursAgo } from "../../../test/support/plain-catalogue.ts";
 import { RepositoryScene } from "../../../test/support/repository-scene.ts";
-import { writeReport } from "../../repository/reports/reports.ts";
-import { lastDrills } from "./last-drills.ts";
-import { restoreDrill } from "./restore-drill-report.ts";
+import { listReports, writeReport } from "../../repository/reports/reports.ts";
+import { findDrills, lastDrills } from "./last-drills.ts";
+import { type RestoreDrillReport, restoreDrill } from "./restore-drill-report.ts";
 
 it("a stream is restore-tested by its last drill without differences, and failed by a later one with some", async (context) => {
   const scene = await RepositoryScene.start(context);
@@ -76,4 +76,30 @@ it("a report of an earlier release dates the backup only if its drill named a sn
   }
   const backups = (await lastDrills(scene.repository)).map(({ proven }) => proven?.backup?.at);
   assert.deepEqual(backups, [undefined, hoursAgo(500)]);
+});
+
+it("a successful drill of the latest backup ends the search, even if a newer backup has failed and is gone", async (context) => {
+  const scene = await RepositoryScene.start(context);
+  const drill = (snapshot: string, stream: string, backupAge?: number, differences: readonly string[] = []) => ({
+    snapshot,
+    streams: [{ account: "APP", stream, backedUpAt: backupAge && hoursAgo(backupAge), differences }],
+  });
+  // Oldest first. The third report is damaged, and an earlier release has written the last one.
+  const contents = [
+    drill("latest", "A", 9),
+    drill("latest", "B", 6),
+    undefined,
+    drill("latest", "A", 6, ["differs"]),
+    drill("latest", "A", 7),
+    drill("latest", "B", undefined, ["differs"]),
+  ];
+  for (const index of contents.keys()) await scene.at(6 - index, () => writeReport(scene.repository, restoreDrill, {}));
+  const found = await findDrills(
+    await listReports(scene.repository),
+    ["APP/A", "APP/B"],
+    async () => contents.pop() as RestoreDrillReport | undefined,
+  );
+  assert.deepEqual([found.get("APP/A")?.failed, found.get("APP/A")?.proven?.backup?.at], [undefined, hoursAgo(7)]);
+  assert.ok(found.get("APP/B")?.failed);
+  assert.equal(contents.length, 1, "the oldest report is not read");
 });
