@@ -10,6 +10,8 @@ export const warningKinds: readonly AlarmKind[] = [
   "no-copy",
   "no-retention",
   "expired-backlog",
+  "removed-messages",
+  "skipped-messages",
 ];
 
 export function severityOf(alarm: Pick<Alarm, "code"> & { readonly kind: AlarmKind | "test" }): "warning" | "critical" {

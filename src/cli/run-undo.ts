@@ -8,6 +8,7 @@ import { suggested } from "../hints/shell-command.ts";
 import { removesAcknowledged } from "../jetstream/limit-of.ts";
 import type { Session } from "../jetstream/session.ts";
 import { newestEntries } from "../repository/log/latest-followed.ts";
+import { consumerAccidents, consumerAccidentText } from "../repository/losses/consumer-accident.ts";
 import type { ExpiredBacklog } from "../repository/losses/expired-backlogs.ts";
 import { readLossStatus } from "../repository/losses/read-loss-status.ts";
 import { readSetAsideBackups } from "../repository/losses/set-aside-backups.ts";
@@ -20,7 +21,6 @@ import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts"
 import { observedAt, type StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { type Accident, accidentText, toldAccident } from "../restore/choose/accident.ts";
 import { limitsWithoutRoom } from "../restore/choose/choose-backups.ts";
-import { consumerAccidents, consumerAccidentText } from "../restore/choose/consumer-accident.ts";
 import { Accidents } from "../restore/choose/find-accidents.ts";
 import type { UnprovenRemoval } from "../restore/choose/queue-purges.ts";
 import { RestoreLog } from "../restore/job/restore-log.ts";

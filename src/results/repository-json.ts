@@ -7,6 +7,7 @@ import type { RepositoryStats } from "../maintenance/inspect/repository-stats.ts
 import type { ReleasePlan } from "../maintenance/release/release-stream.ts";
 import type { LiveStream } from "../maintenance/verify/compare-live.ts";
 import type { ExpiredBacklog } from "../repository/losses/expired-backlogs.ts";
+import type { StreamNotice } from "../repository/losses/open-findings.ts";
 import type { UnreleasedLoss } from "../repository/losses/unreleased-losses.ts";
 import type { RestoreRecord } from "../repository/restores/restore-records.ts";
 import type { LateShard } from "../repository/runs/late-shards.ts";
@@ -229,6 +230,14 @@ export interface BacklogsJson {
   /** Consumers that have missed backed-up messages because of a limit. A backup lists only those that it has found first. */
   readonly expired_backlogs?: readonly ExpiredBacklog[] | undefined;
 }
+
+export interface FindingsJson {
+  /** The warnings about removed and skipped messages that this run has raised or extended. */
+  readonly findings?: readonly StreamNotice[] | undefined;
+}
+
+export const findingsJson = (findings: readonly StreamNotice[]): FindingsJson =>
+  findings.length > 0 ? { findings } : {};
 
 export const backlogsJson = (backlogs: readonly ExpiredBacklog[]): BacklogsJson =>
   backlogs.length > 0 ? { expired_backlogs: backlogs } : {};

@@ -1,4 +1,5 @@
 import type { RaisedAlarm } from "../maintenance/overview/alarm.ts";
+import type { StreamNote } from "../maintenance/overview/alarms.ts";
 import type { ReplicaCheck } from "../maintenance/overview/replicas-report.ts";
 import type { OverviewDocument, PageState, SessionDocument, StreamRow } from "../web/server/api.ts";
 import type { HoldsJson } from "./holds-json.ts";
@@ -41,6 +42,8 @@ export interface StatusJson extends HoldsJson {
     /** Set if it would miss its `back within`, and has a tail: an estimate for `restore --tail`. */
     readonly tail_restore_seconds?: number;
   })[];
+  /** Changes that `undo` lists, and that raise no alarm. Newest first. */
+  readonly notes?: readonly StreamNote[] | undefined;
   /** The site that all this is about, if the repository has several, or a named one. Unless one was chosen, it is the worst. */
   readonly site?: string | undefined;
   /** The state of each site, if none was chosen. */
@@ -87,6 +90,7 @@ export function statusJson({
   streams,
   shards,
   copies,
+  notes,
   replicas = [],
 }: Status): StatusJson {
   return {
@@ -137,6 +141,7 @@ export function statusJson({
         ...(tailMs !== undefined && { tail_restore_seconds: tailMs / 1_000 }),
       }),
     ),
+    ...(notes.length > 0 && { notes }),
     ...(replicas.length > 0 && {
       replicas: replicas.map(({ account, stream, verifiedAt = null, notChecked = null, damage }) => {
         return { account, stream, verified_at: verifiedAt, not_checked: notChecked, damaged: damage?.servers ?? [] };

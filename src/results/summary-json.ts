@@ -13,13 +13,13 @@ import type { Removal } from "../maintenance/sites/change-site.ts";
 import type { KeptSite } from "../maintenance/sites/keep-site.ts";
 import type { SiteRow } from "../maintenance/sites/list-sites.ts";
 import type { MovedSite } from "../maintenance/sites/move-site.ts";
+import type { ConsumerAccident } from "../repository/losses/consumer-accident.ts";
 import type { SetAsideBackup } from "../repository/losses/set-aside-backups.ts";
 import type { UnreleasedLoss } from "../repository/losses/unreleased-losses.ts";
 import type { Unexpected } from "../repository/snapshots/snapshot.ts";
 import type { ThawResult } from "../repository/verify/archived-objects.ts";
 import type { VerifiedRepository } from "../repository/verify/verify-repository.ts";
 import type { Accident } from "../restore/choose/accident.ts";
-import type { ConsumerAccident } from "../restore/choose/consumer-accident.ts";
 import type { UnprovenRemoval } from "../restore/choose/queue-purges.ts";
 import type { Fault } from "../restore/plan/fault.ts";
 import type { LostMessages } from "../source/stream-reader.ts";
@@ -34,6 +34,7 @@ import type { WithLossReport } from "./loss-report-json.ts";
 import type {
   BacklogsJson,
   CopiedSnapshotJson,
+  FindingsJson,
   ImportedSetJson,
   LateShardsJson,
   LiveStreamJson,
@@ -136,7 +137,8 @@ interface Summaries {
           readonly blocked?: readonly string[];
           readonly repack?: RepackJson;
         } & Losses &
-          BacklogsJson)
+          BacklogsJson &
+          FindingsJson)
       | { readonly dry_run: true }
     );
   snapshots: Losses &

@@ -126,7 +126,7 @@ groups:
     rules:
       - alert: RelightAlarm
         expr: |
-          max by (namespace, job, kind) (relight_alarms{kind!~"not-covered|set-aside|slow-restore|no-drill|no-verification|no-copy|no-retention|expired-backlog"})
+          max by (namespace, job, kind) (relight_alarms{kind!~"not-covered|set-aside|slow-restore|no-drill|no-verification|no-copy|no-retention|expired-backlog|removed-messages|skipped-messages"})
             unless on (namespace, job, kind) (relight_alarm_info{code="tail"} unless on (namespace, job, kind) relight_alarm_info{code!="tail"})
             unless on (namespace, job, kind) ALERTS{alertname=~"Relight[A-Z].*", alertname!="RelightAlarm"}
         for: 2m
@@ -138,7 +138,7 @@ groups:
       - alert: RelightAlarm
         expr: |
           max by (namespace, job, kind) (
-            relight_alarms{kind=~"not-covered|set-aside|slow-restore|no-drill|no-verification|no-copy|no-retention|expired-backlog"}
+            relight_alarms{kind=~"not-covered|set-aside|slow-restore|no-drill|no-verification|no-copy|no-retention|expired-backlog|removed-messages|skipped-messages"}
               or (relight_alarm_info{code="tail"} unless on (namespace, job, kind) relight_alarm_info{code!="tail"})
           )
             unless on (namespace, job, kind) ALERTS{alertname=~"Relight[A-Z].*", alertname!="RelightAlarm"}

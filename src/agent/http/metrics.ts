@@ -1,6 +1,7 @@
 import { collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import type { Alarm } from "../../maintenance/overview/alarm.ts";
 import { copyReport } from "../../maintenance/overview/facts.ts";
+import { openNotices } from "../../maintenance/overview/finding-notices.ts";
 import { coveredLosses } from "../../maintenance/overview/history-alarms.ts";
 import { streamsWithoutBackup } from "../../maintenance/overview/new-streams.ts";
 import { replicaChecks } from "../../maintenance/overview/replica-checks.ts";
@@ -158,6 +159,10 @@ export class Metrics {
     gauge("repository_size_bytes", "Size of this site's backup data, measured hourly", [], (size) => {
       if (view.storedBytes === undefined) size.remove();
       else size.set(view.storedBytes);
+    });
+    gauge("stream_notes", "Number of changes that can be undone and raise no alarm", [...ofStream, "kind"], (one) => {
+      for (const notice of openNotices(view.facts, view.overview))
+        if (notice.severity === "note") one.inc({ ...labelsOf(notice), kind: notice.kind });
     });
     // Released alert rules fire whenever a series exists, so kinds without an alarm must stay absent instead of 0.
     gauge("alarms", "Number of active alarms by kind", ["kind"], (one) => {

@@ -18,6 +18,8 @@ export interface QueueState {
   readonly timeMs: number;
   /** They may have been read long before the messages. */
   readonly consumers: readonly ConsumerCounters[];
+  /** Of a first state that allows per-message TTLs: its messages that may have expired by the second. */
+  readonly expired?: SequenceRanges | undefined;
 }
 
 export interface ConsumerReading {
@@ -48,8 +50,8 @@ export type UnprovenReason = "delivered" | "limits" | "consumers-changed" | "no-
 export type CounterResult =
   /** The second state has every message of the first. */
   | { readonly kind: "intact" }
-  /** At least `count` messages were removed after the first state without ever being delivered to a consumer. */
-  | { readonly kind: "undelivered"; readonly count: number }
+  /** At least `count` messages were removed after the first state without ever being delivered to `consumers`. */
+  | { readonly kind: "undelivered"; readonly count: number; readonly consumers: readonly string[] }
   | { readonly kind: "unproven"; readonly reason: UnprovenReason };
 
 /**
@@ -65,10 +67,12 @@ export type CounterResult =
 export function applyCounterRule(interval: QueueInterval): CounterResult {
   const { before, after } = interval;
   if (before.sequences.difference(after.sequences).count === 0) return { kind: "intact" };
-  const maxEvicted = countPossibleEvictions(interval);
-  const bounds = before.consumers.flatMap((consumer) => countUndelivered(consumer, interval) ?? []);
+  const maxEvicted = countPossibleEvictions(interval) + countPossibleExpiries(interval);
+  const counts = before.consumers.map((consumer) => countUndelivered(consumer, interval));
+  const bounds = counts.filter((count) => count !== undefined);
   const undelivered = Math.max(0, ...bounds);
-  if (undelivered > maxEvicted) return { kind: "undelivered", count: undelivered - maxEvicted };
+  const names = before.consumers.filter((_, index) => (counts[index] ?? 0) > maxEvicted).map(({ name }) => name);
+  if (undelivered > maxEvicted) return { kind: "undelivered", count: undelivered - maxEvicted, consumers: names };
   if (undelivered > 0) return { kind: "unproven", reason: "limits" };
   if (bounds.length < before.consumers.length) return { kind: "unproven", reason: "consumers-changed" };
   if (before.consumers.length > 0) return { kind: "unproven", reason: "delivered" };
@@ -149,6 +153,13 @@ const clockMarginMs = 5_000;
 /** A generous bound for the subject and the record header of a stored message. */
 const maxOverheadBytes = 4_096;
 
+/** An upper bound on the messages that their own TTLs can have removed. Any message that no state has may have had one. */
+function countPossibleExpiries({ before, after }: QueueInterval): number {
+  if (!before.config.allow_msg_ttl && !after.config.allow_msg_ttl) return 0;
+  const unseen = after.lastSequence - before.lastSequence - after.sequences.above(before.lastSequence).count;
+  return (before.expired?.count ?? Number.POSITIVE_INFINITY) + Math.max(0, unseen);
+}
+
 /** An upper bound on the messages that the stream's own settings can have removed. */
 function countPossibleEvictions({ before, after, maxPayload }: QueueInterval): number {
   const unbounded = Number.POSITIVE_INFINITY;
@@ -157,7 +168,7 @@ function countPossibleEvictions({ before, after, maxPayload }: QueueInterval): n
   const isEverSet = (name: string): boolean => Boolean(config[name] || laterConfig[name]);
   const wasLowered = limitNames.some((name) => limitOf(laterConfig[name]) < limitOf(config[name]));
   if (wasLowered || config.retention !== laterConfig.retention) return unbounded;
-  if (isEverSet("allow_msg_ttl") || isEverSet("allow_msg_schedules")) return unbounded;
+  if (isEverSet("allow_msg_schedules")) return unbounded;
   const maxAgeMs = limitOf(config.max_age) / 1e6;
   const isTooYoungToExpire = maxAgeMs === unbounded || after.timeMs + clockMarginMs - before.oldestMs < maxAgeMs;
   if (!isTooYoungToExpire) return unbounded;

@@ -32,7 +32,7 @@ function overAge(change: StreamChange, clock: RunClock): number {
 }
 
 /** The latest time that the server's clock can have shown when the messages were listed. It alone expires them. */
-function serverTime({ info, live }: StreamChange, { now, started = now() }: RunClock): number {
+export function serverTime({ info, live }: StreamChange, { now, started = now() }: RunClock): number {
   const told = Date.parse(String(info.ts));
   // Servers before 2.10 do not tell their time.
   if (Number.isNaN(told)) return Date.parse(now()) + 5_000;

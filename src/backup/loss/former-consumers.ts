@@ -1,8 +1,11 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import type { ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
-import { filtersOf } from "../../jetstream/consumer-filters.ts";
+import { filtersOf, subjectsOf } from "../../jetstream/consumer-filters.ts";
 import { withoutHold } from "../../jetstream/held-consumer.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
+import { hasConsumerExpired } from "../../repository/losses/consumer-accident.ts";
+import { isRemembered } from "../../repository/losses/open-findings.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import type { ConsumerStart, FormerConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { dayMs } from "../../time/duration.ts";
@@ -16,8 +19,6 @@ import {
 } from "./consumer-state-loss.ts";
 import { progressAboveFloor } from "./progress-above-floor.ts";
 
-/** A consumer that nobody has put back for this long was meant to change. */
-const rememberedMs = 30 * dayMs;
 /** Changes of one consumer within this time are one accident, such as a bad deploy and its rollback. */
 const togetherMs = dayMs;
 /** Some applications make a durable consumer for each of their instances. */
@@ -25,7 +26,7 @@ const maxRemembered = 100;
 
 /** The last backup of a stream. */
 export interface ConsumersBefore {
-  readonly record: Pick<StreamRecord, "consumers" | "former" | "state">;
+  readonly record: Pick<StreamRecord, "consumers" | "former" | "narrowed" | "state">;
   /** When a run last saw the stream like that; RFC 3339. */
   readonly takenAt: string;
   /** The restores of the stream since then, oldest first. */
@@ -109,17 +110,16 @@ export function formerConsumers(before: ConsumersBefore | undefined, now: Consum
   const all = [...remembered, ...lost, ...ahead.map((one) => beforeSkipping(one, before, now.at))];
   const newest = new Map(all.map(({ name, foundAt }) => [name, Date.parse(foundAt)]));
   const open = all
-    .filter((one) => one.cause === "ahead" || Date.parse(one.foundAt) > (newest.get(one.name) ?? 0) - togetherMs)
+    .filter(
+      (one) =>
+        one.cause === "ahead" || one.skipped || Date.parse(one.foundAt) > (newest.get(one.name) ?? 0) - togetherMs,
+    )
     .filter((one) => stillMatters(one, live.get(one.name), now.config));
   const dropped = new Set(
     [...open.filter(hasConsumerExpired), ...open.filter((one) => !hasConsumerExpired(one))].slice(0, -maxRemembered),
   );
   return open.filter((one) => !dropped.has(one));
 }
-
-/** Whether the server may have removed it, as it does with the consumer of an instance that has ended. Pure. */
-export const hasConsumerExpired = ({ cause, config }: FormerConsumer): boolean =>
-  cause === "deleted" && Number(config.inactive_threshold ?? 0) > 0;
 
 /** The position of a consumer in a backup, or its earlier position if the consumer was ahead of the stream. Pure. */
 export function sighting(
@@ -159,7 +159,10 @@ export function beforeSkipping(
 const wasAhead = (old: ConsumerInfo, { record }: Pick<ConsumersBefore, "record">, now: ConsumerInfo): boolean =>
   isAhead(old, record.state.last_seq) && old.delivered.consumer_seq === now.delivered.consumer_seq;
 
-const keepsSequences = ({ restores }: ConsumersBefore, { isContinued }: Pick<ConsumersNow, "isContinued">): boolean =>
+export const keepsSequences = (
+  { restores }: ConsumersBefore,
+  { isContinued }: Pick<ConsumersNow, "isContinued">,
+): boolean =>
   isContinued && restores.every(({ action, renumbered }) => action !== "create" && action !== "replace" && !renumbered);
 
 /** What a backup has found, without what restores and time have ended since. Pure. */
@@ -174,7 +177,7 @@ export function stillValid(
     if (moved.has(name) || (backlog && next && hasReturned)) return false;
     // Skipped messages are a loss, which only an undo or a release ends.
     if (cause === "ahead") return restores.length === 0 || keepsSequences(before, now);
-    return keepsSequences(before, now) && Date.parse(now.at) - Date.parse(foundAt) < rememberedMs;
+    return keepsSequences(before, now) && isRemembered(foundAt, now.at);
   });
 }
 
@@ -224,9 +227,18 @@ export function isConsumerRecreated(old: ConsumerInfo, now: ConsumerInfo, sequen
   const deliveries = now.delivered.consumer_seq - old.ack_floor.consumer_seq;
   const passed = sequences?.above(old.delivered.stream_seq).upTo(now.delivered.stream_seq).count ?? 0;
   const isFiltered = filtersOf(now.config).length + filtersOf(old.config).length > 0;
+  // An update that narrows the filter shrinks the backlog too.
+  const isNarrowed = !coversFilters(subjectsOf(now.config), subjectsOf(old.config));
   const hasSkipped = isFiltered || !sequences ? deliveries + now.num_pending < old.num_pending : deliveries < passed;
-  return deliveries < 0 || hasSkipped || startText(now) !== startText(old);
+  return deliveries < 0 || (hasSkipped && !isNarrowed && !startsAtFirst(now)) || startText(now) !== startText(old);
 }
+
+/** A new consumer with this policy would have begun at the first message. So one that has skipped messages is the old one. */
+const startsAtFirst = ({ config }: ConsumerInfo): boolean => (config.deliver_policy ?? "all") === "all";
+
+/** Whether each of `others` lies within one of `filters`. Pure. */
+export const coversFilters = (filters: readonly string[], others: readonly string[]): boolean =>
+  others.every((other) => filters.some((filter) => new SubjectPattern(filter).covers(other)));
 
 /** No update can change these. */
 const startText = ({ config }: ConsumerInfo): string =>
@@ -260,7 +272,7 @@ function stillMatters(former: FormerConsumer, live: ConsumerInfo | undefined, { 
   const { cause, position, next, backlog } = former;
   // A person who deletes a consumer that was ahead has chosen another position.
   if (cause === "ahead") return live !== undefined && live.delivered.stream_seq + 1 >= (next?.start.sequence ?? 0);
-  if (!live || !next || backlog) return true;
+  if (!live || !next || backlog || cause === "skipped") return true;
   const hasSkipped = (next.start.sequence ?? Number.POSITIVE_INFINITY) > position + 1;
   return retention !== "workqueue" && (hasSkipped || live.delivered.stream_seq < furthestPosition(former));
 }

@@ -1,12 +1,14 @@
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { compareStates, type LossKind } from "./compare-states.ts";
 import { hasResetCreation, hasSameCreation, type StreamEvidence } from "./creation-time.ts";
-import { deletionsAfter, type Markers, markersOf } from "./stream-change.ts";
+import { type CurrentStream, deletionsAfter, type Markers, markersOf } from "./stream-change.ts";
 
 /** A stream at a later moment: live, or in a later backup. */
 export interface LaterStream extends StreamEvidence, Partial<Pick<StreamRecord, "segments" | "exactThrough">> {
   /** A restore has made it, which can give it a new creation time. */
   readonly isRestored: boolean;
+  /** It applies only to the backup for which it was read. */
+  readonly expired?: CurrentStream["expired"];
   /** Of a key-value bucket. `since`: the last sequence of the backup that it is compared with. */
   readonly markers?: ((since: number) => Markers | undefined) | undefined;
 }
@@ -35,12 +37,19 @@ export function laterIn(record: StreamRecord): LaterStream {
  * takes for the work of a program. The messages of a queue need the counter rule instead. Pure.
  */
 export function lossBetween(known: StreamRecord, later: LaterStream, evenSmall = false): LossKind | undefined {
-  const { info, live, segments, exactThrough, at, isRestored } = later;
+  const { info, live, segments, exactThrough, expired, at, isRestored } = later;
   const { state } = info;
   const hasOldMessages = state.messages > 0 && Date.parse(state.first_ts) <= Date.parse(known.state.last_ts);
   if (known.live.count === 0 && known.consumers.length === 0) return undefined;
   const messages = live && {
-    stream: { info, live, ...(segments && { segments }), exactThrough, markers: later.markers?.(known.through) },
+    stream: {
+      info,
+      live,
+      ...(segments && { segments }),
+      exactThrough,
+      expired,
+      markers: later.markers?.(known.through),
+    },
     times: { now: () => at },
     evenSmall,
   };

@@ -9,6 +9,8 @@ export interface CurrentStream extends Partial<Pick<StreamRecord, "segments" | "
   readonly live: SequenceRanges;
   /** Of a key-value bucket, if they were counted. */
   readonly markers?: Markers | undefined;
+  /** From `readExpired`. Without it, a stream that allows per-message TTLs explains any removal. */
+  readonly expired?: SequenceRanges | undefined;
 }
 
 /** How many subjects end with the marker of a deletion, and how many of those came after the last backup. */

@@ -1,5 +1,5 @@
-// Detects purges that only the server's audit events reveal. A purged work queue looks as if its workers had finished
-// all jobs, so no comparison with a backup finds that loss.
+// Detects purges that only the server's audit events or a queue's consumers reveal. A purged work queue looks as if its
+// workers had finished all jobs, so no comparison of its messages finds that loss.
 //
 // Any client can forge an event, so one counts only if the stream's counters confirm it. The last state before the
 // purge is then pinned, which protects it from prunes. An event has two times: `at` is when the server purged, and
@@ -15,6 +15,7 @@ import { auditText, summarizeEvents } from "../../repository/snapshots/loss-reco
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type EarlierStream, packsToPin, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { stateBeforePurge } from "../../source/state-before-purge.ts";
+import { countText } from "../../text/text.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import {
   type Counts,
@@ -25,6 +26,7 @@ import {
   uncheckedPurges,
 } from "../loss/audited-purges.ts";
 import { isLargeLoss } from "../loss/loss-threshold.ts";
+import type { QueueStep } from "../loss/queue-steps.ts";
 import type { LastBackup } from "./check-backup.ts";
 import type { History } from "./decide-history.ts";
 import type { Loss } from "./find-loss.ts";
@@ -48,6 +50,8 @@ interface StreamComparison {
   readonly stored: StoredMessages;
   /** The stream has been replaced or rolled back since the last backup, so their counters cannot be compared. */
   readonly hasDiverged: boolean;
+  /** The purges of a queue that its consumers' counters prove, oldest first. */
+  readonly counted: readonly QueueStep[];
 }
 
 /** The last stored state before `purges`: a backup, or a state from the log of a continuous backup. */
@@ -94,6 +98,33 @@ async function purgesBeforeReading(context: StoreContext, stream: StreamComparis
  * last backup, because a backup can run between a purge and the storing of its event. Throws the store's errors.
  */
 export async function checkPurges(context: StoreContext, stream: StreamComparison): Promise<CheckedPurges> {
+  const audited = await checkEvents(context, stream);
+  return audited.loss ? audited : { ...audited, loss: await describeCountedLoss(context, stream) };
+}
+
+async function describeCountedLoss(context: StoreContext, stream: StreamComparison): Promise<CheckedPurges["loss"]> {
+  const { last, history, stored, counted } = stream;
+  const [first] = counted;
+  // A safety backup leaves events to the next backup, and an event knows more than the counters.
+  const awaitsEvent =
+    context.isSafety && pendingPurges({ ...context, isSafety: undefined }, last.entry.stream).length > 0;
+  if (!first || history.pinned || awaitsEvent) return undefined;
+  const { backupAt, ...pin } = await chooseBackupToPin(context, first, last);
+  const count = counted.reduce((sum, { result }) => sum + (result.kind === "undelivered" ? result.count : 0), 0);
+  const text = `the stream lost at least ${countText(count, "message")} that its consumers had not received. Its limits do not explain the loss`;
+  const purge = {
+    at: [],
+    states: counted.map(({ entry }) => entry.takenAt),
+    survivors: encodeSurvivingJobs({ through: counted.at(-1)?.before.lastSequence ?? 0 }, stored),
+    followedAt: first.entry.takenAt > backupAt ? first.entry.takenAt : undefined,
+  };
+  return {
+    note: { code: "messages-lost", text, backupAt },
+    pinned: { ...pin, isContinued: true, reason: text, purge },
+  };
+}
+
+async function checkEvents(context: StoreContext, stream: StreamComparison): Promise<CheckedPurges> {
   const { last } = stream;
   const pending = await purgesBeforeReading(context, stream);
   if (pending.length === 0) return { auditedUntil: last.entry.auditedUntil };
@@ -136,7 +167,10 @@ function describeLoss(
 }
 
 /** An undo must not restore the jobs that survived the purge, even if workers have finished them by then. */
-function encodeSurvivingJobs(beforePurge: StreamRecord, afterPurge: StoredMessages): string | undefined {
+function encodeSurvivingJobs(
+  beforePurge: Pick<StreamRecord, "through">,
+  afterPurge: StoredMessages,
+): string | undefined {
   const sequences = afterPurge.live.upTo(beforePurge.through);
   return sequences.count > 0 ? Buffer.from(sequences.toBytes()).toString("base64") : undefined;
 }
@@ -151,10 +185,9 @@ function mayHidePurge({ last: { record }, stored: { info } }: StreamComparison):
 
 /** Whether the purge is already reported as an ordinary loss. The commit attaches the event to that loss. */
 function isFoundByComparison(purge: AuditEvent, { last, history, stored }: StreamComparison): boolean {
-  if (removesAcknowledged(last.record.config)) return false;
-  if (history.notes.some(({ code }) => code === "messages-lost")) return true;
   const wasRecreated = stored.info.created !== last.record.created;
-  if (wasRecreated) return true;
+  const isFoundNow = wasRecreated || history.notes.some(({ code }) => code === "messages-lost");
+  if (isFoundNow) return !removesAcknowledged(last.record.config);
   const candidates = (last.entry.losses ?? []).filter(({ audit }) => audit === undefined || audit.at === purge.at);
   return candidates.some((loss) => mayHaveCaused(purge, loss));
 }
@@ -207,7 +240,7 @@ type BackupPin = Pick<EarlierStream, "record" | "packs" | "takenAt"> & { readonl
 /** A state is a base backup, plus any changes from the log of a continuous backup. Only a backup can be pinned. */
 async function chooseBackupToPin(
   context: StoreContext,
-  { entry }: StateBefore,
+  { entry }: Pick<StateBefore, "entry">,
   lastBackup: LastBackup,
 ): Promise<BackupPin> {
   const { repository, run } = context;

@@ -50,7 +50,8 @@ export async function checkRestores(
 
   if (await isResultOf(context, lastRestore, backup, current)) {
     const restoredRecord = estimateRestoredRecord(lastRestore.after, backup.record, current);
-    if (!findLoss(restoredRecord, current, context)) return confirmRestores(restores, lastRestore);
+    if (!findLoss(restoredRecord, { ...current, expired: undefined }, context))
+      return confirmRestores(restores, lastRestore);
   } else if (!undoesOpenLoss(restores, backup.entry)) {
     // The restore did not produce this stream. That matters only if the restore would otherwise close a loss.
     return { kind: "none" };

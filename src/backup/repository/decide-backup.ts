@@ -8,6 +8,7 @@ import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { withoutAside } from "../../jetstream/set-aside-config.ts";
 import { joinSubjects } from "../../repository/snapshots/audit-event.ts";
+import type { Removal } from "../../repository/snapshots/finding.ts";
 import { continuesIncident } from "../../repository/snapshots/loss-record.ts";
 import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import {
@@ -17,7 +18,6 @@ import {
   type StreamRecord,
 } from "../../repository/snapshots/stream-record.ts";
 import { countText } from "../../text/text.ts";
-import { formerConsumers } from "../loss/former-consumers.ts";
 import { limitsLowered } from "../loss/limits-lowered.ts";
 import type { CheckedBackup } from "./check-backup.ts";
 import type { CheckedPurges } from "./check-purges.ts";
@@ -42,6 +42,9 @@ export interface Reading {
   /** Undefined if nothing is known of an earlier backup. */
   readonly history: History | undefined;
   readonly purges?: CheckedPurges | undefined;
+  /** Those that no loss covers. */
+  readonly removals?: readonly Removal[] | undefined;
+  readonly positions?: Pick<StreamRecord, "former" | "narrowed"> | undefined;
   readonly merged: MergedSegments;
   /** Set if messages were taken from the backups that a restore used, instead of being read. */
   readonly compared?: Compared | undefined;
@@ -62,22 +65,13 @@ export interface NewBackup {
 /** The new record and entry of a stream that has changed. Pure. */
 export function decideBackup(run: RunFacts, inspection: StreamInspection, reading: Reading): NewBackup {
   const { account, stream, isSafety } = run;
-  const { consumers, ahead, restores } = inspection;
+  const { consumers, restores } = inspection;
   const { stored, history, keys, purges, merged } = reading;
   const { info, takenAt, live, through, exactThrough, marks } = stored;
   const last = history?.isExpectedDeletion ? undefined : lastBackupOf(inspection);
   const isFirstBackup = inspection.lastEntry === undefined || history?.isExpectedDeletion === true;
   const continued = sameStreamBackup(last, reading.checked);
   const { openLosses, pins } = decideLossesAndPins(inspection, reading, run.started);
-  const consumersBefore = last && { record: last.record, takenAt: last.entry.takenAt, restores };
-  const former = formerConsumers(consumersBefore, {
-    config: info.config,
-    consumers,
-    ahead,
-    sequences: live,
-    isContinued: continued !== undefined,
-    at: takenAt,
-  });
   // A consumer's `carriedState` lists acknowledgements from an earlier backup. After a rollback or a restore, its
   // sequences may belong to other messages.
   const keepsHistory = continued !== undefined && restores.length === 0;
@@ -103,8 +97,8 @@ export function decideBackup(run: RunFacts, inspection: StreamInspection, readin
     pages: last?.record.pages,
     before: pins,
     keyLevel: keys.level,
-    lowered: continued && limitsLowered(continued, info.config, takenAt),
-    former: former.length > 0 ? former : undefined,
+    lowered: continued && limitsLowered(continued, info.config, takenAt, restores),
+    ...reading.positions,
     serverId: info.config.storage === "memory" ? run.serverId : run.standaloneServerId,
   };
 
@@ -188,7 +182,11 @@ function addPurgePin(pins: readonly EarlierStream[], added: EarlierStream): read
   const others = pins.filter(({ takenAt }) => takenAt !== added.takenAt);
   const purges = [existing?.purge, added.purge].filter((purge) => purge !== undefined);
   const purgeTimes = [...new Set(purges.flatMap(({ at }) => at))].sort();
-  const merged = { ...added, ...existing, purge: { ...added.purge, at: purgeTimes, subjects: joinSubjects(purges) } };
+  const merged = {
+    ...added,
+    ...existing,
+    purge: { ...existing?.purge, ...added.purge, at: purgeTimes, subjects: joinSubjects(purges) },
+  };
   return [merged, ...others].sort((a, b) => b.takenAt.localeCompare(a.takenAt));
 }
 
@@ -204,7 +202,7 @@ function comparedAfter({ stored, checked, merged, compared: reused }: Reading, s
  * The stream's last sequence before its consumers were read. Undefined if a consumer did not respond, or the stream
  * was recreated meanwhile.
  */
-function sequenceOfConsumers(
+export function sequenceOfConsumers(
   { beforeConsumers, consumers, missing }: StreamInspection,
   info: StreamInfo,
 ): number | undefined {

@@ -1,19 +1,13 @@
 // Finds the backed-up messages that a limit has removed before a durable consumer received them. The counter rule
 // supplies the proof: a consumer's position alone does not, because servers move it past removed messages.
+
 import { isBucketName } from "../../archive/read/bucket-content.ts";
-import { ignoring } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
-import { subjectText } from "../../formats/subjects/subject-text.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { readOutlines } from "../../jetstream/capture/read-outlines.ts";
-import { subjectsOf } from "../../jetstream/consumer-filters.ts";
 import { limitNames } from "../../jetstream/limit-of.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import { openRanges } from "../../repository/losses/expired-backlogs.ts";
 import { streamMatcher } from "../../repository/reports/targets.ts";
 import { onlyPublishes, type RestoreRecord } from "../../repository/restores/restore-records.ts";
-import { backupsUpTo } from "../../repository/snapshots/kept-backups.ts";
 import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import type { MissedRange } from "../../repository/snapshots/missed-range.ts";
 import { isLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -21,15 +15,16 @@ import { type StreamRecord, withRemovedMessages } from "../../repository/snapsho
 import { oldest } from "../../source/apply-limits.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { plainState } from "../../source/stream-state.ts";
-import { throwIfCancelled } from "../../system/context.ts";
 import { type ConsumerCounters, findUndelivered, readsEverything } from "../loss/counter-rule.ts";
 import { evicted } from "../loss/evicted.ts";
 import { isOfApplication } from "../loss/former-consumers.ts";
+import { liveMatches, unlessCancelled } from "../loss/live-matches.ts";
 import { readMatches, sessionMaxPayload, toQueueState } from "../loss/queue-evidence.ts";
 import { changeOf, strictest } from "../loss/stream-change.ts";
 import type { LastBackup } from "./check-backup.ts";
 import type { NewBackup, Reading } from "./decide-backup.ts";
 import { lastBackupOf, type StreamInspection, sameStreamBackup } from "./decide-reading.ts";
+import { hasBackupWith } from "./remaining-backups.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** An abandoned consumer misses messages between any two backups, and every snapshot repeats its ranges. */
@@ -95,27 +90,19 @@ async function areCopiesAccountedFor(
   const state = toQueueState(record);
   if (readsEverything(consumer, { before: state, after: state })) return false;
   const passed = record.live.above(delivered.from.position).upTo(positionOf(consumer)).difference(copies);
-  const others = await liveMatches(context, reading.stored.info, passed, consumer);
+  const others = await liveMatches(context, reading.stored.info, passed, consumer.config);
   return deliveries >= others.count + Math.max(1, returned - copies.above(positionOf(consumer)).count);
 }
 
-/** The streams of a run share one listing of the snapshots. */
-const listings = new WeakMap<StoreContext["run"], ReturnType<StoreContext["repository"]["snapshots"]>>();
-
 /** Drops the oldest ranges as long as retention has removed their backups. */
 async function withoutForgotten(
-  { repository, run }: StoreContext,
+  context: StoreContext,
   stream: StreamEntry,
   ranges: readonly MissedRange[],
 ): Promise<MissedRange[]> {
   for (const [index, range] of ranges.entries()) {
-    if (!listings.has(run)) listings.set(run, repository.snapshots());
     const origin = { ...stream, account: range.account ?? stream.account };
-    const { value: backup } = await backupsUpTo(repository, origin, range, listings.get(run)).next();
-    if (!backup) continue;
-    const mayBeInLog = async (): Promise<boolean> =>
-      backup.takenAt === range.backupAt && Number(await repository.log.begins()) < Date.parse(range.seenAt);
-    if (backup.lastSequence >= range.first || (await mayBeInLog())) return ranges.slice(index);
+    if (await hasBackupWith(context, origin, range)) return ranges.slice(index);
   }
   return [];
 }
@@ -185,7 +172,7 @@ async function findNewRanges(
     const deliveries = now.delivered.consumer_seq - consumer.delivered.consumer_seq;
     const isWorthReading = deliveries > 0 && deliveries < removed.count + passed.count;
     let received = isFiltered ? new SequenceRanges() : passed;
-    if (isFiltered && isWorthReading) received = await liveMatches(context, info, passed, consumer);
+    if (isFiltered && isWorthReading) received = await liveMatches(context, info, passed, consumer.config);
     const { count = 0, among = removed } = findUndelivered(consumer, removed.union(received), interval) ?? {};
     const times = { backupAt: last.entry.takenAt, seenAt: context.started };
     if (count > 0)
@@ -195,14 +182,6 @@ async function findNewRanges(
 }
 
 const positionOf = ({ delivered }: ConsumerCounters): number => delivered.stream_seq;
-
-/** Evidence that cannot be read proves nothing, and must not fail the backup. */
-const unlessCancelled =
-  (context: StoreContext) =>
-  (error: unknown): undefined => {
-    throwIfCancelled(context);
-    return ignoring()(error);
-  };
 
 /** The last backup, plus all messages that continuous backup has stored since. */
 async function withFollowedMessages(
@@ -214,20 +193,4 @@ async function withFollowedMessages(
   if (!entry || !record) return last;
   const state = { ...record.state, first_ts: last.record.state.first_ts };
   return { entry, record: { ...withRemovedMessages(record, last.record), state, config: last.record.config } };
-}
-
-async function liveMatches(
-  context: StoreContext,
-  info: StreamInfo,
-  among: SequenceRanges,
-  { config }: ConsumerCounters,
-): Promise<SequenceRanges> {
-  const matches = new SequenceRanges();
-  if (among.count === 0) return matches;
-  const filters = subjectsOf(config).map((filter) => new SubjectPattern(filter));
-  const range = { from: among.first, through: among.last, signal: context.signal };
-  await readOutlines(context.session.api, info, range, ({ sequence, subject }) => {
-    if (filters.some((filter) => filter.covers(subjectText(subject)))) matches.append(sequence);
-  }).catch(unlessCancelled(context));
-  return matches.intersection(among);
 }

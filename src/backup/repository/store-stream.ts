@@ -8,8 +8,10 @@ import { markDifference } from "../../repository/reports/differences.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { storedBytesOf, storeRecord } from "../../repository/snapshots/record-index.ts";
-import { needsUndo, packsOf, type StreamEntry, type Unexpected } from "../../repository/snapshots/snapshot.ts";
+import { isLoss, needsUndo, packsOf, type StreamEntry, type Unexpected } from "../../repository/snapshots/snapshot.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
+import { readExpired } from "../loss/expired-messages.ts";
+import { readLostPositions } from "../loss/skipped-messages.ts";
 import { type SeenStream, seeStream } from "../reader/live-messages.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
 import { checkPurges, pendingPurges } from "./check-purges.ts";
@@ -37,6 +39,7 @@ import { mergeSegments } from "./merge-segments.ts";
 import { missedRanges } from "./missed-messages.ts";
 import { fitsStream, type Positions, readPositions, validatePositions } from "./read-positions.ts";
 import { readBaseline } from "./readable-baseline.ts";
+import { decideFindings, findRemovals } from "./record-findings.ts";
 import { resumeFull, resumeIncremental } from "./resume-stream.ts";
 import { findReusable, type Reusable } from "./reuse-restored.ts";
 import { hasSpentPins } from "./spent-pins.ts";
@@ -73,15 +76,21 @@ export async function storeStream(
   const unchanged = unchangedEntry(inspection, context);
   // An unchanged stream can still have an unchecked purge, if the event was stored after the last backup.
   if (unchanged && pendingPurges(context, stream).length === 0) {
+    const missed = unchanged.missed && (await missedRanges(context, inspection));
+    const findings = inspection.intact && (await decideFindings(context, inspection, inspection.intact.record));
     return {
-      entry: unchanged.missed ? { ...unchanged, missed: await missedRanges(context, inspection) } : unchanged,
+      entry: {
+        ...unchanged,
+        ...(unchanged.missed && { missed }),
+        ...((findings || unchanged.findings) && { findings }),
+      },
       how: "unchanged",
       unexpected: collectStreamFindings(inspection, inspection.intact?.record).map(withStreamName),
       isHeld,
     };
   }
 
-  const reading = await readChanges(context, inspection);
+  const reading = await readChanges(context, inspection, baseline?.followed);
   if (!reading) return undefined;
   const host = findStreamServer(session.api);
   const server = {
@@ -97,7 +106,8 @@ export async function storeStream(
   const addedBytes = storedBytesOf(reading.stored.segments.filter(isFromThisRun));
   const { record, packs } = await storeRecord(context.run, backup.record, addedBytes);
   const missed = await missedRanges(context, inspection, { ...backup, reading, followed: baseline?.followed });
-  const entry = { ...backup.entry, record, packs, ...(missed && { missed }) };
+  const recorded = await decideFindings(context, inspection, backup.record, reading.removals);
+  const entry = { ...backup.entry, record, packs, ...(missed && { missed }), ...(recorded && { findings: recorded }) };
   // A restore or an expected deletion may have closed that loss already.
   const keyLosses =
     baseline?.keyLoss && entry.beforeLosses?.includes(baseline.keyLoss.backupAt) ? [baseline.keyLoss] : [];
@@ -174,6 +184,7 @@ async function resolvePositions(
 async function readChanges(
   context: StoreContext,
   inspection: StreamInspection,
+  followed: StreamEntry | undefined,
 ): Promise<(Reading & Pick<StoredChanges, "how">) | undefined> {
   const { observed, isInDoubt, reusable } = inspection;
   const storing = { ...context, restoredSegments: reusable?.segments };
@@ -194,19 +205,45 @@ async function readChanges(
 
   let history: Reading["history"];
   let purges: Reading["purges"];
+  let removals: Reading["removals"];
   if (last) {
-    const current = { ...stored, checked, keys, isContinued: how === "continued", followedLoss: inspection.loss?.lost };
-    history = await classifyHistory(context, last, current, inspection.intact?.untruncated);
+    const hasDiverged = checked?.kind === "diverged";
+    const untruncated = inspection.intact?.untruncated;
+    // An audit event dates a purge, and so leads to a later state than the last backup.
+    const readsExpired = !hasDiverged && pendingPurges(context, last.entry.stream).length === 0;
+    const expired = readsExpired
+      ? await readExpired(context.repository, untruncated ?? last.record, stored, context)
+      : undefined;
+    const isContinued = how === "continued";
+    const current = { ...stored, expired, checked, keys, isContinued, followedLoss: inspection.loss?.lost };
+    history = await classifyHistory(context, last, current, untruncated);
     if (!history) return undefined;
     if (history.difference) await ifWritable(markDifference(context.repository, history.difference));
-    purges = await checkPurges(context, { last, history, stored, hasDiverged: checked?.kind === "diverged" });
+    const found = await findRemovals(context, inspection, { stream: current, checked, followed });
+    purges = await checkPurges(context, { last, history, stored, hasDiverged, counted: found.purges });
+    const hasLoss = purges.loss !== undefined || history.notes.some(isLoss);
+    removals = found.removals.filter(({ lowered }) => lowered || !hasLoss);
   } else if (inspection.lastEntry && inspection.restores.length === 0) {
     history = decideWithoutRecord(inspection.lastEntry, stored.info);
   }
 
   const segments = await compactSegments(context, stored);
   const merged = await mergeSegments(context, { ...stored, segments }, last?.record);
-  return { stored, how, checked, keys, history, purges, merged, compared };
+  const positions = await findLostPositions(context, inspection, { stored, checked, history });
+  return { stored, how, checked, keys, history, purges, removals, positions, merged, compared };
+}
+
+function findLostPositions(
+  context: StoreContext,
+  inspection: StreamInspection,
+  { stored: { info, live, takenAt }, checked, history }: Pick<Reading, "stored" | "checked" | "history">,
+): Promise<Reading["positions"]> {
+  const { consumers, ahead, restores } = inspection;
+  const last = history?.isExpectedDeletion ? undefined : lastBackupOf(inspection);
+  const before = last && { record: last.record, takenAt: last.entry.takenAt, restores };
+  const isContinued = sameStreamBackup(last, checked) !== undefined;
+  const now = { config: info.config, consumers, ahead, sequences: live, isContinued, at: takenAt };
+  return readLostPositions(context, info, before, now);
 }
 
 interface StoredChanges {

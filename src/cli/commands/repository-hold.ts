@@ -171,19 +171,21 @@ function printReleasedSnapshots({ ids, isSetAside }: ReleasedSnapshots, dryRun: 
   for (const id of ids) printText(`${outcome} snapshot ${id}.\n`);
 }
 
-function printReleasedStream({ entry, kept, isGone, consumers, backlogs = [] }: ReleasePlan, dryRun: boolean): void {
+function printReleasedStream(plan: ReleasePlan, dryRun: boolean): void {
+  const { entry, kept, isGone, consumers, backlogs = [], removed } = plan;
   const { account, stream } = entry;
   const who = consumers && formatConsumerNames(consumers.map((name) => ({ name })));
   if (who)
     printText(`${dryRun ? "Would release" : "Released"} the saved position of ${who} on ${account}/${stream}.\n`);
   for (const { consumer } of backlogs)
     printText(`${dryRun ? "Would clear" : "Cleared"} the warning about messages that consumer "${consumer}" missed.\n`);
-  if (backlogs.length > 0)
+  if (removed) printText(`${dryRun ? "Would accept" : "Accepted"} the removal of ${countText(removed, "message")}.\n`);
+  if (backlogs.length > 0 || removed)
     printText(
       "The warning returns if more messages are missed. To turn it off, list the stream under expect_purges.\n",
     );
   if (kept.length === 0) {
-    if (!who && backlogs.length === 0)
+    if (!who && !removed && backlogs.length === 0)
       printText(`Nothing to release: ${stream} has no backups retained after a data loss.\n`);
     return;
   }

@@ -195,7 +195,10 @@ function titleWithAccount(title: string, alarms: readonly AlarmRow[]): string {
   return titleOf(worst, alarms, subjectOf(worst));
 }
 
-function printStatus({ at, headline, shards, copies, alarms, replicas = [] }: Status, holds: readonly Hold[]): void {
+const maxNotes = 3;
+
+function printStatus(status: Status, holds: readonly Hold[]): void {
+  const { at, headline, shards, copies, alarms, notes, replicas = [] } = status;
   const problems = [...Map.groupBy(alarms, ({ id, incident = id }) => incident).values()].flatMap((group) =>
     group[0]?.incident ? { ...group[0], text: incidentText(group) } : group,
   );
@@ -227,6 +230,10 @@ function printStatus({ at, headline, shards, copies, alarms, replicas = [] }: St
   for (const one of unrelated) printText(`\n${one.fault.state === "wrong" ? "Critical" : "Warning"}: ${details(one)}`);
   if (others.length > maxShown)
     printText(`\n${countText(others.length - maxShown, "more problem")} not shown. Use ${Flag.json} to list all.\n`);
+  if (notes.length > 0) printText("\n");
+  for (const { text, hint } of notes.slice(0, maxNotes)) printText(`Note: ${text}.\n  ${suggest(hint)}\n`);
+  if (notes.length > maxNotes)
+    printText(`${countText(notes.length - maxNotes, "more note")} not shown. Use ${Flag.json} to list all.\n`);
   if (shards.length > 0) printText("\n");
   for (const { shard, isRunning, host, seenAt, streams } of shards) {
     const last = seenAt === null ? "never started" : `not running since ${timeText(seenAt)}`;

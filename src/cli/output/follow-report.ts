@@ -4,12 +4,13 @@ import type { RepositoryBackup } from "../../backup/repository/backup-to-reposit
 import { repackWarnings } from "../../backup/repository/repack-warnings.ts";
 import { hintOf } from "../../errors.ts";
 import { newBacklogs } from "../../repository/losses/expired-backlogs.ts";
+import { newWarnings } from "../../repository/losses/open-findings.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { needsUndo } from "../../repository/snapshots/snapshot.ts";
 import { followEventJson, followedSnapshotJson } from "../../results/follow-event-json.ts";
 import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
-import { printBacklogs, printUndoCommands, printUnexpected } from "./losses.ts";
+import { printBacklogs, printUndoCommands, printUnexpected, printWarnings } from "./losses.ts";
 import { printJson, printMessage, printSummary, printText, printWarning } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { suggest } from "./suggest.ts";
@@ -44,6 +45,7 @@ function printSnapshot({ snapshot, results, clockWarning, repack }: RepositoryBa
   printUnexpected(unexpected, (one) => (one.stream === "*" ? one.account : keyOf(one)));
   printUndoCommands(unexpected.filter(needsUndo));
   printBacklogs(newBacklogs(snapshot));
+  printWarnings(newWarnings(snapshot));
   const stored = results.filter(({ status }) => status === "stored").length;
   printText(`Snapshot ${id}: ${countText(stored, "stream")}, ${formatBytes(addedBytes)} added\n`);
 }

@@ -6,8 +6,10 @@ import {
   type LostStream,
   lossRemedy,
   needsOtherAccount,
+  noticeRemedy,
   setAsideRemedy,
 } from "../../repository/losses/loss-remedy.ts";
+import type { StreamNotice } from "../../repository/losses/open-findings.ts";
 import type { SetAsideBackup } from "../../repository/losses/set-aside-backups.ts";
 import { unreachableText } from "../../repository/losses/unreachable-accounts.ts";
 import type { UnreleasedLoss } from "../../repository/losses/unreleased-losses.ts";
@@ -136,6 +138,18 @@ export function printBacklogs(backlogs: readonly ExpiredBacklog[]): void {
   }
   const more = backlogs.length - maxShown;
   if (more > 0) printText(`        and ${countText(more, "more consumer")} (use ${Flag.json} for the full list)\n`);
+}
+
+/** Prints the warnings about removed and skipped messages, each with its command. */
+export function printWarnings(warnings: readonly StreamNotice[]): void {
+  for (const warning of warnings.slice(0, maxShown)) {
+    const purpose = warning.consumer === undefined ? "restore" : "deliver";
+    printText(
+      suggest(hintWith`WARN    ${warning.text}. To ${purpose} the messages:\n  ${noticeRemedy(warning).recover}\n`),
+    );
+  }
+  const more = warnings.length - maxShown;
+  if (more > 0) printText(`        and ${countText(more, "more warning")} (use ${Flag.json} for the full list)\n`);
 }
 
 /** Prints the newest restores. */

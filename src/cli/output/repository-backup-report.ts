@@ -9,13 +9,14 @@ import { suggested } from "../../hints/shell-command.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { newBacklogs } from "../../repository/losses/expired-backlogs.ts";
 import { lossRemedy } from "../../repository/losses/loss-remedy.ts";
+import { newWarnings } from "../../repository/losses/open-findings.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { needsUndo } from "../../repository/snapshots/snapshot.ts";
-import { backlogsJson, runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
+import { backlogsJson, findingsJson, runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { ofShard } from "./late-shards.ts";
-import { printBacklogs, printUndoCommands, printUnexpected, printUnreleasedLosses } from "./losses.ts";
+import { printBacklogs, printUndoCommands, printUnexpected, printUnreleasedLosses, printWarnings } from "./losses.ts";
 import { printJson, printSummary, printText, printWarning } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { remarkLines } from "./restore-remarks.ts";
@@ -80,6 +81,7 @@ export const backupRenderer: Renderer<ShownBackup, NamedResult> = {
       account_names: shownNames().byKey,
       unreleased_losses: losses.map(unreleasedLossJson),
       ...backlogsJson(newBacklogs(snapshot)),
+      ...findingsJson(newWarnings(snapshot)),
     });
   },
   remarks: ({ notices }) => printSiteNotices(notices),
@@ -113,6 +115,7 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
   note(backup.expectedDeletions, "deleted as expected (expect_deletions), so the backups will expire");
   printUnreleasedLosses(losses.filter((one) => !found.has(keyOf(one))));
   printBacklogs(newBacklogs(snapshot));
+  printWarnings(newWarnings(snapshot));
   const stored = results.filter((one) => one.status === "stored");
   const unchanged = stored.filter(({ how }) => how === "unchanged").length;
   const where = isSite

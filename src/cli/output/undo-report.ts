@@ -5,6 +5,7 @@ import { type Hint, hintWith } from "../../hints/hint.ts";
 import { loadFailureHint } from "../../hints/load-failure-hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { lossHint } from "../../maintenance/overview/history-alarms.ts";
+import { type ConsumerAccident, consumerAccidentText } from "../../repository/losses/consumer-accident.ts";
 import type { ExpiredBacklog } from "../../repository/losses/expired-backlogs.ts";
 import { lossRemedy, needsOtherAccount } from "../../repository/losses/loss-remedy.ts";
 import type { SetAsideBackup } from "../../repository/losses/set-aside-backups.ts";
@@ -12,7 +13,6 @@ import type { UnreleasedLoss } from "../../repository/losses/unreleased-losses.t
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { type Accident, accidentText, isLaterLimit, locateFiles } from "../../restore/choose/accident.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
-import { type ConsumerAccident, consumerAccidentText } from "../../restore/choose/consumer-accident.ts";
 import type { UnprovenRemoval } from "../../restore/choose/queue-purges.ts";
 import { lossReportOf } from "../../restore/job/restore-result.ts";
 import type { CancelledUndo } from "../../restore/merge/cancel-undo.ts";

@@ -71,8 +71,9 @@ function updated(raised: RaisedAlarm, alarm: Alarm): RaisedAlarm {
       ...(incident && { incident }),
     };
   }
-  // A backlog grows, and a new one may follow a release before the alarm has ended.
-  if (raised.kind === "expired-backlog") return { ...raised, text, hint, since: alarm.since ?? raised.since };
+  // Their counts grow, and a new finding may follow a release before the alarm has ended.
+  const isGrowing = ["expired-backlog", "removed-messages", "skipped-messages"].includes(raised.kind);
+  if (isGrowing) return { ...raised, text, hint, since: alarm.since ?? raised.since };
   // A repair changes what is left to do, and a timeout may turn out to be an expired certificate.
   const hasNewWords = raised.kind === "damaged" || (cause !== undefined && cause !== raised.cause);
   return hasNewWords ? { ...raised, text, hint, ...(cause && { cause }) } : raised;

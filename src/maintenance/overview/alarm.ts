@@ -51,6 +51,10 @@ export type AlarmKind =
   | "consumer"
   /** A limit has removed backed-up messages before a consumer received them. */
   | "expired-backlog"
+  /** Messages have left a stream before a consumer received them: too few for a loss, or because a limit was lowered. */
+  | "removed-messages"
+  /** A consumer has passed messages without receiving them, as after its recreation or a change of its filter. */
+  | "skipped-messages"
   /** A stream vanished, was created anew, or lost messages that it had. */
   | "history";
 
@@ -82,7 +86,7 @@ export interface Alarm {
   readonly kind: AlarmKind;
   /** Not set if `kind` says it all. */
   readonly code?: AlarmCode | undefined;
-  /** The shard of a `no-shard` alarm, such as "2/4", the consumer of an `expired-backlog` alarm, the replaced account of a `no-backup` alarm, or the "ACCOUNT/STREAM" of a `stream-group` alarm. */
+  /** The shard of a `no-shard` alarm, such as "2/4", the consumer of an `expired-backlog` or `skipped-messages` alarm, the replaced account of a `no-backup` alarm, or the "ACCOUNT/STREAM" of a `stream-group` alarm. */
   readonly subject?: string | undefined;
   /** Of a loss: when a backup or a restore detected it; RFC 3339. */
   readonly detectedAt?: string | undefined;

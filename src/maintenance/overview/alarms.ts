@@ -1,6 +1,8 @@
-import { actionsOf, type Hint, hintText } from "../../hints/hint.ts";
+import { actionsOf, type Hint, hintText, hintWith } from "../../hints/hint.ts";
 import { completeHint, nowhere, type Whereabouts } from "../../hints/suggested-commands.ts";
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
+import { noticeRemedy } from "../../repository/losses/loss-remedy.ts";
+import type { StreamNotice } from "../../repository/losses/open-findings.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { ageOf } from "../../repository/snapshots/times.ts";
 import type { Alarm, DraftAlarm, RaisedAlarm } from "./alarm.ts";
@@ -10,6 +12,7 @@ import { backlogAlarms } from "./backlog-alarms.ts";
 import { consumerAlarms } from "./consumer-alarms.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { findingAlarms } from "./finding-alarms.ts";
+import { noticeAlarms, openNotices } from "./finding-notices.ts";
 import { contentAlarms, historyAlarms } from "./history-alarms.ts";
 import { loadAlarms } from "./load-alarms.ts";
 import type { RepositoryOverview } from "./overview.ts";
@@ -123,18 +126,50 @@ function findAlarms(
     ...setAsideAlarms(facts),
     ...consumerAlarms(facts, overview, losses),
     ...backlogAlarms(facts, overview),
+    ...noticeAlarms(facts, overview),
     ...contentAlarms(facts, overview),
   ];
-  // `relight status` may know only the repository. The agent has left the flags that lead to the servers.
-  const servers = new Map(facts.newest.alarms?.content.servers?.map(({ account, ...flags }) => [account, flags]));
-  const whereaboutsOf = (account: string | null): Whereabouts => {
-    const own = whereabouts(account);
-    return own.connection.length > 0 ? own : { ...own, ...servers.get(account) };
-  };
+  const whereaboutsOf = withAgentServers(facts, whereabouts);
   const ofBackups = [...alarms, ...followingAlarms(facts, overview, stalled, alarms)]
     .map((alarm) => namedAlarm(alarm, facts.site?.names))
     .map((alarm) => completeAlarm(alarm, whereaboutsOf(alarm.account)));
   return [...questions, ...ofBackups];
+}
+
+/** `relight status` may know only the repository. The agent has left the flags that lead to the servers. */
+function withAgentServers(facts: RepositoryFacts, whereabouts: WhereaboutsOf): WhereaboutsOf {
+  const servers = new Map(facts.newest.alarms?.content.servers?.map(({ account, ...flags }) => [account, flags]));
+  return (account) => {
+    const own = whereabouts(account);
+    return own.connection.length > 0 ? own : { ...own, ...servers.get(account) };
+  };
+}
+
+/** Something that `undo` can take back, but that was probably meant or expected. It changes no state. */
+export interface StreamNote extends Omit<StreamNotice, "severity"> {
+  /** What to do if it was not meant. */
+  readonly hint: string;
+}
+
+/** Newest first. Pure. */
+export function notesOf(
+  facts: RepositoryFacts,
+  overview: RepositoryOverview,
+  whereabouts: WhereaboutsOf = () => nowhere,
+): readonly StreamNote[] {
+  const whereaboutsOf = withAgentServers(facts, whereabouts);
+  const named = (text: string): string => facts.site?.names.inText(text) ?? text;
+  return openNotices(facts, overview)
+    .filter(({ severity }) => severity === "note")
+    .map(({ severity: _severity, hasLoss: _hasLoss, ...note }) => {
+      const hint = hintWith`If this was unintended, run \`${noticeRemedy(note).recover}\`.`;
+      return {
+        ...note,
+        text: named(note.text),
+        hint: named(hintText(completeHint(hint, whereaboutsOf(note.account)))),
+      };
+    })
+    .sort((a, b) => b.since.localeCompare(a.since));
 }
 
 function completeAlarm(alarm: DraftAlarm, whereabouts: Whereabouts): Alarm {

@@ -3,6 +3,7 @@ import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { ExpiredBacklog } from "../../repository/losses/expired-backlogs.ts";
+import { streamNotices } from "../../repository/losses/open-findings.ts";
 import { readLossStatus } from "../../repository/losses/read-loss-status.ts";
 import { readExcluded } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -36,6 +37,8 @@ export interface ReleasePlan {
   readonly consumers?: readonly string[] | undefined;
   /** The warnings that are cleared. */
   readonly backlogs?: readonly ExpiredBacklog[] | undefined;
+  /** Set if a warning or a note about removed messages is cleared: how many. */
+  readonly removed?: number | undefined;
 }
 
 /** `wanted`: "ORDERS" or "APP/ORDERS". Throws STREAM_NOT_FOUND, and USAGE if several accounts have it. */
@@ -104,7 +107,7 @@ async function planOf(
   entry: StreamEntry,
   { isNamed, isExcluded }: Readonly<Record<"isNamed" | "isExcluded", boolean>>,
 ): Promise<ReleasePlan> {
-  const { isPresent, losses, backlogs } = (await readLossStatus(repository, [entry]))(entry);
+  const { isPresent, losses, backlogs, findings } = (await readLossStatus(repository, [entry]))(entry);
   const isGone = !isPresent || !isNamed || isExcluded;
   if (!isNamed && isReleased(await readReleases(repository), entry)) return { entry, isGone, kept: [] };
   const kept: KeptStream[] = [];
@@ -119,7 +122,9 @@ async function planOf(
   // The loss of a damaged backup can only be accepted, so damage must not stop a release.
   const damaged = (takenAt: string) => ({ takenAt, messages: 0, reason: "the backup is damaged and cannot be read" });
   const record = await repository.readRecord(entry.record).catch(unlessDamaged);
-  if (!record) return { entry, isGone, kept: [...kept, ...(entry.beforeLosses ?? []).map(damaged)] };
+  const removed = streamNotices(entry, findings).find(({ kind }) => kind === "removal")?.messages;
+  if (!record)
+    return { entry, isGone, ...(removed && { removed }), kept: [...kept, ...(entry.beforeLosses ?? []).map(damaged)] };
   for (const { record: place, takenAt, reason } of record.before) {
     const earlier = await repository.readRecord(place).catch(unlessDamaged);
     kept.push(earlier ? { takenAt: earlier.takenAt, messages: earlier.live.count, reason } : damaged(takenAt));
@@ -130,6 +135,7 @@ async function planOf(
     isGone,
     kept,
     ...(backlogs.length > 0 && { backlogs }),
+    ...(removed && { removed }),
     ...(consumers.length > 0 && { consumers: [...new Set(consumers)] }),
   };
 }
@@ -161,8 +167,8 @@ export async function releaseStreams(
   const plans = await planReleases(repository, wanted);
   const entries = new Map(run.known);
   let isChanged = false;
-  await inParallel(plans, concurrency, async ({ entry, isGone, kept, consumers, backlogs }) => {
-    if (kept.length === 0 && !consumers && !backlogs) return;
+  await inParallel(plans, concurrency, async ({ entry, isGone, kept, consumers, backlogs, removed }) => {
+    if (kept.length === 0 && !consumers && !backlogs && !removed) return;
     const { account, stream, takenAt } = entry;
     const until = isGone || kept[0]?.takenAt === takenAt ? takenAt : entry.beforeLosses?.[0];
     if (until) await writeRelease(repository, { account, stream, until });
@@ -177,10 +183,10 @@ export async function releaseStreams(
 }
 
 async function withoutEarlier(repository: Repository, run: Run, last: StreamEntry): Promise<StreamEntry> {
-  const { missed: _released, ...entry } = last;
+  const { missed: _missed, findings: _findings, ...entry } = last;
   const known = await repository.readRecord(entry.record).catch(unlessDamaged);
   if (!known) return { ...entry, beforeLosses: undefined };
   const former = known.former?.filter((one) => !canBeGivenUp(one, known));
-  const { record, packs } = await storeRecord(run, { ...known, before: [], former });
+  const { record, packs } = await storeRecord(run, { ...known, before: [], former, lowered: undefined });
   return { ...entry, beforeLosses: undefined, record, packs };
 }

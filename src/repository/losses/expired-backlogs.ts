@@ -2,6 +2,7 @@ import { countText } from "../../text/text.ts";
 import type { RestoreRecord } from "../restores/restore-records.ts";
 import type { MissedRange } from "../snapshots/missed-range.ts";
 import type { Snapshot, StreamEntry } from "../snapshots/snapshot.ts";
+import { isNeeded, openFindings } from "./open-findings.ts";
 
 /** All backed-up messages that limits have removed before one consumer received them. It is a warning, not a loss. */
 export interface ExpiredBacklog extends Pick<StreamEntry, "account" | "stream"> {
@@ -15,7 +16,7 @@ export interface ExpiredBacklog extends Pick<StreamEntry, "account" | "stream"> 
   readonly successor?: string | undefined;
 }
 
-type Entry = Pick<StreamEntry, "account" | "stream" | "missed">;
+type Entry = Pick<StreamEntry, "account" | "stream" | "takenAt" | "missed" | "findings">;
 
 /** The entry's ranges that none of the `restores` since its backup has delivered, oldest first. Pure. */
 export const openRanges = ({ missed = [] }: Entry, restores: readonly RestoreRecord[]): readonly MissedRange[] =>
@@ -26,9 +27,15 @@ export const openRanges = ({ missed = [] }: Entry, restores: readonly RestoreRec
     ),
   );
 
-/** One for each consumer. Pure. */
+/** One for each consumer. The warning about a lowered limit stands for the backlogs that it has removed. Pure. */
 export function expiredBacklogs(entry: Entry, restores: readonly RestoreRecord[] = []): readonly ExpiredBacklog[] {
-  const byConsumer = Map.groupBy(openRanges(entry, restores), ({ consumer }) => consumer);
+  const lowerings = openFindings(entry, restores).filter(
+    (one) => one.kind === "removal" && one.lowered && isNeeded(one),
+  );
+  const isCovered = (range: MissedRange): boolean =>
+    lowerings.some(({ backupAt }) => range.backupAt >= (backupAt ?? ""));
+  const ranges = openRanges(entry, restores).filter((range) => !isCovered(range));
+  const byConsumer = Map.groupBy(ranges, ({ consumer }) => consumer);
   return Array.from(byConsumer, ([consumer, ranges]) => ({
     account: entry.account,
     stream: entry.stream,

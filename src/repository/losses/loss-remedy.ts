@@ -6,6 +6,7 @@ import type { RestoredTail } from "../restores/restored-tails.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
 import type { UnreachableAccount } from "../snapshots/snapshot.ts";
 import type { ExpiredBacklog } from "./expired-backlogs.ts";
+import type { StreamNotice } from "./open-findings.ts";
 import type { SetAsideBackup } from "./set-aside-backups.ts";
 import type { UnreleasedLoss } from "./unreleased-losses.ts";
 
@@ -56,6 +57,12 @@ export function backlogRemedy(
   const account = backlog.successor ?? backlog.account;
   const command = suggested`relight undo ${keyOf({ ...backlog, account })} --consumer ${backlog.consumer} --missed`;
   return { ...lossRemedy([backlog]), recover: [action("recover", account, command)] };
+}
+
+/** The commands that end a warning or a note. Pure. */
+export function noticeRemedy(notice: Pick<StreamNotice, "account" | "stream" | "consumer">): LossRemedy {
+  const command = suggested`relight undo ${keyOf(notice)} --consumer ${notice.consumer}`;
+  return { ...lossRemedy([notice]), recover: [action("recover", notice.account, command)] };
 }
 
 /** `together`: the streams of its snapshot and account that one merge restores. Pure. */

@@ -3,17 +3,28 @@
 
 import { type ComparedBackup, inEffect, type RestoreRecord, restoresSince } from "../restores/restore-records.ts";
 import { type RestoredTail, restoredTails, tailOf } from "../restores/restored-tails.ts";
+import type { Finding } from "../snapshots/finding.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
 import type { AuditEvidence } from "../snapshots/loss-record.ts";
 import { type StreamEntry, wasMissing } from "../snapshots/snapshot.ts";
 import type { EarlierStream } from "../snapshots/stream-record.ts";
 import { type ExpiredBacklog, expiredBacklogs } from "./expired-backlogs.ts";
+import { openFindings, undoesRestart } from "./open-findings.ts";
 import { isSalvagedLoss } from "./salvaged-loss.ts";
 
 /** A stream's last backup. Released losses were removed when it was read. */
 export type LastBackup = Pick<
   StreamEntry,
-  "account" | "stream" | "takenAt" | "vanishedAt" | "isRestart" | "beforeLosses" | "losses" | "unreachable" | "missed"
+  | "account"
+  | "stream"
+  | "takenAt"
+  | "vanishedAt"
+  | "isRestart"
+  | "beforeLosses"
+  | "losses"
+  | "unreachable"
+  | "missed"
+  | "findings"
 > &
   Partial<Pick<StreamEntry, "record">>;
 
@@ -43,6 +54,8 @@ export interface LossStatus {
   readonly movedBy?: RestoreRecord | undefined;
   /** Warnings, which hold no backup. */
   readonly backlogs: readonly ExpiredBacklog[];
+  /** Warnings and notes, which hold no backup either. Those of a missing stream wait for its return. */
+  readonly findings: readonly Finding[];
 }
 
 /** Evidence that only some callers have. */
@@ -101,7 +114,12 @@ export function lossStatusFinder(restores: readonly RestoreRecord[]): LossStatus
     const backlogs = expiredBacklogs(last, since(last)).map((one) =>
       movedBy ? { ...one, successor: movedBy.account } : one,
     );
-    return { isPresent, missingSince, returnedAt, losses, backlogs, isSalvaged, ...(movedBy && { movedBy }) };
+    const recorded = openFindings(last, since(last)).filter(({ kind }) => isPresent || kind === "restart");
+    // No backup has seen the stream since the restart.
+    const isEmptied = times.has(last.takenAt) && isRestartOf(last, last.takenAt);
+    const restart = { kind: "restart", backupAt: last.takenAt, seenAt: last.vanishedAt ?? undefined } as const;
+    const findings = isEmptied ? [restart, ...recorded] : recorded;
+    return { isPresent, missingSince, returnedAt, losses, backlogs, findings, isSalvaged, ...(movedBy && { movedBy }) };
   };
 }
 
@@ -150,12 +168,6 @@ const isMove = (restore: RestoreRecord): boolean =>
 
 const isRestartOf = ({ isRestart, takenAt, beforeLosses = [] }: LastBackup, backupAt: string): boolean =>
   isRestart === true && backupAt === takenAt && !beforeLosses.includes(backupAt);
-
-/** The undo of a later purge reads only backups from after the restart. A restore from a directory names no backup. */
-function undoesRestart({ at, returned, backups }: RestoreRecord, { takenAt, pinnedAt = at }: RestartPin): boolean {
-  const mayIncludeBackup = backups.length === 0 || backups.some((time) => time < pinnedAt);
-  return at > takenAt && returned > 0 && mayIncludeBackup;
-}
 
 /** Whether data of the last backup was missing after the restore. An unknown count (null) counts as missing. */
 function leftDataMissing(

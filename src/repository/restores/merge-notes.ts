@@ -29,6 +29,7 @@ export interface NotedState {
   readonly seenUntil?: string | undefined;
   readonly continuesAfter?: number | undefined;
   readonly onlyPurged?: Pick<AuditedPurge, "survivors" | "subjects"> | undefined;
+  readonly withRemoved?: true | undefined;
 }
 
 /** A merge that has begun. Its stream may be blocked or deleted until it ends. */

@@ -107,6 +107,8 @@ export interface RestoredStream {
   /** The consumers that were reset to an earlier position. */
   readonly movedConsumers?: readonly string[] | undefined;
   readonly delivered?: Delivery | undefined;
+  /** The `backupAt` of each `Removal` that was restored. */
+  readonly removals?: readonly string[] | undefined;
   /** The held snapshot with the stream as it was before. */
   readonly safety?: string | undefined;
   /** The target servers: see `siteOf`. Empty where the repository was opened for their site. */

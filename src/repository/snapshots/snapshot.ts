@@ -1,4 +1,5 @@
 import type { PiecePlace } from "../packs/pack-writer.ts";
+import type { Finding } from "./finding.ts";
 import { type AuditEvidence, type LossKind, type LossRecord, lossKinds } from "./loss-record.ts";
 import type { MissedRange } from "./missed-range.ts";
 import { randomPart, type Shard, shardOfId } from "./shard.ts";
@@ -24,6 +25,8 @@ export interface StreamEntry {
   readonly losses?: readonly LossRecord[] | undefined;
   /** What limits have removed before a consumer received it, oldest first. Ask `lossStatusFinder` about today. */
   readonly missed?: readonly MissedRange[] | undefined;
+  /** What backups have found besides losses. Ask `lossStatusFinder` about today. */
+  readonly findings?: readonly Finding[] | undefined;
   /** The `receivedAt` of the last audit event that a backup has checked. */
   readonly auditedUntil?: string | undefined;
   /** Undefined for imported backups, and for those of versions that did not compare. */
@@ -138,7 +141,9 @@ interface StoredSnapshot extends Omit<Snapshot, "id" | "shard" | "streams"> {
   /** The same for `isRestart`. */
   readonly restarted?: readonly number[] | undefined;
   /** By "ACCOUNT/STREAM". An older release may copy this field unread while it leaves out streams, so indexes would shift. */
-  readonly lossRecords?: Readonly<Record<string, Pick<StreamEntry, "losses" | "auditedUntil" | "missed">>> | undefined;
+  readonly lossRecords?:
+    | Readonly<Record<string, Pick<StreamEntry, "losses" | "auditedUntil" | "missed" | "findings">>>
+    | undefined;
   /** By account. `unreachable` applies to its vanished streams. */
   readonly accounts?: Readonly<Record<string, Pick<StreamEntry, "logins" | "unreachable">>> | undefined;
 }
@@ -162,8 +167,10 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
   const indexOfPack = (pack: string): number => packIndexes.get(pack) as number;
   const safety = streams.flatMap(({ isSafety }, index) => (isSafety ? [index] : []));
   const restarted = streams.flatMap(({ isRestart, vanishedAt }, index) => (isRestart && vanishedAt ? [index] : []));
-  const lossRecords = streams.flatMap(({ account, stream, losses, auditedUntil, missed }) =>
-    losses || auditedUntil || missed ? [[`${account}/${stream}`, { losses, auditedUntil, missed }] as const] : [],
+  const lossRecords = streams.flatMap(({ account, stream, losses, auditedUntil, missed, findings }) =>
+    losses || auditedUntil || missed || findings
+      ? [[`${account}/${stream}`, { losses, auditedUntil, missed, findings }] as const]
+      : [],
   );
   const accounts = [...Map.groupBy(streams, ({ account }) => account)].flatMap(([account, entries]) => {
     const logins = entries.find((entry) => entry.logins)?.logins;

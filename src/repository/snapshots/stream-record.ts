@@ -2,10 +2,11 @@
 // - The "follower" is continuous backup. A "followed state" is a record plus a "chain" of changes from the follower's log.
 // - A record "pins" the earlier records in `before`, which keeps their packs from being pruned. See needed-records.ts.
 // - A "queue" is a stream that deletes acknowledged messages.
+
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
-import type { Limits } from "../../jetstream/limit-of.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
+import type { LoweredLimits, PositionCause } from "./finding.ts";
 import { type SegmentOutline, withNeededOutlines } from "./segment-outline.ts";
 import type { StreamEntry } from "./snapshot.ts";
 
@@ -87,6 +88,7 @@ export interface StreamRecord {
   readonly lowered?: LoweredLimits | undefined;
   /** The positions that consumers have lost lately, oldest first. An undo goes back to them. */
   readonly former?: readonly FormerConsumer[] | undefined;
+  readonly narrowed?: readonly NarrowedFilter[] | undefined;
   /**
    * The stream's server process, if the backup was connected to its JetStream. A file stream has it only on a
    * standalone server. Earlier releases wrote it for memory streams only, and named the hub for those of a leaf node.
@@ -98,18 +100,10 @@ export interface StreamRecord {
   readonly followed?: FollowedPart | undefined;
 }
 
-export interface LoweredLimits {
-  /** The time of the last backup with the old limits; RFC 3339. */
-  readonly backup: string;
-  readonly from: Limits;
-  readonly to: Limits;
-}
-
 /** A durable consumer as it was before it lost its position. Times are RFC 3339. */
 export interface FormerConsumer {
   readonly name: string;
-  /** `ahead`: its stream went back, and the consumer did not. */
-  readonly cause: "deleted" | "created-anew" | "went-back" | "ahead";
+  readonly cause: PositionCause;
   readonly foundAt: string;
   readonly config: ConsumerConfig;
   readonly created: string;
@@ -131,6 +125,25 @@ export interface FormerConsumer {
   readonly isStateLost?: true | undefined;
   /** Set if messages were pending. `position` is then only the ack floor. */
   readonly aboveFloor?: ProgressAboveFloor | undefined;
+  /** How many messages after `position` the consumer had passed without receiving them, once a backup has counted. */
+  readonly skipped?: number | undefined;
+  /** With the cause `skipped`: the filters that it had meanwhile. It has received the messages that match them all. */
+  readonly narrowFilters?: readonly (readonly string[])[] | undefined;
+}
+
+/** A consumer's filter has lost subjects. It skips their messages, which matters only if it regains them. */
+export interface NarrowedFilter {
+  /** The consumer in the last backup with the old filter. */
+  readonly wide: Omit<FormerConsumer, "cause" | "foundAt">;
+  /** Its last delivered sequence then, and its count of deliveries unless a restore may have changed that since. */
+  readonly delivered: number;
+  readonly deliveries: number | undefined;
+  /** Each filter that backups have seen since, oldest first. */
+  readonly filters: readonly (readonly string[])[];
+  /** Its last delivered sequence in the first of those backups. */
+  readonly since: number;
+  /** RFC 3339. */
+  readonly foundAt: string;
 }
 
 /** What a consumer with pending messages had done beyond its ack floor. */
@@ -260,15 +273,17 @@ export interface EarlierStream {
         readonly moments?: readonly string[] | undefined;
       }
     | undefined;
-  /** Set if only audit events show the loss. */
+  /** Set if only audit events or the counters of a queue show the loss. */
   readonly purge?: AuditedPurge | undefined;
   /** A restart has emptied this stream in memory. Only the newest of such records is kept, and the first of a bucket's crash loop. */
   readonly isRestart?: true | undefined;
 }
 
 export interface AuditedPurge {
-  /** The times of the first and the last purge, by the server's clock. */
+  /** The times of the first and the last purge, by the server's clock. Empty if only counters show them. */
   readonly at: readonly string[];
+  /** If only counters show them: the time of the last state before each purge. */
+  readonly states?: readonly string[] | undefined;
   /** The sequences that a queue still had afterwards, as `SequenceRanges.toBytes` in base64. */
   readonly survivors?: string | undefined;
   /** Set if only these subjects or patterns were purged. */

@@ -1,12 +1,15 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { LossKind } from "../../backup/loss/compare-states.ts";
+import { readExpired } from "../../backup/loss/expired-messages.ts";
 import { type LaterStream, lossBetween } from "../../backup/loss/loss-between.ts";
+import type { Span } from "../../backup/loss/losses-in-log.ts";
 import { exactState } from "../../backup/reader/live-messages.ts";
 import { estimateRestoredRecord } from "../../backup/repository/check-restores.ts";
 import { compareEnd } from "../../backup/repository/continue-stream.ts";
 import { readCreationEvidence } from "../../backup/repository/read-creation-evidence.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { isMqttStream } from "../../jetstream/mqtt-streams.ts";
 import {
@@ -22,7 +25,6 @@ import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { currentDate } from "../../system/context.ts";
 import { accident, type FoundAccident, withCause } from "./accident.ts";
 import { countLiveKeys } from "./deleted-keys.ts";
-import type { Span } from "./losses-in-log.ts";
 import { massDeletionAccident } from "./mass-deletion.ts";
 import { lastStates, type Search, snapshotOf } from "./search.ts";
 
@@ -57,8 +59,10 @@ export async function accidentSinceBackup(
   const mayTakeBack = evenSmall && !isMqttStream(last.stream);
   const isSetBack = isSame && !mayTakeBack && isSuperseded(search.since(last), known.takenAt);
   const baseline = chooseBaseline(known, search.since(last), later);
+  const isComparable = baseline === known && search.since(last).length === 0 && !removesAcknowledged(info.config);
+  const expired = isComparable ? await readLiveExpired(search, known, later) : undefined;
   const kind =
-    (isUndoneInPlace || isSetBack ? undefined : lossBetween(baseline, later, evenSmall)) ??
+    (isUndoneInPlace || isSetBack ? undefined : lossBetween(baseline, { ...later, expired }, evenSmall)) ??
     (restored && lossSince(restored, last, later.info, isSame));
   // Only an undo of keys takes deletions back. A recreated bucket may have them again.
   const isSettled = isSetBack || (restored?.action === "keys" && isUndone(search.since(last), last));
@@ -121,6 +125,10 @@ export async function lookAtLive(
   const { server, consumers } = await readCreationEvidence(search.session, known, info);
   return { info: exact?.info ?? info, live: exact?.live, server, consumers, at: now(), isRestored };
 }
+
+/** The messages of `known` that the live stream may have lost to their TTLs. */
+export const readLiveExpired = async ({ repository }: Search, known: StreamRecord, { info, live, at }: LaterStream) =>
+  live && (await readExpired(repository, known, { info, live }, { now: () => at }));
 
 /** The loss in a span, with the followed states just before it. `isLast`: its log is searched at any age. */
 export async function accidentWithin(search: Search, span: Span, isLast = false): Promise<FoundAccident | undefined> {

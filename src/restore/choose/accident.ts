@@ -31,6 +31,8 @@ export interface Accident {
   readonly messages: number;
   /** Set for a mass deletion in a bucket: how many keys or objects it took. */
   readonly deleted?: number | undefined;
+  /** Set if the status shows it as a warning or a note, and not as a loss: how many messages were removed. */
+  readonly removed?: number | undefined;
   /** Set if limits have removed the messages: those that were lowered. */
   readonly lowered?: readonly string[] | undefined;
   /** A restore has brought back only a part of that backup. */
@@ -63,7 +65,11 @@ export interface FoundAccident extends Accident {
   readonly seenAt?: string | undefined;
   /** The limits that its undo sets back. */
   readonly limits?: Limits | undefined;
-  /** Only the counters of a queue show it, so no alarm keeps it open. */
+  /** The `backupAt` of each `Removal` that its undo ends. */
+  readonly removals?: readonly string[] | undefined;
+  /** Only the counters of a queue show it. */
+  readonly isCountedPurge?: true | undefined;
+  /** No backup has recorded that purge, so no alarm keeps it open. */
   readonly isUnrecordedPurge?: true | undefined;
 }
 
@@ -81,7 +87,9 @@ export const toldAccident = ({
   states: _states,
   seenAt: _seenAt,
   limits: _limits,
-  isUnrecordedPurge: _purge,
+  removals: _removals,
+  isCountedPurge: _counted,
+  isUnrecordedPurge: _unrecorded,
   ...told
 }: FoundAccident): Accident => told;
 
@@ -158,6 +166,7 @@ export function accidentText({
   kind,
   backup,
   deleted,
+  removed,
   lowered,
   isPartlyRestored,
   isUnclear,
@@ -177,6 +186,7 @@ export function accidentText({
   if (lowered)
     return `${stream} lost messages after ${ofBackup} because ${nameList(lowered)} ${lowered.length === 1 ? "was" : "were"} lowered`;
   if (isUnclear) return `${stream} is missing messages from ${ofBackup}. Workers may have processed them`;
+  if (removed) return `${stream} lost ${countText(removed, "message")} after ${ofBackup}`;
   if (deleted)
     return `${stream} had ${countText(deleted, stream.startsWith("OBJ_") ? "object" : "key")} deleted after ${ofBackup}`;
   return `${stream} ${happened[kind]} after ${ofBackup}`;

@@ -7,7 +7,7 @@ import type { AuditedPurge } from "../../repository/snapshots/stream-record.ts";
 import { stateBeforePurge } from "../../source/state-before-purge.ts";
 import { plainState, type StreamState } from "../../source/stream-state.ts";
 import { type FoundAccident, inTimeOrder } from "./accident.ts";
-import { lastStates, type Search } from "./search.ts";
+import { entryAt, lastStates, type Search } from "./search.ts";
 
 export interface StatesBeforeLoss {
   /** What to merge, oldest first. */
@@ -30,7 +30,10 @@ export async function statesBeforePurge(
   { pinned, purge, seenAt = "" }: PinnedPurge,
 ): Promise<StatesBeforeLoss> {
   // A write-only key cannot pin a followed state, and several purges have one state each. The log may still have them.
-  const inLog = await Array.fromAsync(purge.at, (time) => stateBeforePurge(search.repository, pinned, time));
+  const inLog = [
+    ...(await Array.fromAsync(purge.at, (time) => stateBeforePurge(search.repository, pinned, time))),
+    ...(await Array.fromAsync(purge.states ?? [], (time) => entryAt(search, pinned, time))),
+  ];
   const [beforeFirst, ...beforeLater] = inLog.map((entry) =>
     entry?.record.followed && entry.takenAt > pinned.takenAt ? entry : undefined,
   );

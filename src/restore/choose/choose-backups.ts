@@ -5,6 +5,7 @@ import { suggested } from "../../hints/shell-command.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { newestEntries } from "../../repository/log/latest-followed.ts";
+import type { ConsumerAccident } from "../../repository/losses/consumer-accident.ts";
 import { readLossStatus } from "../../repository/losses/read-loss-status.ts";
 import { readPriorities } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -36,7 +37,6 @@ import {
 import { chooseConsumer } from "./choose-consumer.ts";
 import { chooseMissed } from "./choose-missed.ts";
 import { combineIncident } from "./combine-accidents.ts";
-import type { ConsumerAccident } from "./consumer-accident.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
 import { isBackupDamaged } from "./is-backup-damaged.ts";
 import { warnOfMixedRuns } from "./mixed-runs.ts";
@@ -97,7 +97,7 @@ export interface ChosenBackups {
    */
   readonly choices: Pick<
     Choices,
-    "consumer" | "bucket" | "endsLoss" | "evenIfConsumed" | "limits" | "missed" | "append"
+    "consumer" | "bucket" | "endsLoss" | "evenIfConsumed" | "limits" | "removals" | "missed" | "append"
   >;
 }
 
@@ -268,6 +268,7 @@ async function chooseForLatestLoss(
       bucket: { to: undefined, keys: base.request.keys },
       endsLoss: latestLoss !== undefined,
       limits: latestLoss?.limits,
+      removals: latestLoss?.removals,
     },
   };
 }

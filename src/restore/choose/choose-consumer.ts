@@ -4,13 +4,13 @@ import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { failedToLoad } from "../../jetstream/accounts/load-failures.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { type ConsumerAccident, consumerAccidents } from "../../repository/losses/consumer-accident.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { shortNameList, timeText } from "../../text/text.ts";
 import type { ConsumerUndo } from "../plan/choices.ts";
 import { accidentText, locateFiles } from "./accident.ts";
-import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
 import { Accidents } from "./find-accidents.ts";
 import { consumerAt, withFollowedPosition } from "./former-positions.ts";
 

@@ -1,3 +1,4 @@
+import { LossesInLog } from "../../backup/loss/losses-in-log.ts";
 import { RelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { hintWith } from "../../hints/hint.ts";
@@ -21,7 +22,6 @@ import { streamRefusal } from "../merge/append/append-checks.ts";
 import type { Choices } from "../plan/choices.ts";
 import { fetchLeaderInfo } from "../swap/leader-info.ts";
 import { chooseConsumer } from "./choose-consumer.ts";
-import { LossesInLog } from "./losses-in-log.ts";
 
 export interface ChosenMissed {
   readonly states: readonly StreamState[];
@@ -151,7 +151,7 @@ async function coverSequences(
     if ((history[index + 1]?.lastSequence ?? 0) >= needed.last && !named.includes(backup.takenAt)) continue;
     const base = { entry: backup, record: await repository.readRecord(backup.record) };
     const nextAt = history[index - 1]?.takenAt ?? until;
-    const followed = needed.last > backup.lastSequence ? (await log.queueStates(base, nextAt, true)).at(-1) : undefined;
+    const followed = needed.last > backup.lastSequence ? (await log.queueStates(base, nextAt)).at(-1) : undefined;
     const came = followed && (await repository.readRecord(followed.entry.record)).followed?.came;
     const held = needed.intersection(came ? base.record.live.union(came) : base.record.live);
     if (held.count > 0) states.unshift({ ...plainState(followed?.entry ?? backup), withRemoved: true });

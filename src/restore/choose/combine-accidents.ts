@@ -79,10 +79,30 @@ export function withLoweredLimit(
   if (!latest) return [lowered];
   if (latest.kind === "unfinished") {
     const wasUndoingLimit = isSameStart(latest, lowered);
-    return wasUndoingLimit ? [{ ...latest, limits: lowered.limits }, ...older] : [...accidents, lowered];
+    return wasUndoingLimit
+      ? [{ ...latest, limits: lowered.limits, removals: lowered.removals }, ...older]
+      : [...accidents, lowered];
   }
   const isRaisedAgain = Object.keys(lowered.limits ?? {}).length === 0;
   if (!isRaisedAgain || !isLaterLimit(lowered, accidents)) return [...accidents, lowered];
   // Undo both together. Otherwise the earlier loss's messages could take the sequences of those that the limit removed.
-  return [{ ...latest, states: inTimeOrder([...lowered.states, ...latest.states]) }, ...older];
+  return [
+    { ...latest, states: inTimeOrder([...lowered.states, ...latest.states]), removals: lowered.removals },
+    ...older,
+  ];
+}
+
+/** Adds the purges of a queue that no backup has recorded. Those that only counters show form incidents. */
+export function withPurges(losses: readonly FoundAccident[], purges: readonly FoundAccident[]): FoundAccident[] {
+  const unrecorded = withoutReported(purges, losses);
+  if (!losses.every(({ isCountedPurge }) => isCountedPurge)) return [...losses, ...unrecorded];
+  return combineIncident([...unrecorded, ...losses].sort((a, b) => b.backup.localeCompare(a.backup)));
+}
+
+/** Adds the removals that are only warnings. They come last, unless an interrupted undo was restoring them. */
+export function withRemoval(accidents: readonly FoundAccident[], removal: FoundAccident | undefined) {
+  const [latest, ...older] = accidents;
+  if (!removal) return accidents;
+  const wasUndoingRemoval = latest?.kind === "unfinished" && isSameStart(latest, removal);
+  return wasUndoingRemoval ? [{ ...latest, removals: removal.removals }, ...older] : [...accidents, removal];
 }

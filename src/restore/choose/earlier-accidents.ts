@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { laterIn } from "../../backup/loss/loss-between.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { followedBeforeLosses } from "../../repository/log/latest-followed.ts";
 import { isAlarming, type OpenLoss, type RestartPin } from "../../repository/losses/loss-status.ts";
 import { readRestartPins } from "../../repository/losses/read-loss-status.ts";
-import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf, latestEntries, unlessDamaged } from "../../repository/snapshots/latest-entries.ts";
 import type { LossKind } from "../../repository/snapshots/loss-record.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import {
@@ -31,7 +32,9 @@ export function reportedAccidents(search: Search, last: StreamEntry, followed?: 
 
 /** The restarts that have emptied a memory stream, once a backup has seen the stream again. */
 export async function restartAccident(search: Search, last: StreamEntry): Promise<FoundAccident | undefined> {
-  const pins = await readRestartPins(search.repository, last);
+  // A damaged record must not hide the deletion of its stream.
+  const record = await search.repository.readRecord(last.record).catch(unlessDamaged);
+  const pins = record ? await readRestartPins(search.repository, record, last.takenAt) : [];
   const restarts = await Array.fromAsync(pins, (pin) => accidentOfRestart(search, last, pin));
   return combineAll(restarts.filter((restart) => restart !== undefined));
 }
@@ -83,7 +86,8 @@ async function pinnedAccidents(
     // A quiet stream's record is older than the last run that backed it up. A followed state may be newer.
     const lastIntact = { ...newest, takenAt: newestTime([newest.takenAt, pin.takenAt]) };
     const cause = losses.find(({ backupAt }) => backupAt === pin.takenAt);
-    const found = { ...accident(kind, lastIntact, states), seenAt: loss?.seenAt ?? pin.pinnedAt };
+    const isCountedPurge = isPurge && pin.purge.at.length === 0 ? (true as const) : undefined;
+    const found = { ...accident(kind, lastIntact, states), seenAt: loss?.seenAt ?? pin.pinnedAt, isCountedPurge };
     accidents.push(withCause(withDeletion(found, pin.deletion), cause));
   }
   return joinPurgeLoops(accidents);
@@ -116,7 +120,8 @@ async function statesBeforeLoss(search: Search, { entry, pin, end, later }: Pinn
   const span = later && {
     entry,
     record: await repository.readRecord(entry.record),
-    later: laterIn(later),
+    // A state before an expiry is one more source, and restores nothing.
+    later: { ...laterIn(later), expired: later.config.allow_msg_ttl ? new SequenceRanges() : undefined },
     segments: later.segments,
   };
   const small = span ? await search.log.statesBefore(span) : [];

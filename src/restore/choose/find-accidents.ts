@@ -1,4 +1,5 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
+import { LossesInLog } from "../../backup/loss/losses-in-log.ts";
 import { possibleLoadFailures } from "../../backup/loss/possible-load-failures.ts";
 import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
@@ -9,6 +10,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import { findStreamServer } from "../../jetstream/stream-server.ts";
 import { followedBeforeLosses, withFollowed } from "../../repository/log/latest-followed.ts";
+import { type ConsumerAccident, consumerAccidents } from "../../repository/losses/consumer-accident.ts";
 import { isAlarming, lossStatusFinder } from "../../repository/losses/loss-status.ts";
 import { readTargets, streamMatcher, type Targets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -44,13 +46,13 @@ import {
   combineRollbackOfBucket,
   withLoweredLimit,
   withoutReported,
+  withPurges,
+  withRemoval,
 } from "./combine-accidents.ts";
-import { type ConsumerAccident, consumerAccidents } from "./consumer-accident.ts";
 import { type Followed, reportedAccidents, restartAccident } from "./earlier-accidents.ts";
 import { formerPositions } from "./former-positions.ts";
-import { limitAccident } from "./limit-accident.ts";
-import { LossesInLog } from "./losses-in-log.ts";
 import { findQueuePurges, type QueueFindings, type QueueSearch, type UnprovenRemoval } from "./queue-purges.ts";
+import { removalAccidents } from "./removal-accidents.ts";
 import { withRestoredParts } from "./restored-parts.ts";
 import { lastStates, type Search } from "./search.ts";
 import { statesWithDamage } from "./states-with-damage.ts";
@@ -73,6 +75,9 @@ function withLatest(latest: FoundAccident | undefined, earlier: readonly FoundAc
     Boolean(latest.deleted && loss.deleted && isSameStart(loss, latest));
   return [latest, ...earlier.filter((loss) => !isPartOfLatest(loss))];
 }
+
+const newestFirst = (accidents: readonly (FoundAccident | undefined)[]): FoundAccident[] =>
+  accidents.filter((found) => found !== undefined).sort((a, b) => b.backup.localeCompare(a.backup));
 
 export interface MergeSearch {
   /** Sends no request, and so may miss the purge of a queue. */
@@ -201,21 +206,21 @@ export class Accidents {
   ): Promise<{ readonly accidents: readonly FoundAccident[]; readonly unproven?: UnprovenRemoval | undefined }> {
     const info = await fetchLeaderInfo(this.#search.session, lastBackup.stream);
     const losses = await this.#lossesAndLoadFailures(lastBackup, info);
-    const loweredLimit = await limitAccident(this.#search, lastBackup, info);
+    const { unexplained, lowered, isLoweredNeeded } = await removalAccidents(this.#search, lastBackup, info);
     if (losses.length > 0) {
-      const purges = losses.some(changesSequences)
-        ? []
-        : (await this.#checkQueue(lastBackup, info, shallowSearch)).purges;
+      const queue = losses.some(changesSequences) ? undefined : await this.#checkQueue(lastBackup, info, shallowSearch);
       // Open losses come first: the command in an alarm must undo that loss, and not an intentional limit.
-      return { accidents: withLoweredLimit([...losses, ...withoutReported(purges, losses)], loweredLimit) };
+      return {
+        accidents: withRemoval(withLoweredLimit(withPurges(losses, queue?.purges ?? []), lowered), unexplained),
+      };
     }
-    const { purges, unproven } = await this.#checkQueue(lastBackup, info, deepSearch);
-    const minorLoss = purges.length > 0 ? undefined : await this.#lossWithoutAlarm(lastBackup, info);
-    const accidents = [...combineIncident(purges), minorLoss, loweredLimit].filter(
-      (candidate) => candidate !== undefined,
-    );
-    if (accidents.length === 0) return { accidents, unproven };
-    return { accidents: accidents.sort((a, b) => b.backup.localeCompare(a.backup)) };
+    const { purges, unproven } = await this.#checkQueue(lastBackup, info, unexplained ? shallowSearch : deepSearch);
+    // The same holds for the command in a warning.
+    const warned = newestFirst([unexplained, isLoweredNeeded ? lowered : undefined]);
+    const minorLoss = purges.length + warned.length > 0 ? undefined : await this.#lossWithoutAlarm(lastBackup, info);
+    const others = newestFirst([minorLoss, isLoweredNeeded ? undefined : lowered]);
+    const accidents = [...combineIncident(purges), ...warned, ...others];
+    return accidents.length === 0 ? { accidents, unproven } : { accidents };
   }
 
   /**
@@ -256,7 +261,7 @@ export class Accidents {
     const needsLiveState = (removesAcknowledged(config) || mayJoinLimit) && !isOffline;
     const info = needsLiveState ? await fetchLeaderInfo(this.#search.session, lastBackup.stream) : undefined;
     // Only an undo raises a limit, but one that is raised again is undone with the loss before it.
-    const limit = mayJoinLimit ? await limitAccident(this.#search, lastBackup, info) : undefined;
+    const limit = mayJoinLimit ? (await removalAccidents(this.#search, lastBackup, info)).lowered : undefined;
     const losses = withLoweredLimit(open, limit).filter((loss) => loss !== limit);
     const queue = isAlarmingOnly ? undefined : await this.#checkQueue(lastBackup, info, shallowSearch);
     const [newestPurge, earlierPurge] = combineIncident(withoutReported(queue?.purges ?? [], losses));
@@ -358,7 +363,7 @@ export class Accidents {
     });
   }
 
-  /** Without an audit event, no backup reports the purge of a work queue or an interest stream. */
+  /** Only its counters show the purge of a work queue or an interest stream that no backup has recorded. */
   async #checkQueue(
     lastBackup: StreamEntry,
     info: StreamInfo | undefined,
@@ -372,14 +377,17 @@ export class Accidents {
 
   async #inspectForListing(lastBackup: StreamEntry, info: StreamInfo | undefined, continuousBackups: Followed) {
     const losses = await this.#currentLosses(lastBackup, info, continuousBackups);
-    const seemsIntact = info !== undefined && losses.length === 0;
-    const queue = seemsIntact ? await this.#checkQueue(lastBackup, info, shallowSearch) : undefined;
-    const loweredLimit = await limitAccident(this.#search, lastBackup, info, { isListed: true });
+    const mayHavePurge = info !== undefined && losses.every(({ isCountedPurge }) => isCountedPurge);
+    const queue = mayHavePurge ? await this.#checkQueue(lastBackup, info, shallowSearch) : undefined;
+    // Backups have recorded the earlier purges. One that an earlier release has left out counts as unverified.
+    const since = lastBackup.record.followed?.since ?? lastBackup.takenAt;
+    const purges = queue?.purges.filter(({ backup }) => backup >= since) ?? [];
+    const { unexplained, lowered } = await removalAccidents(this.#search, lastBackup, info, { isListed: true });
     const ofConsumers = await this.#consumerAccidents(lastBackup, info, losses);
     const restart = await restartAccident(this.#search, lastBackup);
     const restarts = restart && !losses.some((loss) => isSameStart(loss, restart)) ? [restart] : [];
-    const ofStream = withLoweredLimit([...(queue ? combineIncident(queue.purges) : losses), ...restarts], loweredLimit);
-    const isUnverified = ofStream.length === 0 && queue?.unproven !== undefined;
+    const ofStream = withRemoval(withLoweredLimit([...withPurges(losses, purges), ...restarts], lowered), unexplained);
+    const isUnverified = ofStream.length === 0 && Boolean(queue?.unproven ?? queue?.purges.length);
     return { ofStream, ofConsumers, isUnverified };
   }
 

@@ -1,4 +1,5 @@
 import { formerConsumers, isConsumerRecreated, isOfApplication, sighting } from "../../backup/loss/former-consumers.ts";
+import { readLostPositions } from "../../backup/loss/skipped-messages.ts";
 import { findConsumersAhead } from "../../backup/repository/consumers-ahead.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -26,10 +27,16 @@ export async function formerPositions(
   const { consumers: answering, missing } = await search.session.api.consumers(last.stream);
   const consumers = [...answering, ...record.consumers.filter(({ name }) => missing.includes(name))];
   const ahead = await findConsumersAhead({}, search.session, info, answering);
-  return formerConsumers(
-    { record, takenAt: entry.takenAt, restores: search.since(entry) },
-    { config: info.config, state: info.state, consumers, ahead, isContinued, at: currentDate().toISOString() },
-  );
+  const before = { record, takenAt: entry.takenAt, restores: search.since(entry) };
+  const now = {
+    config: info.config,
+    state: info.state,
+    consumers,
+    ahead,
+    isContinued,
+    at: currentDate().toISOString(),
+  };
+  return (await readLostPositions(search, info, before, now)).former ?? [];
 }
 
 /** The same from the repository alone: what the last backup or followed state shows. */
@@ -68,7 +75,7 @@ export async function withFollowedPosition(
   stream: Pick<StreamEntry, "account" | "stream">,
   former: FormerConsumer,
 ): Promise<FormerConsumer> {
-  if (former.backup === undefined || former.cause === "ahead") return former;
+  if (former.backup === undefined || former.cause === "ahead" || former.cause === "skipped") return former;
   let low = Date.parse(former.backup);
   let high = Date.parse(former.foundAt) - 1;
   const lastState = (await statesAt(repository, new Date(high), { withSafety: true })).get(keyOf(stream));

@@ -1,12 +1,12 @@
 import type { KeyCount } from "../../backup/loss/count-keys.ts";
 import { objectDeletionMoments } from "../../backup/loss/deletion-moments.ts";
+import type { Span } from "../../backup/loss/losses-in-log.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { plainState } from "../../source/stream-state.ts";
 import { accident, type FoundAccident, inTimeOrder, withDeletion } from "./accident.ts";
 import { backupsBetween, deletionSince, followedAround } from "./deleted-keys.ts";
-import type { Span } from "./losses-in-log.ts";
 import { lastStates, type Search } from "./search.ts";
 
 interface Bucket {

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import type { LossesInLog, Span } from "../../backup/loss/losses-in-log.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { LossStatusFinder } from "../../repository/losses/loss-status.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -8,7 +9,6 @@ import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type StreamState, statesAt } from "../../source/choose-state.ts";
 import { plainState } from "../../source/stream-state.ts";
-import type { LossesInLog, Span } from "./losses-in-log.ts";
 
 /** What the search for the accidents of one account knows. Its functions throw the errors of repository and API. */
 export interface Search {
@@ -56,8 +56,15 @@ export async function* backupsNewestFirst(
 export async function lastStates(search: Search, last: StreamEntry): Promise<StreamState[]> {
   const later = search.restores.filter((one) => keyOf(one) === keyOf(last) && one.at > last.takenAt);
   const times = [...new Set(later.flatMap(({ backups }) => backups))].filter((time) => time < last.takenAt).sort();
-  const states = await Array.fromAsync(times, async (time) =>
-    (await statesAt(search.repository, new Date(time), { withSafety: true })).get(keyOf(last)),
-  );
+  const states = await Array.fromAsync(times, (time) => stateAt(search, last, time));
   return [...states.filter((state) => state !== undefined), plainState(last)];
+}
+
+const stateAt = async ({ repository }: Pick<Search, "repository">, stream: StreamEntry, time: string) =>
+  (await statesAt(repository, new Date(time), { withSafety: true })).get(keyOf(stream));
+
+/** The last backup or followed state up to a time. Retention may have deleted that of the time, and kept an older one. */
+export async function entryAt(search: Pick<Search, "repository">, stream: StreamEntry, time: string) {
+  const { entry } = (await stateAt(search, stream, time)) ?? {};
+  return entry && entry.takenAt <= time ? entry : undefined;
 }

@@ -213,12 +213,21 @@ const mergeSavedEntries = (some: readonly StreamEntry[], more: readonly StreamEn
     a.takenAt < b.takenAt ? -1 : 1,
   );
 
-const noteOfState = ({ entry, next, until, seenUntil, continuesAfter, onlyPurged }: StreamState): NotedState => ({
+const noteOfState = ({
+  entry,
+  next,
+  until,
+  seenUntil,
+  continuesAfter,
+  onlyPurged,
+  withRemoved,
+}: StreamState): NotedState => ({
   seenUntil,
   entry,
   next,
   continuesAfter,
   onlyPurged,
+  withRemoved,
   until: until?.toISOString(),
 });
 

@@ -43,7 +43,7 @@ export function mergedStream(
   { backups, merge, prepared, renumbering, append, reset, moved }: PlannedMerge,
   done: MergeEnd,
   journal: Pick<SwapJournal, "savedTimes">,
-  { cut, bucket, missed }: Choices,
+  { cut, bucket, missed, removals }: Choices,
 ): LoggedStream {
   const { stream } = prepared.plan;
   // Listing a backup as restored in full resolves the loss that followed it.
@@ -58,6 +58,7 @@ export function mergedStream(
     source: backups[0] && !moved?.isAlone ? sourceText(backups[0], stream) : undefined,
     movedConsumers: moved?.moves.map(({ name }) => name),
     delivered: missed && { consumer: missed.consumer, ranges: missed.ranges, from: missed.from },
+    removals: isPartial ? undefined : removals,
     backups: whole.map(({ takenAt }) => takenAt),
     backupsOf: whole[0]?.account,
     // The last one is the stream's last backup, which an undo takes anyway.

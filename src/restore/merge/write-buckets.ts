@@ -138,7 +138,7 @@ export function writtenBucket(
   { plan, backups }: PlannedBucket,
   info: StreamInfo,
   { changedBack, broughtBack, deleted, left }: KeysOutcome,
-  { cut, bucket }: Choices,
+  { cut, bucket, removals }: Choices,
 ): LoggedStream {
   // Two sets of servers have written these keys, and nothing tells which value is right. So the warning has to stay.
   const hasConflicts =
@@ -152,6 +152,7 @@ export function writtenBucket(
     returned: changedBack + broughtBack,
     deletedKeys: deleted || undefined,
     after: restoredState(info),
+    removals: isPart ? undefined : removals,
     backups: whole.map(({ takenAt }) => takenAt),
     backupsOf: whole[0]?.account,
     source: backups[0] && sourceText(backups[0].source, plan.stream),

@@ -63,6 +63,8 @@ export interface Choices {
   readonly evenIfConsumed?: boolean | undefined;
   /** A merge that finds nothing to bring back is recorded too, so that the loss ends. */
   readonly endsLoss?: boolean | undefined;
+  /** The `backupAt` of each `Removal` that this merge undoes. */
+  readonly removals?: readonly string[] | undefined;
   /** Nobody has asked for just this stream, so it is created also if all its messages have expired. */
   readonly isOfMany?: boolean | undefined;
   /** The caller restores the origins too, and makes sure that their copies continue where they were. */

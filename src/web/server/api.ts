@@ -33,6 +33,7 @@
 import type { BackupState } from "../../agent/agent-host.ts";
 import type { WithCure } from "../../hints/released-field.ts";
 import type { Alarm, RaisedAlarm } from "../../maintenance/overview/alarm.ts";
+import type { StreamNote } from "../../maintenance/overview/alarms.ts";
 import type { OverviewTotal, StreamOverview } from "../../maintenance/overview/overview.ts";
 import type { DrilledSite } from "../../maintenance/overview/restore-drill-report.ts";
 import type { ReportPart } from "../../restore/losses/loss-report-text.ts";
@@ -73,6 +74,7 @@ export interface OverviewDocument extends SessionDocument {
   readonly shards: readonly ShardRow[];
   readonly copies: readonly CopyRow[];
   readonly notices: readonly Notice[];
+  readonly notes: readonly StreamNote[];
   /** The number of streams that have no backup, and so are missing from `streams`. */
   readonly streamsWithoutBackup: number;
   /** How many streams have lost data and have a backup with no known fault. */

@@ -89,6 +89,7 @@ export function overviewDocument(streams: readonly StreamRow[], own: Partial<Ove
     site: "prod-eu",
     storedBytes: 48_300_000_000,
     notices: [],
+    notes: [],
     streamsWithoutBackup: 0,
     lastDrillAt: ago(day),
     shards: [],

@@ -142,18 +142,34 @@ async function readTenures(
   const successorStarts = await Array.fromAsync(former, (consumer) =>
     findStart(consumer.next?.start, context, consumer === former.at(-1) ? live : undefined),
   );
+  const isLiveSince = (index: number): boolean => former.slice(index).every(({ cause }) => cause === "skipped");
   const tenures = await Array.fromAsync(former, (consumer, index) =>
     readFormerTenure(
       consumer,
       successorStarts[index - 1]?.sequenceBeforeStart ?? 0,
       successorStarts[index] as Start,
       context,
-    ),
+    ).then((tenure) => withNarrowAcks(tenure, consumer, isLiveSince(index) ? live : undefined, context)),
   );
   return {
     former: tenures,
     live: live && liveTenure(live.info, successorStarts.at(-1)?.sequenceBeforeStart ?? 0, context),
   };
+}
+
+/** While its filter was narrow, a consumer still received the matching messages. Its floor confirms their acks. */
+async function withNarrowAcks(
+  tenure: Tenure,
+  { narrowFilters, next }: FormerConsumer,
+  live: LiveConsumer | undefined,
+  { stream, shifts, signal }: MoveContext,
+): Promise<Tenure> {
+  if (!narrowFilters || !live) return tenure;
+  const last = shifts.place(Math.min(positionOf(live.info), (next?.start.sequence ?? 1) - 1));
+  let received = stream.sequences.above(tenure.position).upTo(last);
+  for (const subjects of narrowFilters) received = await selected(stream, received, { subjects }, signal);
+  const { acknowledged = new SequenceRanges(), maxCount = 0 } = tenure.aboveFloor ?? {};
+  return { ...tenure, aboveFloor: { acknowledged: acknowledged.union(received), maxCount: maxCount + received.count } };
 }
 
 function liveTenure(info: ConsumerInfo, sequenceBeforeStart: number, { shifts }: MoveContext): MoveSituation["live"] {

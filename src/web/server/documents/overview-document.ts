@@ -1,7 +1,7 @@
 import type { RelightError } from "../../../errors.ts";
 import { withCure } from "../../../hints/released-field.ts";
 import type { Whereabouts } from "../../../hints/suggested-commands.ts";
-import { alarmsOf } from "../../../maintenance/overview/alarms.ts";
+import { alarmsOf, notesOf } from "../../../maintenance/overview/alarms.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { judgedFacts } from "../../../maintenance/overview/judged-facts.ts";
 import { streamsWithoutBackup, unmatchedIncludes } from "../../../maintenance/overview/new-streams.ts";
@@ -97,6 +97,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     headline: retired ? retiredHeadline(retired) : headline(headlineFacts),
     isRetired: retired !== undefined,
     notices: retired ? [] : listNotices(headlineFacts),
+    notes: notesOf(facts, overview, source.whereabouts),
     streamsWithoutBackup: withoutBackup.length,
     restorableStreams: trouble ? 0 : streams.filter((row) => restorable.has(keyOf(row))).length,
     totalCaveat: retired ? "No longer backed up" : totalCaveat(headlineFacts),

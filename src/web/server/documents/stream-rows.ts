@@ -29,6 +29,8 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   unencrypted: { state: "wrong", note: "" },
   "no-locks": { state: "wrong", note: "" },
   "set-aside": { state: "late", note: "messages set aside" },
+  "removed-messages": { state: "late", note: "messages removed" },
+  "skipped-messages": { state: "late", note: "consumer skipped messages" },
   "expired-backlog": { state: "late", note: "consumer missed messages" },
   "not-followed": { state: "late", note: "continuous backup stalled" },
   "not-covered": { state: "late", note: "" },

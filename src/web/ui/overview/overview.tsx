@@ -7,6 +7,7 @@ import { NextBackup } from "../parts/next-backup.tsx";
 import { Problems } from "../parts/problem-table.tsx";
 import { JobProgress } from "../parts/steps.tsx";
 import { place } from "../place.ts";
+import { Notes } from "./notes.tsx";
 import { ShardTable } from "./shard-table.tsx";
 import { StreamTable } from "./stream-table.tsx";
 import { summaryTiles } from "./summary-tiles.ts";
@@ -49,6 +50,7 @@ export function Overview({ overview }: { readonly overview: OverviewDocument }) 
         </dl>
         <Problems problems={problems} />
       </div>
+      {overview.notes.length > 0 && <Notes notes={overview.notes} />}
       {shards.length > 0 && <ShardTable shards={shards} />}
       {streams.length > 0 && <StreamTable streams={streams} />}
     </>

@@ -1,7 +1,4 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
-import type { QueueState } from "../../backup/loss/counter-rule.ts";
-import { type LaterStream, laterIn, lossBetween } from "../../backup/loss/loss-between.ts";
-import { toQueueState } from "../../backup/loss/queue-evidence.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { type Continuation, continuation, followedRecord } from "../../repository/log/chains.ts";
 import { type Change, isSeen, marginMs, type SeenChange } from "../../repository/log/change.ts";
@@ -10,6 +7,9 @@ import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { QueueState } from "./counter-rule.ts";
+import { type LaterStream, laterIn, lossBetween } from "./loss-between.ts";
+import { toQueueState } from "./queue-evidence.ts";
 
 /** The log is searched this far back for a loss that the snapshots do not show. */
 const searchedMs = 3_600_000;
@@ -58,9 +58,9 @@ export class LossesInLog {
   }
 
   /** The followed states of a queue from a backup until a time, oldest first. Throws the store's errors. */
-  async queueStates(base: Omit<Span, "later">, until: string, isCertain: boolean): Promise<readonly FollowedQueue[]> {
+  async queueStates(base: Omit<Span, "later">, until: string): Promise<readonly FollowedQueue[]> {
     if (until <= base.entry.takenAt) return [];
-    return (await this.#continuations(base, until, isCertain))
+    return (await this.#continuations(base, until, true))
       .flatMap((chain) => replayQueue(base, chain))
       .filter(({ entry }) => entry.takenAt <= until)
       .sort((a, b) => a.entry.takenAt.localeCompare(b.entry.takenAt));
@@ -117,7 +117,7 @@ function beforeLosses(span: Span, changes: readonly Change[], states: readonly S
     if (state.seen.state.messages === 0 || next?.seen.gone.count === 0) continue;
     const known = recordAt(state);
     if (lossBetween(known, later, true) !== "messages-lost") continue;
-    if (!next || lossBetween(known, laterIn(recordAt(next)), true)) found.push(state);
+    if (!next || lossBetween(known, { ...laterIn(recordAt(next)), expired: later.expired }, true)) found.push(state);
   }
   return found;
 }

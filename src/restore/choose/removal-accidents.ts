@@ -1,0 +1,176 @@
+import { isBucketName } from "../../archive/read/bucket-content.ts";
+import { addRemoval } from "../../backup/loss/add-removal.ts";
+import { limitsLowered, limitsToSetBack } from "../../backup/loss/limits-lowered.ts";
+import { type LaterStream, lossBetween } from "../../backup/loss/loss-between.ts";
+import type { Span } from "../../backup/loss/losses-in-log.ts";
+import { readRemovals, removedSequences } from "../../backup/loss/read-removals.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { Flag } from "../../hints/flag.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { limitNames } from "../../jetstream/limit-of.ts";
+import { isNeeded, openFindings } from "../../repository/losses/open-findings.ts";
+import { pieceLocationKey } from "../../repository/packs/pack-writer.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { onlyPublishes } from "../../repository/restores/restore-records.ts";
+import type { Removal } from "../../repository/snapshots/finding.ts";
+import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
+import { keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { plainState, type StreamState } from "../../source/stream-state.ts";
+import { countText, timeText } from "../../text/text.ts";
+import { reportedConsumers } from "../swap/leader-info.ts";
+import { accident, type FoundAccident, inTimeOrder } from "./accident.ts";
+import { lookAtLive, readLiveExpired } from "./accident-since-backup.ts";
+import { backupsBetween } from "./deleted-keys.ts";
+import { entryAt, type Search, snapshotOf } from "./search.ts";
+
+export interface RemovalAccidents {
+  /** All removals that no limit explains. */
+  readonly unexplained?: FoundAccident | undefined;
+  readonly lowered?: FoundAccident | undefined;
+  /** Whether the lowered limit is a warning, and not only a note. */
+  readonly isLoweredNeeded?: boolean;
+}
+
+/** The removals that backups have recorded, and those that the next backup would. `isListed`: nobody needs their states. */
+export async function removalAccidents(
+  search: Search,
+  last: StreamEntry,
+  info: StreamInfo | undefined,
+  { isListed = false } = {},
+): Promise<RemovalAccidents> {
+  if (!info) return {};
+  const base = await snapshotOf(search, last);
+  const { record } = base;
+  let looking: Promise<LaterStream> | undefined;
+  const look = () => (looking ??= lookAtLive(search, last, record, info));
+  const recorded = search.statusOf(last).findings.filter((finding) => finding.kind === "removal");
+  const hasShrunk = info.state.messages < record.live.count + info.state.last_seq - record.through;
+  let found = hasShrunk ? await findSince(search, base, last, await look()) : [];
+  // Earlier releases recorded only that a limit was lowered.
+  if (record.lowered && !isListed && ![...recorded, ...found].some(({ lowered }) => lowered)) {
+    const entry = await entryAt(search, last, record.lowered.backup);
+    const start = entry && { entry, record: await search.repository.readRecord(entry.record) };
+    const restores = search.restores.filter((restore) => keyOf(restore) === keyOf(last));
+    const sinceStart =
+      start &&
+      (await findSince(
+        { ...search, since: () => restores.filter(({ at }) => at > entry.takenAt) },
+        start,
+        entry,
+        await look(),
+      ));
+    found = [...found, ...(sinceStart ?? []).filter(({ lowered }) => lowered)];
+  }
+  const all = openFindings({ ...last, findings: found.reduce(addRemoval, recorded) }, search.since(last)) as Removal[];
+  const isExpected = all.length > 0 && (await search.expectsPurges(last));
+  const unexplained = await describeUnexplained(search, last, isExpected ? [] : all.filter(({ lowered }) => !lowered));
+
+  // An undo raises the limits in the reverse order of their lowering.
+  const removal = all.findLast(({ lowered }) => lowered);
+  const start = removal && (await entryAt(search, last, removal.backupAt));
+  if (!removal?.lowered || !start) return { unexplained };
+  const span = async () => ({
+    entry: start,
+    record: await search.repository.readRecord(start.record),
+    later: await look(),
+  });
+  const lowered = {
+    ...accident("messages-lost", start, isListed ? [{ entry: start }] : await statesSince(search, await span(), last)),
+    removed: removal.count,
+    lowered: limitNames.filter((name) => name in (removal.lowered?.to ?? {})),
+    limits: limitsToSetBack(removal.lowered, info.config),
+    removals: [removal.backupAt],
+  };
+  return { unexplained, lowered, isLoweredNeeded: isNeeded(removal) && !isExpected };
+}
+
+/** Compares the live stream with `base`, as a backup would. `last`: `base`, or a followed state that builds on it. */
+async function findSince(
+  search: Search,
+  base: Pick<Span, "entry" | "record">,
+  last: StreamEntry,
+  later: LaterStream,
+): Promise<readonly Removal[]> {
+  const { info, live, at } = later;
+  const restores = search.since(last);
+  if (!live || !restores.every(onlyPublishes)) return [];
+  const expired = await readLiveExpired(search, base.record, later);
+  const loss = lossBetween(base.record, { ...later, expired });
+  if (loss && loss !== "messages-lost") return [];
+  const { removals, purges } = await readRemovals(
+    { ...search, now: () => at },
+    {
+      ...base,
+      followed: last.record.followed && last,
+      stream: { info, live, expired },
+      consumers: await reportedConsumers(search.session, info),
+      consumersAfter: Number.POSITIVE_INFINITY,
+      lowered: limitsLowered(base, info.config, at, restores),
+    },
+  );
+  return removals.filter(({ lowered }) => lowered || (!loss && purges.length === 0));
+}
+
+/** One accident that restores only these messages, and none that the application has deleted since. */
+async function describeUnexplained(search: Search, last: StreamEntry, removals: readonly Removal[]) {
+  const wanted = removals.map(removedSequences).reduce((all, each) => all.union(each), new SequenceRanges());
+  const others = SequenceRanges.from([[1, Number.MAX_SAFE_INTEGER]]).difference(wanted);
+  // A bucket's undo compares whole keys.
+  const onlyPurged = isBucketName(last.stream) ? undefined : { survivors: others.toBytes().toBase64() };
+  const states: StreamState[] = [];
+  let leftOut = removals.reduce((sum, { omitted = 0 }) => sum + omitted, 0);
+  for (const { backupAt, followedAt, count } of removals) {
+    const entry = await entryAt(search, last, followedAt ?? backupAt);
+    if (entry) states.push({ ...plainState(entry), onlyPurged, ...(followedAt && { withRemoved: true }) });
+    if (!entry || entry.takenAt < backupAt) leftOut += count;
+  }
+  const [first, ...later] = inTimeOrder(states);
+  if (!first) return undefined;
+  const warning = `up to ${countText(leftOut, "removed message")} will not be restored, because retention has deleted their backups or they belong to earlier small removals. To restore a specific backup, add ${Flag.at} to the undo command`;
+  return {
+    ...accident("messages-lost", first.entry, [{ ...first, ...(leftOut > 0 && { warnings: [warning] }) }, ...later]),
+    removed: removals.reduce((sum, { count, omitted = 0 }) => sum + count + omitted, 0),
+    removals: removals.map(({ backupAt }) => backupAt),
+    ...(removals.every(({ isUnclear }) => isUnclear) && { isUnclear: true as const }),
+  };
+}
+
+/** The backup before the change, and all later backups and followed states that have other messages. Oldest first. */
+async function statesSince(
+  { repository, log }: Search,
+  span: Span,
+  last: StreamEntry,
+): Promise<readonly StreamState[]> {
+  const { entries, isCut } = await log.statesWithRemoved(span);
+  const warning = `the continuous backup contains more messages that the limit removed after ${timeText(entries.at(-1)?.takenAt ?? "")}. To restore the messages from a specific point in time, add ${Flag.at} to the undo command`;
+  return inTimeOrder([
+    { ...plainState(span.entry), ...(isCut && { warnings: [warning] }) },
+    ...entries.map(plainState),
+    ...(await backupsAfter(repository, span.entry, last)),
+    plainState(last),
+  ]);
+}
+
+/** The backups between two others that alone have some messages, oldest first. Under a low limit that may be each. */
+async function backupsAfter(repository: Repository, start: StreamEntry, last: StreamEntry): Promise<StreamState[]> {
+  // Each backup of a bucket is read whole.
+  if (isBucketName(start.stream)) return await backupsBetween(repository, start, last.takenAt);
+  const names = (await snapshotsWithStream(repository, start)).filter(({ time }) => time.toISOString() > start.takenAt);
+  const entries = new Map<string, StreamEntry>();
+  for await (const { streams } of readableSnapshots(repository, names)) {
+    const entry = streams.find((one) => keyOf(one) === keyOf(start) && one.takenAt > start.takenAt);
+    if (entry && entry.takenAt < last.takenAt) entries.set(pieceLocationKey(entry.record), entry);
+  }
+  const sequencesOf = async ({ record }: StreamEntry) => (await repository.readRecord(record)).live;
+  const between = [...entries.values()];
+  const needed: StreamState[] = [];
+  let covered = await sequencesOf(start);
+  for (const [at, entry] of between.entries()) {
+    const own = await sequencesOf(entry);
+    if (own.difference(covered).difference(await sequencesOf(between[at + 1] ?? last)).count === 0) continue;
+    covered = covered.union(own);
+    needed.push(plainState(entry));
+  }
+  return needed;
+}

@@ -1,0 +1,20 @@
+import { countText } from "../../../text/text.ts";
+import { visibleText } from "../../../text/visible-text.ts";
+import type { OverviewDocument } from "../../server/api.ts";
+import { Advice } from "../parts/advice.tsx";
+import { inOwnZone } from "../texts.ts";
+
+/** Changes that an undo can take back, but that raise no alarm. */
+export function Notes({ notes }: Pick<OverviewDocument, "notes">) {
+  return (
+    <details class="notes">
+      <summary>{countText(notes.length, "change")} can be undone</summary>
+      {notes.map(({ text, hint }) => (
+        <div key={text}>
+          <p>{inOwnZone(visibleText(text))}.</p>
+          <Advice hint={hint} />
+        </div>
+      ))}
+    </details>
+  );
+}
