@@ -186,6 +186,14 @@ export class Application implements AsyncDisposable {
     }
   }
 
+  deleteMessage(stream: StreamSpec, sequence: number): Promise<void> {
+    return deleteMessage(this.#nc(stream), stream.name, sequence, false);
+  }
+
+  async deleteConsumer(stream: StreamSpec, name: string): Promise<void> {
+    await jsRequest(this.#nc(stream), `CONSUMER.DELETE.${stream.name}.${name}`);
+  }
+
   async lowerLimit(stream: StreamSpec): Promise<void> {
     await this.request(stream, "UPDATE", { ...streamConfig(stream), max_msgs: 2 });
   }

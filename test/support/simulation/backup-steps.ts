@@ -1,10 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { compareUndoWithStatus } from "./compare-undo.ts";
 import { expiresQuickly, isCopy, isQueue, streamKey } from "./history.ts";
 import type { Installation } from "./installation.ts";
 import {
   type Alarm,
   isAboutLateBackups,
   isCritical,
+  isFindingWarning,
   judgeAgreement,
   judgeEnds,
   judgeMetrics,
@@ -19,6 +21,7 @@ import { reportsOnlyLostPacks } from "./repository-steps.ts";
 
 export interface Status {
   readonly alarms: readonly Alarm[];
+  readonly notes: readonly Pick<Alarm, "account" | "stream">[];
   readonly streams: readonly {
     readonly account: string;
     readonly stream: string;
@@ -33,8 +36,12 @@ const settleMs = 35_000;
 const purgeAlarmMs = 15_000;
 
 export async function readStatus({ parts }: Installation): Promise<Status> {
-  const { alarms = [], streams = [] } = (await parts.relight.run<Status>(["status"], { isQuiet: true })).summary;
-  return { alarms, streams };
+  const {
+    alarms = [],
+    notes = [],
+    streams = [],
+  } = (await parts.relight.run<Status>(["status"], { isQuiet: true })).summary;
+  return { alarms, notes, streams };
 }
 
 /** Backs up everything, or one stream with a command, and then checks what Relight says about the installation. */
@@ -79,7 +86,33 @@ export async function backUp(installation: Installation, only?: string, startsAg
   if (only !== undefined) return;
   for (const [key, ledger] of installation.ledgers)
     installation.report(judgeStream(installation, { key, ledger, status, rows }), key);
+  judgeExpectedReports(installation, status);
+  if (installation.parts.setup.listsAccidents) await compareUndoWithStatus(installation, status);
   await judgeAlarms(installation, status);
+}
+
+/** A small removal and a consumer's skipped messages need an alarm of any severity. */
+function judgeExpectedReports(installation: Installation, { alarms }: Status): void {
+  installation.confirmedReports.clear();
+  for (const [key, expected] of installation.expectedReports) {
+    installation.note("expected-report");
+    if (alarms.some(({ account, stream }) => installation.keyOf(account, stream) === key)) {
+      installation.confirmedReports.set(key, expected);
+      continue;
+    }
+    const text = `the status is green, but ${expected.consumer ?? "the stream"} lacks ${listIds(expected.ids)}`;
+    installation.report([{ invariant: 2, code: "missing-silently", text }], key);
+  }
+  installation.expectedReports.clear();
+  installation.isCalm = installation.endSlowBackup === undefined;
+  for (const warning of alarms.filter(isFindingWarning)) {
+    const key = installation.keyOf(warning.account, warning.stream) ?? "";
+    installation.note("warning", key);
+    // Trimmed messages that no consumer reads are worth a warning too.
+    const mayBeUnread = installation.has("trim", key) && !warning.text.includes("missed messages");
+    if (isCritical(warning) || !(installation.has("accident") || installation.isDisturbed || mayBeUnread))
+      reportFalseAlarm(installation, warning);
+  }
 }
 
 /** Beside the requested backup, an agent makes snapshots of single streams, which repeat older backups of the others. */
@@ -121,7 +154,10 @@ function judgeBacklogs(installation: Installation, key: string, { alarms }: Stat
   const own = alarms.filter(({ account, stream }) => installation.keyOf(account, stream) === key);
   const proven = ledger.backlogs.backedUp(ledger.view);
   // A loss has its own alarm, and a damaged backup proves nothing.
-  const isExempt = own.some(isCritical) || installation.has("lost-packs") || installation.has("rename-account");
+  // The warning about a lowered limit stands for the backlogs that it has removed.
+  const isLowered = own.some(({ kind, text }) => kind === "removed-messages" && text.includes("lowered"));
+  const isExempt =
+    isLowered || own.some(isCritical) || installation.has("lost-packs") || installation.has("rename-account");
   if (isExempt) ledger.backlogs.owed.clear();
   // Both can make a consumer wait for messages that it has acknowledged before.
   const mayRepeat = installation.has("recovery") || installation.has("accident");
@@ -202,7 +238,7 @@ async function mergeSetAside(installation: Installation): Promise<void> {
 
 const minDeletedKeys = 10;
 
-/** A backup reports a tenth of a stream, or ten deleted keys. Only limits and rewrites leave so few missing. */
+/** A tenth of a stream is a loss, and so are ten deleted keys. Only limits and rewrites leave so few missing. */
 function minReported(installation: Installation, { spec, view }: StreamLedger): number {
   // The agent compares a purge with what the queue has a moment later, which may include new jobs.
   if (isQueue(spec) && installation.has("purge", streamKey(spec))) return Math.max(1, (view?.messageCount ?? 0) / 9);
@@ -236,13 +272,17 @@ function judgeStream(
   const findings: Finding[] = [];
   const isThis = ({ account, stream }: Pick<Alarm, "account" | "stream">): boolean =>
     installation.keyOf(account, stream) === key;
-  // The warning about an expired backlog must not stand in for the report of a loss.
+  // A warning must not stand in for the report of a loss.
+  const warningNotes = ["consumer missed messages", "consumer skipped messages", "messages removed"];
   const isNamed =
-    status.alarms.some((alarm) => isThis(alarm) && !isBacklogWarning(alarm)) ||
-    status.streams.some((row) => isThis(row) && row.state !== "safe" && row.note !== "consumer missed messages");
+    status.alarms.some((alarm) => isThis(alarm) && !isBacklogWarning(alarm) && !isFindingWarning(alarm)) ||
+    status.streams.some((row) => isThis(row) && row.state !== "safe" && !warningNotes.includes(row.note ?? ""));
   const lost = ledger.missing("lost");
   const mayBeUsual = !ledger.hasReportedLoss && isEndOfBurst(installation, key);
-  if (!isNamed && lost.length >= minReported(installation, ledger) && !mayBeUsual)
+  const isWarned = status.alarms.some((alarm) => isThis(alarm) && alarm.kind === "removed-messages");
+  const needsWarning = ledger.spec.kind === "limits" && ledger.spec.consumers.length === 0 && lost.length > 0;
+  const isSilent = lost.length >= minReported(installation, ledger) || (needsWarning && !isWarned);
+  if (!isNamed && isSilent && !mayBeUsual)
     findings.push({
       invariant: 2,
       code: "missing-silently",

@@ -2,6 +2,7 @@ import { rename, rm } from "node:fs/promises";
 import { basename } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { attemptBackups, backUp } from "./backup-steps.ts";
+import { expectReport } from "./finding-steps.ts";
 import {
   type Accident,
   type ApplicationStep,
@@ -220,6 +221,11 @@ export async function playAccident(installation: Installation, step: Accident): 
       await servers.renameAccount();
       return await afterRestart(installation, () => true);
     case "lower-limit":
+      expectReport(
+        installation,
+        liveLedger(installation, step.stream) as StreamLedger,
+        idsOf(installation.world.get(step.stream)).slice(0, -2),
+      );
       await installation.parts.application.lowerLimit(liveLedger(installation, step.stream)?.spec as StreamSpec);
       await installation.observe();
       installation.ledgers.get(step.stream)?.excuse();
@@ -239,6 +245,7 @@ async function strikeStream(
 ): Promise<void> {
   const { application, agent } = installation.parts;
   const { spec } = ledger;
+  if (step.do === "purge" && isQueue(spec)) expectReport(installation, ledger, idsOf(ledger.view));
   if (step.do === "flood") ledger.published(await application.publish(spec, spec.maxMessages ?? 0));
   else if (step.do === "overwrite-keys") ledger.published(await application.overwriteKeys(spec));
   else if (step.do === "delete-keys" && spec.kind === "objects")
@@ -247,7 +254,7 @@ async function strikeStream(
     await application.deleteKeys(spec, ledger.view?.messages.map(({ subject }) => subject) ?? []);
   else if (step.do === "purge") await application.request(spec, "PURGE", step.keep ? { keep: step.keep } : undefined);
   else await application.request(spec, "DELETE");
-  // Only an audit event tells the purge of a queue from its workers' progress.
+  // Only an audit event tells the purge of delivered jobs from their workers' progress.
   // With a leaf node, purge detection is off, although a new agent says so only after a moment.
   const hearsPurges = agent?.hearsPurges && installation.parts.setup.topology !== "leaf";
   const isUndetectable = step.do === "purge" && isQueue(spec) && !hearsPurges;

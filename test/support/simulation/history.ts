@@ -58,13 +58,15 @@ export interface Setup {
   readonly hasSmallPayloads?: boolean;
   readonly hasAgent?: boolean;
   readonly hasCopy?: boolean;
+  /** `undo` lists the accidents after each backup. Older saved histories do without, which saves CI time. */
+  readonly listsAccidents?: boolean;
   readonly policy: Policy;
   readonly streams: readonly StreamSpec[];
 }
 
 /** `stream` is "PLACE/NAME". `pick` selects one of the candidates that exist when the step runs. */
 export type Step =
-  ApplicationStep | RoutineStep | Accident | RelightStep | OperatorStep | PipelineStep | RepeatedAccident;
+  ApplicationStep | RoutineStep | Accident | RelightStep | OperatorStep | PipelineStep | RepeatedAccident | FindingStep;
 
 export type ApplicationStep =
   /** With `hasGaps`, every third message is deleted at once. In a KV bucket, all messages overwrite one key. */
@@ -113,6 +115,19 @@ export type Accident =
   | { readonly do: "rename-account" }
   /** Deletes the packs that the last backup wrote. */
   | { readonly do: "lose-packs" };
+
+/** What must page nobody. */
+export type FindingStep =
+  /** The application removes less than a tenth of a stream, and only what its consumers have finished. */
+  | { readonly do: "trim"; readonly stream: string; readonly isPrefix: boolean }
+  /** `pick` selects the message or the consumer. */
+  | {
+      readonly do: "remove-one" | "recreate-consumer" | "narrow-filter";
+      readonly stream: string;
+      readonly pick: number;
+    }
+  /** Runs the commands of the warnings about removed and skipped messages. */
+  | { readonly do: "follow-warnings" };
 
 /** An accident happens twice within seconds, with a backup in between, and the operator then recovers the stream. */
 export interface RepeatedAccident {

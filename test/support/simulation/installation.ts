@@ -1,7 +1,15 @@
 import { basename } from "node:path";
 import type { Agent } from "./agent.ts";
 import type { Application } from "./application.ts";
-import { type Policy, type Setup, type StreamSpec, streamKey, type Violation, type World } from "./history.ts";
+import {
+  type Policy,
+  type Setup,
+  type StreamSpec,
+  type StreamView,
+  streamKey,
+  type Violation,
+  type World,
+} from "./history.ts";
 import { RetentionModel } from "./oracle/retention-model.ts";
 import { type Announcement, type Finding, StreamLedger } from "./oracle/stream-ledger.ts";
 import type { RelightHost } from "./relight.ts";
@@ -29,6 +37,11 @@ export interface Parts {
   readonly transcript: string[];
 }
 
+interface ExpectedReport {
+  readonly ids: readonly number[];
+  readonly consumer?: string;
+}
+
 const resets = ["delete", "lose-disk", "rename-account", "rollback", "disk-returns"];
 
 /** The running parts of a history, and what the oracle knows about them. */
@@ -53,6 +66,12 @@ export class Installation {
   standingLosses: { readonly ids: ReadonlySet<string>; readonly judgedNotifications: number } | undefined;
   /** The site has been moved, after which the oracle no longer knows the repository's snapshots. */
   isOver = false;
+  /** Only traffic and small removals have happened since the last backup of all streams. */
+  isCalm = false;
+  /** By stream key: the messages that the next backup must report as removed, or as skipped by a consumer. */
+  readonly expectedReports = new Map<string, ExpectedReport>();
+  /** Those that the last backup has reported. */
+  readonly confirmedReports = new Map<string, ExpectedReport>();
   /** Set while a slow backup waits. */
   endSlowBackup: (() => Promise<void>) | undefined;
   readonly beforeNextBackup: (() => Promise<void>)[] = [];
@@ -71,6 +90,10 @@ export class Installation {
 
   get world(): World {
     return new Map([...this.ledgers].flatMap(([key, { view }]) => (view ? [[key, view] as const] : [])));
+  }
+
+  lastBackupOf(key: string): StreamView | undefined {
+    return this.backups.findLast(({ world }) => world.has(key))?.world.get(key);
   }
 
   /** The key of the stream that Relight calls so. Only SHOP has names that another place has too. */

@@ -55,7 +55,44 @@ export function planHistory(seed: number, number: number, options: PlanOptions =
   // Dice of their own keep the other steps of a seed as they are.
   const incidentDice = new Dice(`incidents ${seed} ${number}`);
   const overlapped = incidentDice.chance(30) ? withOverlap(incidentDice, planned, options) : planned;
-  return !options.isRoutine && incidentDice.chance(25) ? withRepeatedAccident(incidentDice, overlapped) : overlapped;
+  const isRepeatedSoon = !options.isRoutine && incidentDice.chance(25);
+  const withIncident = isRepeatedSoon ? withRepeatedAccident(incidentDice, overlapped) : overlapped;
+  return withFindings(new Dice(`findings ${seed} ${number}`), withIncident, options);
+}
+
+/** Adds trims, and one or two accidents that are too small for a loss, each with the backup that must report it. */
+function withFindings(dice: Dice, { origin, setup, steps }: History, { isRoutine }: PlanOptions): History {
+  const plain = setup.streams.filter((spec) => spec.kind === "limits" && !spec.isLarge && !spec.isTenant);
+  const backup: Step = { do: "backup" };
+  const pick = (): number => dice.between(0, 11);
+  const use = (stream: string, count: number): Step[] => [
+    { do: "publish", stream, count: dice.between(20, 30) },
+    ...[0, 1].map((consumer): Step => ({ do: "work", stream, pick: consumer, count })),
+  ];
+  const planTrim = (): Step[] => {
+    const stream = streamKey(dice.pick(plain));
+    const [publish, ...work] = use(stream, 500);
+    // The backup often sees the messages before the workers have finished them.
+    const lead = dice.chance(50) ? [publish as Step, backup, ...work] : [publish as Step, ...work, backup];
+    return [...lead, { do: "trim", stream, isPrefix: dice.chance(50) }, backup];
+  };
+  const planAccident = (): Step[] => {
+    const spec = dice.pick([...plain, ...setup.streams.filter(isQueue)]);
+    const stream = streamKey(spec);
+    const ofConsumers =
+      spec.consumers.length > 0 && !isQueue(spec) ? (["recreate-consumer", "narrow-filter"] as const) : [];
+    const action = dice.pick(["remove-one", isQueue(spec) ? "purge" : "lower-limit", ...ofConsumers] as const);
+    const accident: Step =
+      action === "purge" || action === "lower-limit" ? { do: action, stream } : { do: action, stream, pick: pick() };
+    const traffic = dice.chance(50) && action !== "lower-limit" ? use(stream, dice.pick([3, 500])) : [];
+    const remedy: Step = action === "purge" ? { do: "recover", via: "alarms" } : { do: "follow-warnings" };
+    return [...use(stream, 3), backup, accident, ...traffic, backup, ...(dice.chance(75) ? [remedy] : [])];
+  };
+  let planned = steps;
+  if (plain.length > 0 && dice.chance(isRoutine ? 100 : 30)) planned = withInserted(dice, planned, planTrim());
+  for (const percent of isRoutine || plain.length === 0 ? [] : [70, 25])
+    if (dice.chance(percent)) planned = withInserted(dice, planned, planAccident());
+  return { origin, setup: { ...setup, listsAccidents: true }, steps: planned };
 }
 
 /** Lets a slow backup overlap another one. Usually an accident comes between their readings of one stream. */

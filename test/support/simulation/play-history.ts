@@ -7,6 +7,7 @@ import { Application } from "./application.ts";
 import { deliverMissed } from "./backlog-steps.ts";
 import { backUp } from "./backup-steps.ts";
 import { playAccident, playApplicationStep, playRoutineStep } from "./event-steps.ts";
+import { playFindingStep } from "./finding-steps.ts";
 import { describeStep, type History, type Step, type Violation } from "./history.ts";
 import { repeatAccident } from "./incident-steps.ts";
 import { Installation } from "./installation.ts";
@@ -47,6 +48,9 @@ export const hazards = [
   "postponed",
   "overlap",
   "repeated-accident",
+  "trim",
+  "expected-report",
+  "warning",
 ] as const;
 
 /** Plays a history on servers of its own, and checks the invariants after each step. Never throws. */
@@ -73,6 +77,7 @@ export async function playHistory(history: History, options: PlayOptions): Promi
         ? (installation.standingLosses ?? { ids: new Set(), judgedNotifications: 0 })
         : undefined;
       await playStep(installation, step).finally(() => reportDeaths(installation));
+      forgetExpectations(installation, step);
       await afterStep(installation);
       if (findFailure() || installation.isOver) break;
     }
@@ -123,6 +128,17 @@ const closesNoLoss: readonly Step["do"][] = [
   "purge",
 ];
 
+/** Other steps can remove the evidence of a small removal, or the backup that has its messages. */
+function forgetExpectations(installation: Installation, step: Step): void {
+  if (step.do === "backup" && step.stream === undefined) return;
+  installation.confirmedReports.clear();
+  const isPlainWork = step.do === "work" && !step.isStuck && !step.postpones;
+  if (isPlainWork || ["publish", "start-application", "list-subjects", "trim"].includes(step.do)) return;
+  const isExpecting = ["remove-one", "recreate-consumer", "narrow-filter", "purge"].includes(step.do);
+  if (!isExpecting || !installation.isCalm) installation.expectedReports.clear();
+  installation.isCalm = false;
+}
+
 function playStep(installation: Installation, step: Step): Promise<void> {
   switch (step.do) {
     case "publish":
@@ -164,6 +180,12 @@ function playStep(installation: Installation, step: Step): Promise<void> {
       return release(installation);
     case "deliver-missed":
       return deliverMissed(installation);
+    case "trim":
+    case "remove-one":
+    case "recreate-consumer":
+    case "narrow-filter":
+    case "follow-warnings":
+      return playFindingStep(installation, step);
     case "revert":
       return revert(installation, step);
     case "lose-pipeline":

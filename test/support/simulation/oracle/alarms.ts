@@ -115,3 +115,6 @@ export function judgeRecoveryActions(web: readonly Alarm[]): Finding[] {
       }),
   );
 }
+
+export const isFindingWarning = ({ kind }: Alarm): boolean =>
+  kind === "removed-messages" || kind === "skipped-messages";
