@@ -7,7 +7,7 @@ import { inOwnZone } from "../texts.ts";
 /** Changes that an undo can take back, but that raise no alarm. */
 export function Notes({ notes }: Pick<OverviewDocument, "notes">) {
   return (
-    <details class="notes">
+    <details class="card">
       <summary>{countText(notes.length, "change")} can be undone</summary>
       {notes.map(({ text, hint }) => (
         <div key={text}>
