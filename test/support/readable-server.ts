@@ -5,6 +5,8 @@ import type { Session } from "../../src/jetstream/session.ts";
 import type { Wire } from "../../src/jetstream/wire/wire.ts";
 
 export interface FakeStream {
+  /** The position of its consumer. */
+  delivered?: number;
   config: StreamConfig;
   created: string;
   raftGroup: string;
@@ -126,8 +128,8 @@ export class ReadableServer {
   }
 }
 
-function idleConsumer({ config, created }: FakeStream) {
-  const position = { stream_seq: 0, consumer_seq: 0 };
+function idleConsumer({ config, created, delivered = 0 }: FakeStream) {
+  const position = { stream_seq: delivered, consumer_seq: delivered };
   return {
     stream_name: config.name,
     name: "idle",

@@ -1,9 +1,9 @@
 import { collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import type { Alarm } from "../../maintenance/overview/alarm.ts";
 import { copyReport } from "../../maintenance/overview/facts.ts";
-import { openNotices } from "../../maintenance/overview/finding-notices.ts";
 import { coveredLosses } from "../../maintenance/overview/history-alarms.ts";
 import { streamsWithoutBackup } from "../../maintenance/overview/new-streams.ts";
+import { openNotices } from "../../maintenance/overview/notice-alarms.ts";
 import { replicaChecks } from "../../maintenance/overview/replica-checks.ts";
 import { shardText } from "../../repository/snapshots/shard.ts";
 import { visibleText } from "../../text/visible-text.ts";

@@ -90,7 +90,7 @@ describe("the counter rule", () => {
       work(queue, 400);
       repeat(50, () => queue.deliver("worker"));
     };
-    assert.deepEqual(resultOf(purgeDuringWork), { kind: "undelivered", count: 70 });
+    assert.deepEqual(resultOf(purgeDuringWork), { kind: "undelivered", count: 70, consumers: ["worker"] });
     assert.deepEqual(
       resultOf((queue) => queue.publish("a")),
       { kind: "intact" },
@@ -113,7 +113,7 @@ describe("the counter rule", () => {
       queue.publish("a");
     };
     for (const config of [{ max_age: 3_600e9 }, { max_msgs: 1_000 }, { max_bytes: 1e6 }])
-      assert.deepEqual(resultOf(purgeLater, config), { kind: "undelivered", count: 100 });
+      assert.deepEqual(resultOf(purgeLater, config), { kind: "undelivered", count: 100, consumers: ["worker"] });
     for (const config of [{ max_age: 30e9 }, { max_bytes: 10_000 }, { allow_msg_ttl: true }])
       assert.deepEqual(resultOf(purgeLater, config), { kind: "unproven", reason: "limits" });
   });

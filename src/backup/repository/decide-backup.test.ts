@@ -17,7 +17,8 @@ import {
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { setAside } from "../../jetstream/set-aside-config.ts";
 import type { EarlierStream, KeyLevel, StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { collectStreamFindings, decideBackup, type Reading } from "./decide-backup.ts";
+import { formerConsumers } from "../loss/former-consumers.ts";
+import { collectStreamFindings, consumerStates, decideBackup, type Reading } from "./decide-backup.ts";
 import type { StreamInspection } from "./decide-reading.ts";
 import type { StoredMessages } from "./store-messages.ts";
 
@@ -44,8 +45,11 @@ const readingOf = ({ stored, ...more }: Changes = {}): Reading => ({
 });
 
 const run = { account: "APP", stream: "S", started: hour(12), serverVersion: "2.15.0", serverId: "N1" };
-const backupOf = (look: Partial<StreamInspection> = {}, changes: Changes = {}) =>
-  decideBackup(run, sketchLook(look), readingOf(changes));
+function backupOf(look: Partial<StreamInspection> = {}, changes: Changes = {}) {
+  const [inspection, reading] = [sketchLook(look), readingOf(changes)];
+  const former = formerConsumers(...consumerStates(inspection, reading));
+  return decideBackup(run, inspection, { ...reading, positions: former.length > 0 ? { former } : undefined });
+}
 const known = (more: Partial<StreamRecord>, isWhole = true) => ({ intact: { record: sketchRecord(more), isWhole } });
 const firstBackup = [
   { lastEntry: undefined, intact: undefined },

@@ -18,6 +18,7 @@ import {
   type StreamRecord,
 } from "../../repository/snapshots/stream-record.ts";
 import { countText } from "../../text/text.ts";
+import type { ConsumersBefore, ConsumersNow } from "../loss/former-consumers.ts";
 import { limitsLowered } from "../loss/limits-lowered.ts";
 import type { CheckedBackup } from "./check-backup.ts";
 import type { CheckedPurges } from "./check-purges.ts";
@@ -118,6 +119,18 @@ export function decideBackup(run: RunFacts, inspection: StreamInspection, readin
     ...(auditedUntil && { auditedUntil }),
   };
   return { record, entry };
+}
+
+/** The two states from which `readLostPositions` tells what has happened to the consumers. Pure. */
+export function consumerStates(
+  inspection: StreamInspection,
+  { stored: { info, live, takenAt }, checked, history }: Pick<Reading, "stored" | "checked" | "history">,
+): readonly [ConsumersBefore | undefined, ConsumersNow] {
+  const { consumers, ahead, restores } = inspection;
+  const last = history?.isExpectedDeletion ? undefined : lastBackupOf(inspection);
+  const before = last && { record: last.record, takenAt: last.entry.takenAt, restores };
+  const isContinued = sameStreamBackup(last, checked) !== undefined;
+  return [before, { config: info.config, consumers, ahead, sequences: live, isContinued, at: takenAt }];
 }
 
 /** Both lists are sorted newest first. */

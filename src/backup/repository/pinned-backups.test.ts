@@ -283,8 +283,13 @@ describe("the last backup", () => {
 
 describe("an audited purge", () => {
   const queue = { S: { retention: "workqueue" } } as const;
+  /** Its worker has received the jobs, so that the counters prove nothing. */
+  function purgeDelivered({ server }: BackupScene): void {
+    server.stream("S").delivered = server.stream("S").lastSequence;
+    server.purge("S");
+  }
   function purge(scene: BackupScene, fields = {}): Promise<void> {
-    scene.server.purge("S");
+    purgeDelivered(scene);
     return scene.recordEvent("purge", { messages: 10, ...fields });
   }
 
@@ -292,7 +297,7 @@ describe("an audited purge", () => {
     using scene = await BackupScene.start(queue);
     const { takenAt, packs } = scene.entry();
     const at = new Date().toISOString();
-    scene.server.purge("S");
+    purgeDelivered(scene);
     assert.deepEqual(await scene.backUp(), []);
     await purge(scene, { at });
     assert.deepEqual(await scene.backUp({ isSafety: true }), []);
@@ -377,13 +382,26 @@ describe("an audited purge", () => {
     using scene = await BackupScene.start(queue);
     const { pack } = (await scene.record()).segments[0]!;
     const at = new Date().toISOString();
-    scene.server.purge("S");
+    purgeDelivered(scene);
     await scene.backUp();
     const { takenAt } = scene.entry();
     await scene.store.delete(`packs/${pack}`);
     await purge(scene, { at });
     assert.deepEqual(await scene.backUp(), lost);
     await assertOpen(scene, takenAt);
+  });
+
+  it("adds its client to the loss that the queue's counters have shown", async () => {
+    using scene = await BackupScene.start(queue);
+    const { takenAt } = scene.entry();
+    scene.wait();
+    const at = new Date().toISOString();
+    scene.server.purge("S");
+    assert.deepEqual(await scene.backUp(), lost);
+    await scene.recordEvent("purge", { messages: 10, at, receivedAt: at });
+    assert.deepEqual(await scene.backUp(), []);
+    await assertOpen(scene, takenAt);
+    assert.equal(scene.entry().losses?.[0]?.audit?.at, at);
   });
 
   it("is ignored if purges are expected", async () => {

@@ -19,7 +19,7 @@ import { classifyHistory } from "./classify-history.ts";
 import { classifyKeys } from "./classify-keys.ts";
 import { compactSegments } from "./compact-segments.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
-import { collectStreamFindings, decideBackup, type Reading } from "./decide-backup.ts";
+import { collectStreamFindings, consumerStates, decideBackup, type Reading } from "./decide-backup.ts";
 import { decideWithoutRecord } from "./decide-history.ts";
 import {
   hasDoubt,
@@ -229,21 +229,12 @@ async function readChanges(
 
   const segments = await compactSegments(context, stored);
   const merged = await mergeSegments(context, { ...stored, segments }, last?.record);
-  const positions = await findLostPositions(context, inspection, { stored, checked, history });
+  const positions = await readLostPositions(
+    context,
+    stored.info,
+    ...consumerStates(inspection, { stored, checked, history }),
+  );
   return { stored, how, checked, keys, history, purges, removals, positions, merged, compared };
-}
-
-function findLostPositions(
-  context: StoreContext,
-  inspection: StreamInspection,
-  { stored: { info, live, takenAt }, checked, history }: Pick<Reading, "stored" | "checked" | "history">,
-): Promise<Reading["positions"]> {
-  const { consumers, ahead, restores } = inspection;
-  const last = history?.isExpectedDeletion ? undefined : lastBackupOf(inspection);
-  const before = last && { record: last.record, takenAt: last.entry.takenAt, restores };
-  const isContinued = sameStreamBackup(last, checked) !== undefined;
-  const now = { config: info.config, consumers, ahead, sequences: live, isContinued, at: takenAt };
-  return readLostPositions(context, info, before, now);
 }
 
 interface StoredChanges {

@@ -77,11 +77,10 @@ export function withLoweredLimit(
   if (!lowered) return accidents;
   const [latest, ...older] = accidents;
   if (!latest) return [lowered];
+  const removals = lowered.removals && { removals: lowered.removals };
   if (latest.kind === "unfinished") {
     const wasUndoingLimit = isSameStart(latest, lowered);
-    return wasUndoingLimit
-      ? [{ ...latest, limits: lowered.limits, removals: lowered.removals }, ...older]
-      : [...accidents, lowered];
+    return wasUndoingLimit ? [{ ...latest, limits: lowered.limits, ...removals }, ...older] : [...accidents, lowered];
   }
   const isRaisedAgain = Object.keys(lowered.limits ?? {}).length === 0;
   if (!isRaisedAgain || !isLaterLimit(lowered, accidents)) return [...accidents, lowered];
