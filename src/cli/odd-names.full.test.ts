@@ -97,6 +97,11 @@ for (const version of testedVersions(["2.10"], "2.9", "2.11", "2.12", "2.14", "2
       const purged = [escapes, syntax];
       await story.backUp();
       for (const name of purged) await purgeStream(server.nc, name);
+      await story.backUp();
+      // Without an agent, two purges are no incident, so the commands name their streams.
+      const status = await runRelight(server.directory, ["status", "--json", "-r", story.store.address]);
+      const alarms: readonly { stream: string; cure: string }[] = JSON.parse(status.stdout).alarms;
+      assert.deepEqual(alarms.map(({ stream }) => stream).sort(), purged.toSorted());
       const settings = [
         ...[`server: ${server.server.url}`, "repository: repository", `listen: ${port}`, "drill: {every: never}"],
         ...[
@@ -108,10 +113,10 @@ for (const version of testedVersions(["2.10"], "2.9", "2.11", "2.12", "2.14", "2
       ];
       writeFileSync(server.path("relight.yaml"), `${settings.join("\n")}\n`);
       const agent = startRelight(server.directory, ["agent", "--config", server.path("relight.yaml")]);
-      const told = (): readonly { stream: string; cure: string }[] =>
+      const told = (): readonly string[] =>
         hooks.calls
           .flatMap(({ path, body }) => (path === "/hook" ? JSON.parse(body).began : []))
-          .filter(({ stream }) => purged.includes(stream));
+          .flatMap(({ streams = [] }) => streams);
       try {
         await eventually(() =>
           assert.deepEqual([told().length, new Set(hooks.calls.map(({ path }) => path)).size], [2, 3]),
@@ -127,11 +132,11 @@ for (const version of testedVersions(["2.10"], "2.9", "2.11", "2.12", "2.14", "2
         assertNoneRaw(body);
         // Only the fields with exact names may hold an escape once they are parsed.
         JSON.parse(body, (key, value) => {
-          if (typeof value === "string" && !(path === "/hook" && /^(?:id|stream)$/.test(key))) assertNoneRaw(value);
+          if (typeof value === "string" && !(path === "/hook" && /^(?:id|stream|\d+)$/.test(key))) assertNoneRaw(value);
           return value;
         });
       }
-      for (const { stream, cure } of told()) {
+      for (const { stream, cure } of alarms) {
         const [undo = "", release = assert.fail(cure)] = commandsIn(cure);
         assert.match(await paste(`${undo} --dry-run`), /3 messages will be restored/);
         const [restore = assert.fail(release)] = /relight restore .*/.exec(await paste(`${release} --dry-run`)) ?? [];
