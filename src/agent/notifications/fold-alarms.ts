@@ -7,7 +7,6 @@ import {
 } from "../../maintenance/overview/alarm.ts";
 import { incidentText } from "../../maintenance/overview/incident-text.ts";
 import { countText, shortNameList } from "../../text/text.ts";
-import { severityOf } from "../severity.ts";
 
 type Group = readonly [RaisedAlarm, ...RaisedAlarm[]];
 
@@ -57,10 +56,8 @@ const streamKey = ({ account, stream }: Alarm): string => `${account}/${stream}`
 /** It is about an account that has replaced another. */
 const isOfSuccessor = ({ kind, subject }: Alarm): boolean => kind === "no-backup" && subject !== undefined;
 
-const isSkipping = (alarm: Alarm): boolean => alarm.kind === "consumer" && severityOf(alarm) === "critical";
-
 const isOfAccident = (alarm: Alarm): boolean =>
-  isSkipping(alarm) ||
+  alarm.kind === "consumer" ||
   isOfSuccessor(alarm) ||
   ["vanished", "created-anew", "went-back", "messages-lost"].includes(alarm.code ?? "");
 
@@ -75,7 +72,7 @@ export function markTogether({ lasting, began, ended }: AlarmChanges): AlarmChan
     const { id, incident, kind, account, subject, since, hint } = alarm;
     const loss = isOfSuccessor(alarm) && began.find((other) => other.unreachableAccount && other.account === subject);
     if (loss) return causeOf(loss);
-    if (isSkipping(alarm)) return rollback ? causeOf(rollback) : kind;
+    if (kind === "consumer") return rollback ? causeOf(rollback) : kind;
     if (kind === "set-aside") return hint;
     return incident ?? (kind === "no-access" && account !== null ? `${since} ${hint}` : id);
   };
