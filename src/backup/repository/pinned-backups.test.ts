@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { BackupScene } from "../../../test/support/backup-scene.ts";
 import { apiFailure } from "../../../test/support/readable-server.ts";
 import { hour, placeIn, sketchEntry, sketchRecord } from "../../../test/support/sketch-backup.ts";
+import { readDamageLog } from "../../repository/reports/damage-log.ts";
 import { writeReport } from "../../repository/reports/reports.ts";
 import type { RestoredStream } from "../../repository/restores/restore-records.ts";
 import { announceRestore } from "../../repository/restores/restores-under-way.ts";
@@ -59,6 +60,10 @@ describe("a loss", () => {
     await scene.backUp();
     await assertOpen(scene, takenAt);
     assert.ok(!scene.entry().packs.includes(pack));
+    assert.deepEqual(
+      (await readDamageLog(scene.repository)).failures.map(({ piece }) => piece?.pack),
+      [pack],
+    );
   });
 
   it("is suppressed only for the streams whose purges are expected", async () => {

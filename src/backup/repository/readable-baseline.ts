@@ -1,14 +1,16 @@
-import { pieceLocationKey } from "../../repository/packs/pack-writer.ts";
+import { ignoring } from "../../errors.ts";
+import { type PiecePlace, pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/runs/run.ts";
 import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { isReleased, type Release, readReleases } from "../../repository/snapshots/releases.ts";
 import { type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { type IntactRecord, readIntact } from "./intact-record.ts";
 
 interface Context {
   readonly repository: Repository;
-  readonly run: Pick<Run, "isUsable">;
+  readonly run: Pick<Run, "isUsable" | "missing">;
   readonly damaged: ReadonlySet<string>;
 }
 
@@ -26,6 +28,7 @@ export interface ReadableBaseline {
 export async function readBaseline(context: Context, last: StreamEntry): Promise<ReadableBaseline> {
   const { repository, run, damaged } = context;
   const intact = await readIntact(repository, last.record, damaged);
+  await reportMissingPacks(context, [last.record, ...(intact?.untruncated?.segments ?? [])]);
   if (intact) return { entry: last, intact };
 
   // The run has only looked for the packs of the last backups, so it cannot build on others.
@@ -40,6 +43,16 @@ export async function readBaseline(context: Context, last: StreamEntry): Promise
     return { entry: { ...entry, beforeLosses: beforeLosses?.length ? beforeLosses : undefined }, intact: earlier };
   }
   return { entry: last, intact: undefined };
+}
+
+/** The run stores their messages again, but earlier backups stay damaged. A read that fails raises the alarm for that. */
+async function reportMissingPacks({ repository, run }: Context, pieces: readonly PiecePlace[]): Promise<void> {
+  const oneOfEach = new Map(pieces.filter(({ pack }) => run.missing.has(pack)).map((piece) => [piece.pack, piece]));
+  await inParallel(
+    [...oneOfEach.values()],
+    8,
+    async (piece) => void (await repository.readPiece(piece).catch(ignoring())),
+  );
 }
 
 /** Whether the operator has accepted a loss that may have followed `earlier`. */
