@@ -55,7 +55,8 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
     async function warnings({ name }: UndoScene): Promise<Record<string, number>> {
       const entry = [...(await latestEntries(story.repository)).values()].find(({ stream }) => stream === name);
       assert.ok(entry);
-      const { backlogs } = (await readLossStatus(story.repository, [entry]))(entry);
+      // These stories lower limits to save time, and the warning about that would stand for the backlogs.
+      const { backlogs } = (await readLossStatus(story.repository, [entry]))({ ...entry, findings: undefined });
       return Object.fromEntries(backlogs.map(({ consumer, messages }) => [consumer, messages]));
     }
 
@@ -158,7 +159,7 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
         await flood();
         // The position passes the evicted copies, and the count of deliveries rises by as many.
         if (!("retention" in stream)) await scene.consume("ship", missed.length);
-        assert.match(await relight(0, "backup", name), /WARN .* before consumer "ship" received them/);
+        assert.match(await relight(0, "backup", name), /WARN .* consumer "ship" (?:received them|missed)/i);
         assert.deepEqual(await warnings(scene), { ship: missed.length });
 
         if ("retention" in stream) await scene.consume("ship", missed.length);

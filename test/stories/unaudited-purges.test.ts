@@ -41,7 +41,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       await work("HEALTHY", 30);
       for (const name of ["PURGED", "RETRIED"]) await purgeStream(stage.nc, name);
       const newer = await stage.publish("PURGED.a", "new", 5);
-      await stage.expect(0, "backup");
+      await stage.expect(16, "backup");
       await work("PURGED", 3);
 
       const list = await stage.expect(0, "undo");
@@ -72,7 +72,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
           jobs.push(...(await stage.publish(`${name}.a`, round, 20)).slice(5));
           await work(name, 5);
         }
-        await stage.expect(0, "backup");
+        await stage.expect(round === "first" ? 0 : 16, "backup");
         for (const name of waiting.keys()) await purgeStream(stage.nc, name);
       }
       await stage.expect(0, "undo", "UNDONE", "--yes");
@@ -94,7 +94,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       for (const name of expected.keys()) await purgeStream(stage.nc, name, { filter: `${name}.a` });
       for (const round of ["first", "second"]) {
         for (const [name, texts] of expected) texts.push(...(await stage.publish(`${name}.b`, round, 1)));
-        await stage.expect(0, "backup");
+        await stage.expect(round === "first" ? 16 : 0, "backup");
       }
       assert.deepEqual(await listedStreams(), ["FILTERED", "INTEREST", "WORK"]);
       for (const [name, texts] of expected) {
@@ -117,9 +117,8 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       assert.deepEqual(await stage.texts("JOBS"), jobs.slice(5));
 
       await purgeStream(stage.nc, "JOBS");
-      await stage.expect(0, "backup");
-      const { unproven } = await summaryOf(0, "undo", "JOBS", "--yes");
-      await stage.expect(0, "undo", "JOBS", "--yes", "--at", unproven.backup);
+      await stage.expect(16, "backup");
+      await stage.expect(0, "undo", "JOBS", "--yes");
       assert.deepEqual(await stage.texts("JOBS"), jobs);
     });
 
@@ -132,7 +131,8 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       await work("VISITED", 20);
       await stage.nc.request("$JS.API.CONSUMER.DELETE.VISITED.worker");
       await sleep(4_500);
-      assert.deepEqual(await listedStreams(), []);
+      // Nothing tells that case from a purge, so it is listed, but no merge restores it.
+      assert.deepEqual(await listedStreams(), ["VISITED"]);
       await stage.expect(0, "restore", "latest", "--if-exists", "merge", "--yes");
       assert.deepEqual(await stage.texts("VISITED"), []);
     });

@@ -171,12 +171,12 @@ describe("the purge of a queue, with its audit event", () => {
     assert.deepEqual(await lossCodes(story), []);
 
     await recordAuditEvents(story.repository, [await purge(story)]);
-    assert.deepEqual((await story.backUp(story.repository, { expectPurges: ["JOBS"] })).losses, []);
     // The counters prove this purge, but the agent's configuration expects it.
     const listed = async () => (await (await Accidents.open(story.repository, story.server.session)).all()).streams;
     assert.equal((await listed()).length, 1);
     await writeReport(story.repository, "targets", { expectPurges: ["JOBS"] });
     assert.deepEqual(await listed(), []);
+    assert.deepEqual((await story.backUp(story.repository, { expectPurges: ["JOBS"] })).losses, []);
   });
 
   it("is undone again if the queue is purged between an undo and the next backup", widens, async () => {
@@ -253,6 +253,8 @@ describe("the purge of a queue, with its audit event", () => {
     await using story = await startQueue();
     await story.publish("JOBS", 30);
     await story.backUp();
+    // The counters prove nothing about delivered jobs.
+    await fetchAvailable(story.server.nc, "JOBS", "worker", 30);
     const event = await purge(story);
     await story.publish("JOBS", 2);
     await story.backUp();

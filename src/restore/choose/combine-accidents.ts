@@ -85,10 +85,7 @@ export function withLoweredLimit(
   const isRaisedAgain = Object.keys(lowered.limits ?? {}).length === 0;
   if (!isRaisedAgain || !isLaterLimit(lowered, accidents)) return [...accidents, lowered];
   // Undo both together. Otherwise the earlier loss's messages could take the sequences of those that the limit removed.
-  return [
-    { ...latest, states: inTimeOrder([...lowered.states, ...latest.states]), removals: lowered.removals },
-    ...older,
-  ];
+  return [{ ...latest, states: inTimeOrder([...lowered.states, ...latest.states]), ...removals }, ...older];
 }
 
 /** Adds the purges of a queue that no backup has recorded. Those that only counters show form incidents. */

@@ -206,7 +206,9 @@ export class Accidents {
   ): Promise<{ readonly accidents: readonly FoundAccident[]; readonly unproven?: UnprovenRemoval | undefined }> {
     const info = await fetchLeaderInfo(this.#search.session, lastBackup.stream);
     const losses = await this.#lossesAndLoadFailures(lastBackup, info);
-    const { unexplained, lowered, isLoweredNeeded } = await removalAccidents(this.#search, lastBackup, info);
+    const { unexplained, lowered, isLoweredNeeded } = await removalAccidents(this.#search, lastBackup, info, {
+      losses,
+    });
     if (losses.length > 0) {
       const queue = losses.some(changesSequences) ? undefined : await this.#checkQueue(lastBackup, info, shallowSearch);
       // Open losses come first: the command in an alarm must undo that loss, and not an intentional limit.
@@ -261,7 +263,9 @@ export class Accidents {
     const needsLiveState = (removesAcknowledged(config) || mayJoinLimit) && !isOffline;
     const info = needsLiveState ? await fetchLeaderInfo(this.#search.session, lastBackup.stream) : undefined;
     // Only an undo raises a limit, but one that is raised again is undone with the loss before it.
-    const limit = mayJoinLimit ? (await removalAccidents(this.#search, lastBackup, info)).lowered : undefined;
+    const limit = mayJoinLimit
+      ? (await removalAccidents(this.#search, lastBackup, info, { losses: open })).lowered
+      : undefined;
     const losses = withLoweredLimit(open, limit).filter((loss) => loss !== limit);
     const queue = isAlarmingOnly ? undefined : await this.#checkQueue(lastBackup, info, shallowSearch);
     const [newestPurge, earlierPurge] = combineIncident(withoutReported(queue?.purges ?? [], losses));
@@ -382,7 +386,7 @@ export class Accidents {
     // Backups have recorded the earlier purges. One that an earlier release has left out counts as unverified.
     const since = lastBackup.record.followed?.since ?? lastBackup.takenAt;
     const purges = queue?.purges.filter(({ backup }) => backup >= since) ?? [];
-    const { unexplained, lowered } = await removalAccidents(this.#search, lastBackup, info, { isListed: true });
+    const { unexplained, lowered } = await removalAccidents(this.#search, lastBackup, info, { losses, isListed: true });
     const ofConsumers = await this.#consumerAccidents(lastBackup, info, losses);
     const restart = await restartAccident(this.#search, lastBackup);
     const restarts = restart && !losses.some((loss) => isSameStart(loss, restart)) ? [restart] : [];

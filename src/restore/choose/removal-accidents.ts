@@ -32,12 +32,15 @@ export interface RemovalAccidents {
   readonly isLoweredNeeded?: boolean;
 }
 
-/** The removals that backups have recorded, and those that the next backup would. `isListed`: nobody needs their states. */
+/**
+ * The removals that backups have recorded, and those that the next backup would. `losses`: the stream's open ones.
+ * `isListed`: nobody needs the states.
+ */
 export async function removalAccidents(
   search: Search,
   last: StreamEntry,
   info: StreamInfo | undefined,
-  { isListed = false } = {},
+  { losses, isListed = false }: { readonly losses: readonly FoundAccident[]; readonly isListed?: boolean },
 ): Promise<RemovalAccidents> {
   if (!info) return {};
   const base = await snapshotOf(search, last);
@@ -47,6 +50,8 @@ export async function removalAccidents(
   const recorded = search.statusOf(last).findings.filter((finding) => finding.kind === "removal");
   const hasShrunk = info.state.messages < record.live.count + info.state.last_seq - record.through;
   let found = hasShrunk ? await findSince(search, base, last, await look()) : [];
+  // The undo of a loss since that backup restores those messages too.
+  if (losses.some(({ backup }) => backup >= base.entry.takenAt)) found = found.filter(({ lowered }) => lowered);
   // Earlier releases recorded only that a limit was lowered.
   if (record.lowered && !isListed && ![...recorded, ...found].some(({ lowered }) => lowered)) {
     const entry = await entryAt(search, last, record.lowered.backup);
