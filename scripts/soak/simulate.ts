@@ -6,6 +6,7 @@
 //   --build DIRECTORY      another checkout, after `npm run build` there
 //   --focus upgrade        short histories of one recovery. upgrade: in a cluster of two versions. traffic: under load
 //   --focus losses         short histories of two or three accidents on one stream, on a single server without an agent
+//   --focus findings       short histories around trims, small removals, lowered limits and skipping consumers
 //   --topology leaf        single, cluster or leaf
 //   --mode agent           agent or cron
 //   --routine              no accidents
@@ -65,9 +66,13 @@ async function chooseHistories(): Promise<History[]> {
     const options = { topology: topology ?? "single", hasAgent: hasAgent ?? false, isSeriesOnly: true };
     return numbers.map((number) => planHistory(seed, number, options));
   }
+  if (values.focus === "findings")
+    return numbers.map((number) =>
+      planHistory(seed, number, { topology, hasAgent, isRoutine: values.routine, isShort: true }),
+    );
   if (values.focus !== undefined) {
     const focus = focuses.find((name) => name === values.focus);
-    if (!focus) throw new Error(`--focus must be losses, ${focuses.join(" or ")}`);
+    if (!focus) throw new Error(`--focus must be losses, findings, ${focuses.join(" or ")}`);
     return numbers.map((number) => planRecovery(seed, number, focus, topology));
   }
   return numbers.map((number) => planHistory(seed, number, { topology, hasAgent, isRoutine: values.routine }));

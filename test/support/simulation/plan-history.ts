@@ -28,6 +28,8 @@ export interface PlanOptions {
   readonly isQuiet?: boolean | undefined;
   /** Plans a series of accidents on one stream, and no routine events around it. */
   readonly isSeriesOnly?: boolean | undefined;
+  /** Plans about twenty steps around the small accidents and trims, and no series or overlap. */
+  readonly isShort?: boolean | undefined;
 }
 
 /**
@@ -38,6 +40,8 @@ export function planHistory(seed: number, number: number, options: PlanOptions =
   const dice = new Dice(`simulate ${seed} ${number}`);
   const setup = planSetup(dice, options);
   const steps = planSteps(dice, setup, options);
+  const findingDice = new Dice(`findings ${seed} ${number}`);
+  if (options.isShort) return withFindings(findingDice, { origin: `short-${seed}/${number}`, setup, steps }, options);
   const isQuiet = options.isQuiet || options.isRoutine;
   const played = isQuiet ? steps : withTraffic(dice, setup, steps);
   const slowed = withSlowConsumers(dice, setup, played);
@@ -57,7 +61,7 @@ export function planHistory(seed: number, number: number, options: PlanOptions =
   const overlapped = incidentDice.chance(30) ? withOverlap(incidentDice, planned, options) : planned;
   const isRepeatedSoon = !options.isRoutine && incidentDice.chance(25);
   const withIncident = isRepeatedSoon ? withRepeatedAccident(incidentDice, overlapped) : overlapped;
-  return withFindings(new Dice(`findings ${seed} ${number}`), withIncident, options);
+  return withFindings(findingDice, withIncident, options);
 }
 
 /** Adds trims, and one or two accidents that are too small for a loss, each with the backup that must report it. */
@@ -352,7 +356,7 @@ function planPolicy(dice: Dice, streams: readonly StreamSpec[]): Policy {
 /** Its weight, whether the setup allows it, and the steps of one occurrence. */
 type StepKind = readonly [weight: number, isPossible: boolean, plan: () => readonly Step[]];
 
-function planSteps(dice: Dice, setup: Setup, { isRoutine = false, isSeriesOnly }: PlanOptions): Step[] {
+function planSteps(dice: Dice, setup: Setup, { isRoutine = false, isSeriesOnly, isShort }: PlanOptions): Step[] {
   const { topology, streams, hasAgent = false, hasCopy = false } = setup;
   const written = streams.filter((stream) => !isCopy(stream));
   const consumed = streams.filter(({ consumers }) => consumers.length > 0);
@@ -458,6 +462,6 @@ function planSteps(dice: Dice, setup: Setup, { isRoutine = false, isSeriesOnly }
   const ending: Step[] = [start, backup, ...(isRoutine ? [] : [{ do: "recover", via: "alarms" } as const]), audit()];
   // Short histories are more likely, because they find most bugs at a lower cost.
   const length = isSeriesOnly ? 0 : Math.min(dice.between(20, 90), dice.between(20, 90));
-  while (steps.length + ending.length < length) steps.push(...dice.pick(urn)());
+  while (steps.length + ending.length < (isShort ? 16 : length)) steps.push(...dice.pick(urn)());
   return [...steps.slice(0, 100 - ending.length), ...ending];
 }
