@@ -115,6 +115,13 @@ describe("who needed the messages 41 to 50", () => {
     assert.deepEqual(needsOf([waiting], [consumer({ position: 100 })]), {});
   });
 
+  it("RP-123: is a consumer that may skip messages on purpose, unless it has had enough deliveries", () => {
+    const config = { deliver_policy: "last_per_subject" };
+    const before = [consumer({ config, position: 20, waiting: 80 })];
+    assert.deepEqual(needsOf(before, [consumer({ config, position: 30 })]), { unreceivedBy: ["ship"] });
+    assert.deepEqual(needsOf(before, [consumer({ config, position: 100 })]), {});
+  });
+
   it("RP-123: is unknown if no consumer reads them", () => {
     const filtered = consumer({ position: 20, waiting: 5, config: { filter_subject: "S.eu" } });
     assert.deepEqual(needsOf([], []), { isUnread: true });

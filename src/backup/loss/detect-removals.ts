@@ -79,10 +79,8 @@ export function findNeeds(
     const all = among.union(interval.after.sequences);
     const wanted = readsEverything(consumer, interval) ? all : interval.matches?.get(consumer.name)?.intersection(all);
     unread = unread.difference(wanted ?? among);
-    const isWaiting = (wanted ?? among).intersection(among).last > consumer.delivered.stream_seq;
-    // Counters that cannot be compared do not clear the consumer's backlog.
     const proven = wanted && findUndelivered(consumer, wanted, interval);
-    const isUnreceived = proven ? proven.count > 0 : isWaiting && consumer.num_pending > 0;
+    const isUnreceived = proven ? proven.count > 0 : seemsBehind(consumer, wanted ?? all, among, interval);
     if (isUnreceived) unreceivedBy.push(consumer.name);
   }
   // A consumer that is younger than the first state may have read them all.
@@ -93,4 +91,17 @@ export function findNeeds(
     ...(unreceivedBy.length > 0 && { unreceivedBy }),
     ...(unread.count > 0 && !hasNewReader && { isUnread: true }),
   };
+}
+
+/** For counters that prove nothing: whether the consumer has had too few deliveries to have reached the removed messages. */
+function seemsBehind(
+  { name, delivered, num_pending }: ConsumerInfo,
+  wanted: SequenceRanges,
+  removed: SequenceRanges,
+  { after, laterReadings }: QueueInterval,
+): boolean {
+  const onItsWay = wanted.above(delivered.stream_seq).upTo(wanted.intersection(removed).last).count;
+  const now = (laterReadings.at(-1) ?? after).consumers.find((consumer) => consumer.name === name);
+  const deliveries = Math.max(0, (now?.delivered.consumer_seq ?? 0) - delivered.consumer_seq);
+  return deliveries < Math.min(num_pending, onItsWay);
 }

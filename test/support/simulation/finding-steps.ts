@@ -12,6 +12,8 @@ export async function playFindingStep(installation: Installation, step: FindingS
   if (step.do === "follow-warnings") return await followWarnings(installation);
   const ledger = installation.ledgers.get(step.stream);
   if (!ledger?.view) return;
+  // The warning about an expired backlog is exact only if nothing else removes messages or changes the consumer.
+  ledger.backlogs.observe(ledger.view, ledger.view, true);
   if (step.do === "trim") return await trim(installation, ledger, step.isPrefix);
   if (step.do === "remove-one") return await removeOne(installation, ledger, step.pick);
   const consumer = ledger.spec.consumers[step.pick % ledger.spec.consumers.length];
@@ -64,6 +66,8 @@ async function removeOne(installation: Installation, ledger: StreamLedger, pick:
 function countsExactly(installation: Installation, { spec, view }: StreamLedger, consumer: ConsumerSpec): boolean {
   const [then, now] = [installation.lastBackupOf(streamKey(spec)), view].map((one) => one?.consumers[consumer.name]);
   const hasNoRedeliveries = then?.inFlight.length === 0 && now?.inFlight.length === 0;
+  // No backup has the subjects of the jobs that come and go between two backups.
+  if (consumer.isFiltered && isQueue(spec)) return false;
   return hasNoRedeliveries && consumer.policy !== "last_per_subject" && !consumer.isInMemory;
 }
 

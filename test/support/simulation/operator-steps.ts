@@ -247,6 +247,8 @@ async function undoWithRaisedLimits(installation: Installation, ran: Ran, manner
 async function changeUntilDone(installation: Installation, command: Command, manner: Manner): Promise<Ran> {
   for (let openBefore = Number.POSITIVE_INFINITY; ;) {
     const ran = await change(installation, command, manner);
+    // A failed read shows one pack. The verification lists the others, and the operator then accepts them too.
+    if (command.includes("--accept-damage") && ran.code === 13) return await change(installation, command, manner);
     const openCount = leftForUndo(ran).filter(({ open, reason }) => open && reason !== "limits").length;
     const isToRepeat = command[0] === "restore" && JSON.stringify(ran.summary).includes("Repeat the merge");
     // A command that leaves another loss open has done its own part, and exits with code 3.
