@@ -134,7 +134,7 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12")) {
       await setConsumer("RECREATED", { deliver_policy: "new" });
       await setConsumer("WIDENED", { filter_subject: "WIDENED.*" });
       assert.match(await stage.expect(0, "undo"), /WIDENED passed 102 messages/);
-      await stage.expect(0, "backup");
+      assert.equal((await stage.expect(0, "backup")).match(/^WARN +Consumer/gm)?.length, 2);
       const status = await readStatus(3);
       assert.match(status["skipped-messages RECREATED"] ?? "", /recreated .* missed 222 messages/);
       assert.match(status["skipped-messages WIDENED"] ?? "", /passed 102 messages .* without receiving them/);

@@ -90,7 +90,8 @@ async function readStreamRemovals(sources: RemovalSources, span: RemovalSpan): P
     const count = await countKeys(sources, sources.session, record, { ...span.stream, isExact: true }).catch(
       unlessCancelled(sources),
     );
-    found = detectRemovals({ ...states, stream: { ...span.stream, markers: count?.markers } });
+    const counted = detectRemovals({ ...states, stream: { ...span.stream, markers: count?.markers } });
+    found = counted.filter((removed) => count || removed.lowered);
   }
   const removals = await Array.fromAsync(found, async (removed): Promise<Removal> => {
     const needs = findNeeds(removed, record.consumers, await readInterval(sources, span, removed, followed ?? entry));

@@ -83,17 +83,23 @@ export async function decideFindings(
     const range = { ...removal, first: removal.lowered ? 0 : (removal.sequences[0]?.[0] ?? 0) };
     if (found.includes(removal) || (await hasBackupWith(context, record, range))) removals.push(removal);
   }
-  const positions = openFindings({ ...record, takenAt: context.started, findings: lostPositions(record) }, []);
+  const positions = openFindings(
+    { ...record, takenAt: context.started, findings: lostPositions(record, earlier, context.started) },
+    [],
+  );
   const findings = [...removals, ...positions, ...stillOpen(await readRestarts(context, record, earlier))];
   return findings.length > 0 ? findings : undefined;
 }
 
 /** A consumer that is ahead has an alarm of its own. Pure. */
-function lostPositions(record: StreamRecord): readonly LostPosition[] {
+function lostPositions(record: StreamRecord, earlier: readonly Finding[], started: string): readonly LostPosition[] {
   const { former = [] } = record;
-  return consumerAccidents(record, former).flatMap(({ consumer, kind: cause, backup, skipped }) => {
+  const known = earlier.filter((finding) => finding.kind === "consumer");
+  return consumerAccidents(record, former).flatMap(({ consumer, kind: cause, backup: backupAt, skipped }) => {
+    if (cause === "ahead") return [];
     const seenAt = former.findLast(({ name }) => name === consumer)?.foundAt as string;
-    return cause === "ahead" ? [] : { kind: "consumer" as const, consumer, cause, backupAt: backup, seenAt, skipped };
+    const skippedAt = skipped ? (known.find((lost) => lost.consumer === consumer)?.skippedAt ?? started) : undefined;
+    return { kind: "consumer" as const, consumer, cause, backupAt, seenAt, skipped, skippedAt };
   });
 }
 

@@ -100,19 +100,14 @@ export function streamNotices(
 }
 
 /** The warnings that this run has raised or extended. A run does not repeat those of earlier ones. Pure. */
-export const newWarnings = ({ streams, started }: Snapshot): readonly StreamNotice[] =>
-  streams.flatMap((entry) =>
-    streamNotices(entry, entry.findings ?? []).filter(
-      ({ severity, kind, consumer }) =>
-        severity === "warning" &&
-        entry.findings?.some(
-          (one) =>
-            one.kind === kind &&
-            (one.seenAt ?? "") >= started &&
-            (one.kind !== "consumer" || one.consumer === consumer),
-        ),
-    ),
-  );
+export function newWarnings({ streams, started }: Snapshot): readonly StreamNotice[] {
+  return streams.flatMap(({ account, stream, findings = [] }) => {
+    const hasNewRemoval = findings.some((finding) => finding.kind === "removal" && finding.seenAt >= started);
+    return streamNotices({ account, stream }, findings).filter(
+      ({ severity, kind, since }) => severity === "warning" && (kind === "removal" ? hasNewRemoval : since >= started),
+    );
+  });
+}
 
 type Described = Omit<StreamNotice, "account" | "stream">;
 
@@ -143,7 +138,8 @@ function summarizeRemovals(removals: readonly Removal[]): { readonly messages: n
   };
 }
 
-function describePosition(name: string, { consumer, cause, backupAt, seenAt, skipped }: LostPosition): Described {
+function describePosition(name: string, lost: LostPosition): Described {
+  const { consumer, cause, backupAt, seenAt, skipped, skippedAt: since = seenAt } = lost;
   const text = consumerAccidentText({ stream: name, consumer, kind: cause, backup: backupAt, skipped });
-  return { kind: "consumer", severity: skipped ? "warning" : "note", consumer, messages: skipped, text, since: seenAt };
+  return { kind: "consumer", severity: skipped ? "warning" : "note", consumer, messages: skipped, text, since };
 }

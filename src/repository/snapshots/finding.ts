@@ -52,6 +52,8 @@ export interface LostPosition {
   readonly seenAt: string;
   /** How many messages it will never receive without an undo. */
   readonly skipped?: number | undefined;
+  /** The start of the run that first counted some. A deleted consumer skips nothing until it is recreated. */
+  readonly skippedAt?: string | undefined;
 }
 
 /** A restart has emptied a memory stream. It repeats the times of the record's pin. */

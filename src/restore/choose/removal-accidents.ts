@@ -16,6 +16,7 @@ import type { Removal } from "../../repository/snapshots/finding.ts";
 import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { isOtherBranch } from "../../repository/snapshots/stream-record.ts";
 import { plainState, type StreamState } from "../../source/stream-state.ts";
 import { countText, timeText } from "../../text/text.ts";
 import { reportedConsumers } from "../swap/leader-info.ts";
@@ -52,21 +53,8 @@ export async function removalAccidents(
   let found = hasShrunk ? await findSince(search, base, last, await look()) : [];
   // The undo of a loss since that backup restores those messages too.
   if (losses.some(({ backup }) => backup >= base.entry.takenAt)) found = found.filter(({ lowered }) => lowered);
-  // Earlier releases recorded only that a limit was lowered.
-  if (record.lowered && !isListed && ![...recorded, ...found].some(({ lowered }) => lowered)) {
-    const entry = await entryAt(search, last, record.lowered.backup);
-    const start = entry && { entry, record: await search.repository.readRecord(entry.record) };
-    const restores = search.restores.filter((restore) => keyOf(restore) === keyOf(last));
-    const sinceStart =
-      start &&
-      (await findSince(
-        { ...search, since: () => restores.filter(({ at }) => at > entry.takenAt) },
-        start,
-        entry,
-        await look(),
-      ));
-    found = [...found, ...(sinceStart ?? []).filter(({ lowered }) => lowered)];
-  }
+  if (record.lowered && !isListed && ![...recorded, ...found].some(({ lowered }) => lowered))
+    found = [...found, ...(await findUnrecordedLowering(search, last, record.lowered.backup, await look()))];
   const all = openFindings({ ...last, findings: found.reduce(addRemoval, recorded) }, search.since(last)) as Removal[];
   const isExpected = all.length > 0 && (await search.expectsPurges(last));
   const unexplained = await describeUnexplained(search, last, isExpected ? [] : all.filter(({ lowered }) => !lowered));
@@ -88,6 +76,15 @@ export async function removalAccidents(
     removals: [removal.backupAt],
   };
   return { unexplained, lowered, isLoweredNeeded: isNeeded(removal) && !isExpected };
+}
+
+/** Earlier releases recorded only that a limit was lowered, and not what it has removed. */
+async function findUnrecordedLowering(search: Search, stream: StreamEntry, backupAt: string, later: LaterStream) {
+  const entry = await entryAt(search, stream, backupAt);
+  if (!entry) return [];
+  const start = { entry, record: await search.repository.readRecord(entry.record) };
+  const removals = await findSince(search, start, entry, later);
+  return removals.filter(({ lowered }) => lowered);
 }
 
 /** Compares the live stream with `base`, as a backup would. `last`: `base`, or a followed state that builds on it. */
@@ -125,10 +122,10 @@ async function describeUnexplained(search: Search, last: StreamEntry, removals: 
   const onlyPurged = isBucketName(last.stream) ? undefined : { survivors: others.toBytes().toBase64() };
   const states: StreamState[] = [];
   let leftOut = removals.reduce((sum, { omitted = 0 }) => sum + omitted, 0);
-  for (const { backupAt, followedAt, count } of removals) {
-    const entry = await entryAt(search, last, followedAt ?? backupAt);
-    if (entry) states.push({ ...plainState(entry), onlyPurged, ...(followedAt && { withRemoved: true }) });
-    if (!entry || entry.takenAt < backupAt) leftOut += count;
+  for (const removal of removals) {
+    const { entry, lacking } = await findBackupWith(search, last, removal);
+    if (entry) states.push({ ...plainState(entry), onlyPurged, ...(removal.followedAt && { withRemoved: true }) });
+    leftOut += lacking;
   }
   const [first, ...later] = inTimeOrder(states);
   if (!first) return undefined;
@@ -139,6 +136,16 @@ async function describeUnexplained(search: Search, last: StreamEntry, removals: 
     removals: removals.map(({ backupAt }) => backupAt),
     ...(removals.every(({ isUnclear }) => isUnclear) && { isUnclear: true as const }),
   };
+}
+
+/** The state before a removal, or an older one that retention has kept. `lacking`: at most so many are not in it. */
+async function findBackupWith(search: Search, last: StreamEntry, removal: Removal) {
+  const { backupAt, followedAt = backupAt, count } = removal;
+  const entry = await entryAt(search, last, followedAt);
+  if (!entry || entry.takenAt === followedAt) return { entry, lacking: entry ? 0 : count };
+  const [older, newest] = await Promise.all([entry, last].map(({ record }) => search.repository.readRecord(record)));
+  if (!older || !newest || isOtherBranch(older, newest)) return { lacking: count };
+  return { entry, lacking: Math.min(count, removedSequences(removal).difference(older.live).count) };
 }
 
 /** The backup before the change, and all later backups and followed states that have other messages. Oldest first. */

@@ -110,7 +110,10 @@ function judgeExpectedReports(installation: Installation, { alarms }: Status): v
     installation.note("warning", key);
     // Trimmed messages that no consumer reads are worth a warning too.
     const mayBeUnread = installation.has("trim", key) && !warning.text.includes("missed messages");
-    if (isCritical(warning) || !(installation.has("accident") || installation.isDisturbed || mayBeUnread))
+    // A restart removes an in-memory consumer, and its successor can skip the backlog.
+    const mayHaveRestarted = installation.ledgers.get(key)?.spec.consumers.some(({ isInMemory }) => isInMemory);
+    const mayBeTrue = mayBeUnread || (mayHaveRestarted && warning.kind === "skipped-messages");
+    if (isCritical(warning) || !(installation.has("accident") || installation.isDisturbed || mayBeTrue))
       reportFalseAlarm(installation, warning);
   }
 }
