@@ -231,7 +231,9 @@ async function chooseForUndo(repository: Repository, session: Session, base: Cho
     return { ...base, ...(await chooseMissed(repository, session, entry, { name: consumer, at })) };
   if (consumer !== undefined) {
     const { undo, accident } = await chooseConsumer(repository, session, entry, { name: consumer, at });
-    return { ...base, consumerAccident: accident, choices: { consumer: undo, endsLoss: false } };
+    // Another undo may have delivered the skipped messages. Only a record then ends their warning.
+    const endsLoss = accident?.skipped !== undefined;
+    return { ...base, consumerAccident: accident, choices: { consumer: undo, endsLoss } };
   }
   if (at) {
     const states = await withInterruptedMerge(repository, session, base.states);

@@ -43,20 +43,24 @@ export function mergedStream(
   { backups, merge, prepared, renumbering, append, reset, moved }: PlannedMerge,
   done: MergeEnd,
   journal: Pick<SwapJournal, "savedTimes">,
-  { cut, bucket, missed, removals }: Choices,
+  { cut, bucket, missed, removals, consumer }: Choices,
 ): LoggedStream {
   const { stream } = prepared.plan;
+  const isIdle = prepared.plan.action === "skip";
+  // The consumer lacks nothing, so the record only ends its lost position.
+  const inPlace = isIdle && !moved && consumer?.former.length ? [consumer.name] : undefined;
+  const isOfConsumers = moved?.isAlone || inPlace;
   // Listing a backup as restored in full resolves the loss that followed it.
-  const isPartial = cut || missed || bucket?.keys?.length || moved?.isAlone || countDisplaced(prepared.plan) > 0;
+  const isPartial = cut || missed || bucket?.keys?.length || isOfConsumers || countDisplaced(prepared.plan) > 0;
   const whole = isPartial ? [] : backups.flatMap(({ whole }) => whole ?? []);
   return {
     stream,
     // Without work, it records an append that was killed at its end. Like an append, a reset changes no earlier message.
-    action: append || reset || ((done.appended || missed) && prepared.plan.action === "skip") ? "append" : "merge",
+    action: append || reset || ((done.appended || missed || inPlace) && isIdle) ? "append" : "merge",
     returned: (append?.sequences ?? merge.returning).count,
     appended: done.appended,
-    source: backups[0] && !moved?.isAlone ? sourceText(backups[0], stream) : undefined,
-    movedConsumers: moved?.moves.map(({ name }) => name),
+    source: backups[0] && !isOfConsumers ? sourceText(backups[0], stream) : undefined,
+    movedConsumers: moved?.moves.map(({ name }) => name) ?? inPlace,
     delivered: missed && { consumer: missed.consumer, ranges: missed.ranges, from: missed.from },
     removals: isPartial ? undefined : removals,
     backups: whole.map(({ takenAt }) => takenAt),
