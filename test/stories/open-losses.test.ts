@@ -226,7 +226,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
         await update(name, { max_msgs: 5 });
         assert.match(
           await stage.expect(0, "undo"),
-          new RegExp(`${name} lost messages .* because max_msgs was lowered`),
+          new RegExp(`${name} lost \\d+ messages .* because max_msgs was lowered`),
         );
         for (const round of ["a", "b", "c"]) {
           texts.push(...(await stage.publish(`${name}.a`, round, 5)));
@@ -236,7 +236,7 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
         assert.deepEqual(await alarms(), []);
         assert.match(
           await stage.expect(0, "undo"),
-          new RegExp(`${name} lost messages .* because max_msgs was lowered`),
+          new RegExp(`${name} lost \\d+ messages .* because max_msgs was lowered`),
         );
         assert.deepEqual(left(await reportOf("undo", name)), []);
         assert.deepEqual(

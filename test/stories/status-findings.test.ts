@@ -87,6 +87,24 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12")) {
       assert.deepEqual(await readStatus(0), {});
     });
 
+    it("RP-123: warns of removed messages that no backup has, unless a consumer has received them", async () => {
+      const streams = ["WAITING", "FINISHED", "QUEUE"];
+      for (const name of streams) {
+        await stage.create(name, name === "QUEUE" ? { retention: "workqueue" } : {});
+        await setConsumer(name);
+        await stage.publish(`${name}.us`, "us", 100);
+      }
+      await stage.expect(0, "backup");
+      for (const name of streams) await stage.publish(`${name}.eu`, "eu", 9);
+      await work("FINISHED", 109);
+      for (const name of streams) await purgeStream(stage.nc, name, { filter: `${name}.eu` });
+      for (const _ of ["finds", "keeps"]) await stage.expect(0, "backup");
+      const status = await readStatus(3);
+      assert.deepEqual(Object.keys(status).sort(), ["removed-messages QUEUE", "removed-messages WAITING"]);
+      for (const text of Object.values(status)) assert.match(text, /lost 9 messages .* No backup has them/);
+      assert.match(await stage.expect(0, "undo", "WAITING", "--yes"), /Unrecoverable:\s+WAITING: /);
+    });
+
     it("RP-124: has one warning for a lowered limit, and only a note if the messages were processed", async () => {
       for (const name of ["WAITING", "FINISHED"]) {
         await stage.create(name);

@@ -112,7 +112,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       await purgeStream(stage.nc, "JOBS");
       await stage.expect(0, "undo", "JOBS", "--yes");
       await work("JOBS", 5);
-      assert.equal((await summaryOf(0, "undo", "JOBS", "--yes")).unproven.reason, "restored");
+      assert.ok((await summaryOf(0, "undo", "JOBS", "--yes")).unproven.restoredAt);
       await stage.expect(0, "restore", "latest", "--if-exists", "merge", "--yes");
       assert.deepEqual(await stage.texts("JOBS"), jobs.slice(5));
 

@@ -3,7 +3,7 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
-import { limitOf } from "../../jetstream/limit-of.ts";
+import { limitNames, limitOf, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { LoweredLimits, Removal } from "../../repository/snapshots/finding.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { oldest } from "../../source/apply-limits.ts";
@@ -104,4 +104,47 @@ function seemsBehind(
   const now = (laterReadings.at(-1) ?? after).consumers.find((consumer) => consumer.name === name);
   const deliveries = Math.max(0, (now?.delivered.consumer_seq ?? 0) - delivered.consumer_seq);
   return deliveries < Math.min(num_pending, onItsWay);
+}
+
+/**
+ * The messages that arrived after the first state and are gone again, although nothing in the stream's settings explains
+ * that. In a queue, that includes the finished jobs. Pure.
+ */
+export function findUnseen({ known, stream }: Pick<ComparedStates, "known" | "stream">): SequenceRanges {
+  const change = changeOf(known, stream);
+  const { info, live } = change;
+  const { last_seq: lastSequence, messages } = info.state;
+  // A mirror skips sequences, and the others can remove any message.
+  const mayLeaveGaps = [known, info].some(
+    ({ config }) => config.mirror || config.allow_rollup_hdrs || config.allow_msg_ttl || config.allow_msg_schedules,
+  );
+  const isExact = live.countUpTo(lastSequence) === messages && lastSequence > known.through;
+  if (mayLeaveGaps || !isExact || Number.isFinite(strictest(change, "max_msgs_per_subject")))
+    return new SequenceRanges();
+  const unseen = SequenceRanges.from([[known.through + 1, lastSequence]]).difference(live);
+  // The other limits remove only the oldest messages.
+  const hasLimits = limitNames.some((name) => Number.isFinite(strictest(change, name)));
+  return hasLimits ? unseen.above(live.count > 0 ? live.first : lastSequence) : unseen;
+}
+
+/**
+ * How many of the `unseen` messages consumers have missed. Nothing has their subjects, so only a consumer without a filter
+ * can tell. Pure.
+ */
+export function countUnsaved(
+  unseen: SequenceRanges,
+  consumers: readonly ConsumerInfo[],
+  interval: QueueInterval,
+): Pick<Removal, "count" | "unreceivedBy" | "isUnread"> {
+  const { before, after } = interval;
+  const hasNoConsumer = before.consumers.length + after.consumers.length === 0;
+  if (hasNoConsumer) return { count: removesAcknowledged(after.config) ? 0 : unseen.count, isUnread: true };
+  const missed = consumers.flatMap((consumer) => {
+    // A consumer passes the messages before its start.
+    const mayPass = Boolean(consumer.config.opt_start_time) && consumer.delivered.consumer_seq === 0;
+    if (!isOfApplication(consumer) || !readsEverything(consumer, interval) || mayPass) return [];
+    const count = findUndelivered(consumer, unseen.union(after.sequences), interval)?.count ?? 0;
+    return count > 0 ? { name: consumer.name, count } : [];
+  });
+  return { count: Math.max(0, ...missed.map(({ count }) => count)), unreceivedBy: missed.map(({ name }) => name) };
 }

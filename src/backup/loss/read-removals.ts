@@ -7,13 +7,13 @@ import type { Session } from "../../jetstream/session.ts";
 import type { LoweredLimits, Removal } from "../../repository/snapshots/finding.ts";
 import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { withRemovedMessages } from "../../repository/snapshots/stream-record.ts";
+import { type StreamRecord, withRemovedMessages } from "../../repository/snapshots/stream-record.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { plainState } from "../../source/stream-state.ts";
 import type { Context } from "../../system/context.ts";
 import { countKeys } from "./count-keys.ts";
 import { type QueueInterval, readsEverything } from "./counter-rule.ts";
-import { detectRemovals, findNeeds, type RemovedMessages } from "./detect-removals.ts";
+import { countUnsaved, detectRemovals, findNeeds, findUnseen, type RemovedMessages } from "./detect-removals.ts";
 import type { RunClock } from "./evicted.ts";
 import { isOfApplication } from "./former-consumers.ts";
 import { liveMatches, unlessCancelled } from "./live-matches.ts";
@@ -54,7 +54,8 @@ export async function readRemovals(sources: RemovalSources, span: RemovalSpan): 
 async function readQueueRemovals(sources: RemovalSources, span: RemovalSpan): Promise<FoundRemovals> {
   const { entry, record, stream, consumers, consumersAfter } = span;
   const isIntact = record.live.difference(stream.live).count === 0;
-  if (isIntact && (!span.followed || changeOf(record, stream).unseen === 0)) return { removals: [], purges: [] };
+  if (isIntact && (!span.followed || changeOf(record, stream).unseen === 0))
+    return { removals: await readUnsaved(sources, span, record), purges: [] };
   const queue = liveQueueState(stream.info, stream.live, consumers);
   const later = await readConsumersAgain(sources, span);
   const rereading = later && { queue: { ...queue, consumers: later }, consumersAfter: Number.POSITIVE_INFINITY };
@@ -100,7 +101,31 @@ async function readStreamRemovals(sources: RemovalSources, span: RemovalSpan): P
     const what = { count, sequences: encodeSequences(among), lowered: removed.lowered };
     return { kind: "removal", ...what, ...times, seenAt: seenAt(sources), ...needs };
   });
-  return { removals, purges: [] };
+  return { removals: [...removals, ...(await readUnsaved(sources, span, known))], purges: [] };
+}
+
+/** The removal of messages that no backup has seen. `known`: the last backup, with what continuous backup has added. */
+async function readUnsaved(sources: RemovalSources, span: RemovalSpan, known: StreamRecord): Promise<Removal[]> {
+  const { entry, record, stream, consumers } = span;
+  const unseen = findUnseen({ known, stream });
+  if (unseen.count === 0) return [];
+  const isAnyWaiting = consumers.some(({ delivered }) => delivered.stream_seq < unseen.last);
+  const interval = await readCounters(sources, span, isAnyWaiting);
+  const found = countUnsaved(unseen, record.consumers, interval);
+  const times = { backupAt: entry.takenAt, recordAt: record.takenAt, seenAt: seenAt(sources) };
+  return found.count > 0 ? [{ kind: "removal", ...found, sequences: [], isUnsaved: true, ...times }] : [];
+}
+
+/** `readsAgain`: a consumer may not have reached the removed messages. */
+async function readCounters(sources: RemovalSources, span: RemovalSpan, readsAgain: boolean): Promise<QueueInterval> {
+  const { record, stream, consumers } = span;
+  const later = readsAgain ? await readConsumersAgain(sources, span) : undefined;
+  return {
+    before: toQueueState(record),
+    after: liveQueueState(stream.info, stream.live, consumers),
+    laterReadings: later ? [{ consumers: later, isAfterMessages: true }] : [],
+    maxPayload: sessionMaxPayload(sources.session),
+  };
 }
 
 /**
@@ -124,17 +149,11 @@ async function readInterval(
   { among }: RemovedMessages,
   source: StreamEntry,
 ): Promise<QueueInterval> {
-  const { repository, session } = sources;
+  const { repository } = sources;
   const { record, stream, consumers } = span;
   const durables = record.consumers.filter(isOfApplication);
   const isAnyWaiting = durables.some(({ delivered }) => delivered.stream_seq < among.last);
-  const later = isAnyWaiting ? await readConsumersAgain(sources, span) : undefined;
-  const interval = {
-    before: toQueueState(record),
-    after: liveQueueState(stream.info, stream.live, consumers),
-    laterReadings: later ? [{ consumers: later, isAfterMessages: true }] : [],
-    maxPayload: sessionMaxPayload(session),
-  };
+  const interval = await readCounters(sources, span, isAnyWaiting);
   const filtered = durables.filter((consumer) => !readsEverything(consumer, interval));
   if (filtered.length === 0 || !repository.readsMessages) return interval;
 

@@ -143,10 +143,12 @@ export function printBacklogs(backlogs: readonly ExpiredBacklog[]): void {
 /** Prints the warnings about removed and skipped messages, each with its command. */
 export function printWarnings(warnings: readonly StreamNotice[]): void {
   for (const warning of warnings.slice(0, maxShown)) {
-    const purpose = warning.consumer === undefined ? "restore" : "deliver";
-    printText(
-      suggest(hintWith`WARN    ${warning.text}. To ${purpose} the messages:\n  ${noticeRemedy(warning).recover}\n`),
-    );
+    const { recover, accept } = noticeRemedy(warning);
+    const verb = warning.consumer === undefined ? "restore" : "deliver";
+    const remedy = warning.isUnrecoverable
+      ? hintWith`To clear the warning:\n  ${accept}`
+      : hintWith`To ${verb} the messages:\n  ${recover}`;
+    printText(suggest(hintWith`WARN    ${warning.text}. ${remedy}\n`));
   }
   const more = warnings.length - maxShown;
   if (more > 0) printText(`        and ${countText(more, "more warning")} (use ${Flag.json} for the full list)\n`);

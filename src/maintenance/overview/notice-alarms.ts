@@ -46,7 +46,10 @@ export function noticeAlarms(facts: RepositoryFacts, overview: RepositoryOvervie
       return { id, kind: "skipped-messages", subject: consumer, hint, ...common };
     }
     const order = hasLoss ? "After the stream's data loss is resolved, restore" : "Restore";
-    const hint = hintWith`${order} the messages with \`${recover}\`, before retention deletes their backups.${dismissal} To turn this warning off, list the stream under expect_purges.`;
+    const remedy = notice.isUnrecoverable
+      ? hintWith`Publish the messages again, if their source still has them.${hasLoss ? "" : hintWith` Then run \`${accept}\`.`}`
+      : hintWith`${order} the messages with \`${recover}\`, before retention deletes their backups.${dismissal}`;
+    const hint = hintWith`${remedy} To turn this warning off, list the stream under expect_purges.`;
     return { id: `removed-messages ${keyOf(notice)}`, kind: "removed-messages", hint, ...common };
   });
 }

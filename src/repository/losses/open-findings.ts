@@ -1,6 +1,6 @@
 // Which of a stream's findings are still open, and what they mean. Every view words them through `streamNotices`.
 import { limitNames } from "../../jetstream/limit-of.ts";
-import { countText, nameList, shortNameList, timeText } from "../../text/text.ts";
+import { countText, groupDigits, nameList, shortNameList, timeText } from "../../text/text.ts";
 import { dayMs } from "../../time/duration.ts";
 import type { RestoreRecord } from "../restores/restore-records.ts";
 import type { Finding, LostPosition, Removal } from "../snapshots/finding.ts";
@@ -72,6 +72,8 @@ export interface StreamNotice extends Pick<StreamEntry, "account" | "stream"> {
   readonly consumer?: string | undefined;
   /** How many messages were removed or skipped. */
   readonly messages?: number | undefined;
+  /** No backup has any of those messages. */
+  readonly isUnrecoverable?: true | undefined;
   /** It begins with the stream or the consumer, and has no full stop. */
   readonly text: string;
   /** When a backup found it; RFC 3339. */
@@ -115,7 +117,12 @@ function describeRemovals(name: string, removals: readonly Removal[]): Described
   const { messages, text } = summarizeRemovals(removals);
   const since = removals.map(({ seenAt }) => seenAt).sort()[0] as string;
   const severity = removals.some(isNeeded) ? "warning" : "note";
-  return { kind: "removal", severity, messages, text: `${name} ${text}`, since };
+  const unsaved = removals.reduce((sum, { count, isUnsaved }) => sum + (isUnsaved ? count : 0), 0);
+  const described = { kind: "removal", severity, messages, text: `${name} ${text}`, since } as const;
+  if (unsaved === 0) return described;
+  if (unsaved < messages)
+    return { ...described, text: `${described.text}. No backup has ${groupDigits(unsaved)} of them` };
+  return { ...described, text: `${described.text}. No backup has them`, isUnrecoverable: true };
 }
 
 /** "lost 900 messages after the backup at ...". Pure. */

@@ -11,7 +11,7 @@ export interface LoweredLimits {
   readonly to: Limits;
 }
 
-/** Backed-up messages have left the stream: too few for a loss, or because a limit was lowered. */
+/** Messages have left the stream: too few for a loss, or because a limit was lowered. */
 export interface Removal {
   readonly kind: "removal";
   /** A lower bound. */
@@ -30,6 +30,8 @@ export interface Removal {
   readonly unreceivedBy?: readonly string[] | undefined;
   /** No durable consumer reads some of them. */
   readonly isUnread?: true | undefined;
+  /** The messages arrived after that backup, so none has them. */
+  readonly isUnsaved?: true | undefined;
   /** Of a work queue without consumers, where a short-lived one leaves no trace. */
   readonly isUnclear?: true | undefined;
   readonly lowered?: LoweredLimits | undefined;

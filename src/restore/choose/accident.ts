@@ -184,7 +184,7 @@ export function accidentText({
     return `${stream} ${auditText(audit)}${sequel}. Last backup before the loss: ${timeText(backup)}${repeatsText(audit)}`;
   if (isRestart) return `${stream} (memory storage) was emptied by a server restart after ${ofBackup}`;
   if (lowered)
-    return `${stream} lost messages after ${ofBackup} because ${nameList(lowered)} ${lowered.length === 1 ? "was" : "were"} lowered`;
+    return `${stream} lost ${removed ? countText(removed, "message") : "messages"} after ${ofBackup} because ${nameList(lowered)} ${lowered.length === 1 ? "was" : "were"} lowered`;
   if (isUnclear) return `${stream} is missing messages from ${ofBackup}. Workers may have processed them`;
   if (removed) return `${stream} lost ${countText(removed, "message")} after ${ofBackup}`;
   if (deleted)

@@ -57,7 +57,7 @@ function joinNewest(losses: FoundAccident[], count: number): FoundAccident[] {
 }
 
 /**
- * Drops purges that an audit event has already reported. Their times may differ by one state of the follower's log.
+ * Drops purges that are already reported. An audit event may name another state of the follower's log than the counters.
  */
 export function withoutReported(
   purges: readonly FoundAccident[],
@@ -65,7 +65,10 @@ export function withoutReported(
 ): readonly FoundAccident[] {
   const isSamePurge = (purge: FoundAccident, loss: FoundAccident): boolean =>
     isSameStart(purge, loss) ||
-    loss.states.some(({ entry }) => Math.abs(Date.parse(purge.backup) - Date.parse(entry.takenAt)) <= marginMs);
+    loss.states.some(
+      ({ entry }) =>
+        Math.abs(Date.parse(purge.backup) - Date.parse(entry.takenAt)) <= (loss.isCountedPurge ? 0 : marginMs),
+    );
   return purges.filter((purge) => !reported.some((loss) => isSamePurge(purge, loss)));
 }
 

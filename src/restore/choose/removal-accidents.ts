@@ -142,6 +142,7 @@ async function describeUnexplained(search: Search, last: StreamEntry, removals: 
 async function findBackupWith(search: Search, last: StreamEntry, removal: Removal) {
   const { backupAt, followedAt = backupAt, count } = removal;
   const entry = await entryAt(search, last, followedAt);
+  if (removal.isUnsaved) return { entry, lacking: 0 };
   if (!entry || entry.takenAt === followedAt) return { entry, lacking: entry ? 0 : count };
   const [older, newest] = await Promise.all([entry, last].map(({ record }) => search.repository.readRecord(record)));
   if (!older || !newest || isOtherBranch(older, newest)) return { lacking: count };

@@ -185,6 +185,7 @@ export class LossCheck implements LossReview {
       leftInSource: comparison.omitted,
       left: comparison.left,
       wantsAll: this.#wantsAll(ended),
+      undoesRemoval: this.#job.choices.removals !== undefined,
       tail: comparison.tail,
       isHistoryOpen: isRecorded && origin.isLocal && comparison.isHistoryNewLoss,
       isChecked: comparison.isChecked,

@@ -50,6 +50,8 @@ export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "do
   readonly leftInSource: Missing | undefined;
   /** What the stream lacks of the backups that were read. Undefined: none was read, or the comparison has failed. */
   readonly left: LeftInBackup | undefined;
+  /** The restore undoes a removal, which may have taken messages that no backup has. */
+  readonly undoesRemoval?: boolean | undefined;
   /** The request is for all that the stream has lost. */
   readonly wantsAll: boolean;
   /** Set if the restore has left out nothing but history. */
@@ -398,7 +400,7 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
     return [{ from: source.oldest ?? source.lastTime, until: facts.endedAt, messages: null, endsAtRestore: true }];
   const unknownWrites = keys?.to &&
     keys.unknownWrites && { from: keys.unknownWrites.since, until: keys.to, messages: null };
-  if (!hadLoss(facts, losses.length)) return unknownWrites ? [unknownWrites] : [];
+  if (!hadLoss(facts, losses.length) && !facts.undoesRemoval) return unknownWrites ? [unknownWrites] : [];
   const hasNone = keys ? !keys.to && !keys.unknownWrites : merge?.inNoBackup === 0;
   const counted = merge?.inNoBackup ?? null;
   if (losses.length === 0) {

@@ -112,7 +112,8 @@ function judgeExpectedReports(installation: Installation, { alarms }: Status): v
     const mayBeUnread = installation.has("trim", key) && !warning.text.includes("missed messages");
     // A restart removes an in-memory consumer, and its successor can skip the backlog.
     const mayHaveRestarted = installation.ledgers.get(key)?.spec.consumers.some(({ isInMemory }) => isInMemory);
-    const mayBeTrue = mayBeUnread || (mayHaveRestarted && warning.kind === "skipped-messages");
+    const mayBeTrue =
+      mayBeUnread || installation.has("gaps", key) || (mayHaveRestarted && warning.kind === "skipped-messages");
     if (isCritical(warning) || !(installation.has("accident") || installation.isDisturbed || mayBeTrue))
       reportFalseAlarm(installation, warning);
   }

@@ -38,6 +38,7 @@ export async function playApplicationStep(installation: Installation, step: Appl
   const { spec } = ledger;
   if (step.do === "publish")
     ledger.published(await application[step.hasGaps ? "publishWithGaps" : "publish"](spec, step.count));
+  if (step.do === "publish" && step.hasGaps) installation.note("gaps", step.stream);
   if (step.do === "list-subjects") await application.request(spec, "INFO", { subjects_filter: ">" });
   if (step.do === "work") {
     const consumer = spec.consumers[step.pick % spec.consumers.length]?.name;

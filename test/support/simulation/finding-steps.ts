@@ -71,7 +71,7 @@ function countsExactly(installation: Installation, { spec, view }: StreamLedger,
   return hasNoRedeliveries && consumer.policy !== "last_per_subject" && !consumer.isInMemory;
 }
 
-/** Call this before messages are removed. The next backup must report them if a backup has them, and somebody needs them. */
+/** Call this before messages are removed. The next backup must report them if somebody needs them. */
 export function expectReport(installation: Installation, ledger: StreamLedger, removed: readonly number[]): void {
   const { spec, view } = ledger;
   const key = streamKey(spec);
@@ -80,9 +80,13 @@ export function expectReport(installation: Installation, ledger: StreamLedger, r
     countsExactly(installation, ledger, consumer) && view?.consumers[consumer.name]?.backlog.includes(id);
   const isNeeded = (id: number): boolean =>
     spec.consumers.some(isWaiting(id)) || (spec.consumers.length === 0 && !isQueue(spec));
-  const ids = removed.filter((id) => backedUp.includes(id) && isNeeded(id));
+  // Only a backup has the subjects that a filter needs.
+  const isKnown = (id: number): boolean =>
+    backedUp.includes(id) || spec.consumers.every(({ isFiltered }) => !isFiltered);
+  const ids = removed.filter((id) => isKnown(id) && isNeeded(id));
   // A limit may have removed them anyway.
-  if (installation.isCalm && ids.length > 0 && keepsEveryMessage(spec)) installation.expectedReports.set(key, { ids });
+  if (installation.isCalm && ids.length > 0 && keepsEveryMessage(spec))
+    installation.expectedReports.set(key, { ids, unsaved: ids.filter((id) => !backedUp.includes(id)) });
 }
 
 async function recreateConsumer(installation: Installation, ledger: StreamLedger, consumer: ConsumerSpec) {
@@ -134,6 +138,8 @@ async function followWarnings(installation: Installation): Promise<void> {
     if (!ledger?.view || !keepsEveryMessage(ledger.spec)) continue;
     const [command = []] = printedCommands(warning.cure);
     const isOpen = async () => (await readStatus(installation)).alarms.some(({ id }) => id === warning.id);
+    // Without a backup of the messages, the command is a release.
+    if (command[0] === "release") continue;
     let ran = await change(installation, command);
     // Each lowering of a limit has its own undo.
     for (let run = 0; run < 3 && ran.code === 0 && (await isOpen()); run++) ran = await change(installation, command);
@@ -144,7 +150,9 @@ async function followWarnings(installation: Installation): Promise<void> {
     const consumer = ledger.view.consumers[expected?.consumer ?? ""];
     const reachable = consumer ? [...consumer.backlog, ...consumer.inFlight] : idsOf(ledger.view);
     const lacking =
-      isOfWarning && !installation.has("forgotten") ? expected.ids.filter((id) => !reachable.includes(id)) : [];
+      isOfWarning && !installation.has("forgotten")
+        ? expected.ids.filter((id) => ![...reachable, ...(expected.unsaved ?? [])].includes(id))
+        : [];
     if (lacking.length > 0)
       installation.report(
         [{ invariant: 3, code: "not-restored", text: `${ran.brief} left out ${listIds(lacking)}` }],

@@ -39,6 +39,8 @@ export interface Parts {
 
 interface ExpectedReport {
   readonly ids: readonly number[];
+  /** Those that no backup has. */
+  readonly unsaved?: readonly number[];
   readonly consumer?: string;
 }
 

@@ -90,7 +90,8 @@ function withFindings(dice: Dice, { origin, setup, steps }: History, { isRoutine
       action === "purge" || action === "lower-limit" ? { do: action, stream } : { do: action, stream, pick: pick() };
     const traffic = dice.chance(50) && action !== "lower-limit" ? use(stream, dice.pick([3, 500])) : [];
     const remedy: Step = action === "purge" ? { do: "recover", via: "alarms" } : { do: "follow-warnings" };
-    return [...use(stream, 3), backup, accident, ...traffic, backup, ...(dice.chance(75) ? [remedy] : [])];
+    const unsaved: Step[] = action === "remove-one" && dice.chance(30) ? [{ do: "publish", stream, count: 12 }] : [];
+    return [...use(stream, 3), backup, ...unsaved, accident, ...traffic, backup, ...(dice.chance(75) ? [remedy] : [])];
   };
   let planned = steps;
   if (plain.length > 0 && dice.chance(isRoutine ? 100 : 30)) planned = withInserted(dice, planned, planTrim());

@@ -43,7 +43,7 @@ const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> 
   consumer: (who) => `A consumer of ${who} is skipping messages.`,
   "expired-backlog": (who) => `A consumer of ${who} missed messages that a limit removed.`,
   "removed-messages": (who) => `Messages were removed from ${who}.`,
-  "skipped-messages": (who) => `A consumer of ${who} skipped messages.`,
+  "skipped-messages": (who, has) => `${has === "has" ? "A consumer" : "Consumers"} of ${who} may have missed messages.`,
   site: () => "Cannot determine which site the servers belong to.",
   unencrypted: () => "Backups are stored unencrypted.",
   "set-aside": (who) => `Set-aside snapshots may have messages that are missing from ${who}.`,

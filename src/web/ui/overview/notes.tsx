@@ -1,4 +1,4 @@
-import { countText } from "../../../text/text.ts";
+import { countText, shortNameList } from "../../../text/text.ts";
 import { visibleText } from "../../../text/visible-text.ts";
 import type { OverviewDocument } from "../../server/api.ts";
 import { Advice } from "../parts/advice.tsx";
@@ -8,7 +8,10 @@ import { inOwnZone } from "../texts.ts";
 export function Notes({ notes }: Pick<OverviewDocument, "notes">) {
   return (
     <details class="card">
-      <summary>{countText(notes.length, "change")} can be undone</summary>
+      <summary>
+        {countText(notes.length, "change")} can be undone in{" "}
+        {visibleText(shortNameList([...new Set(notes.map(({ stream }) => stream))]))}
+      </summary>
       {notes.map(({ text, hint }) => (
         <div key={text}>
           <p>{inOwnZone(visibleText(text))}.</p>

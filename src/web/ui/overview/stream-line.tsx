@@ -47,7 +47,7 @@ export function StreamLine({ row, hasAccounts, index }: Props) {
       <td class="proven">
         {provenAt ? dayWords(new Date(provenAt), new Date()) : "never"}
         {row.isPartlyDrilled && <small class="soft"> partially</small>}
-        {row.testedBackup?.isOld && <small class="soft"> old backup</small>}
+        {row.testedBackup?.isOld && <small class="soft limit"> old backup</small>}
       </td>
       <td class="messages number">{groupDigits(row.restoredMessages ?? messages)}</td>
       <td class="size number">{bytes !== null && formatBytes(bytes)}</td>

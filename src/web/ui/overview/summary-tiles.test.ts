@@ -58,5 +58,8 @@ it("does not show the drill of an old backup as passed", () => {
       readTile("Last drill", [streamRow("A")], { lastDrillAt: ago(0), total: { ...total, ...changes } }) as unknown[]
     ).slice(1);
   assert.deepEqual(lastDrill({}), ["Passed", "safe"]);
-  assert.match(String(lastDrill({ oldTestedBackupAt: ago(600) })), /^Tested a backup from \d+ \w+ ago,$/);
+  assert.match(
+    String(lastDrill({ oldTestedBackupAt: ago(24 * 86_400_000) })),
+    /^Tested a backup from 2[345] days ago,$/,
+  );
 });

@@ -1,4 +1,5 @@
 import { countText, formatBytes, groupDigits } from "../../../text/text.ts";
+import { dayWords } from "../../../time/duration.ts";
 import type { AlarmRow, OverviewDocument, PageState, StreamRow } from "../../server/api.ts";
 import { tableSpan } from "../texts.ts";
 
@@ -103,7 +104,8 @@ function lastDrill(overview: OverviewDocument): Reading {
   if (hasFailed) return { value, detail: "Failed", state: "wrong" };
   if (alarmState(overview, "no-drill")) return { value, detail: "Overdue", state: "late" };
   const oldBackupAt = overview.total?.oldTestedBackupAt;
-  if (oldBackupAt) return { value, detail: `Tested a backup from ${age(oldBackupAt, overview)} ago` };
+  if (oldBackupAt)
+    return { value, detail: `Tested a backup from ${dayWords(new Date(oldBackupAt), new Date(overview.at))}` };
   return lastDrillAt ? { value, detail: "Passed", state: "safe" } : { value, detail: "No restore test yet" };
 }
 
