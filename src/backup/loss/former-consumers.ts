@@ -1,4 +1,4 @@
-import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import type { ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
 import { filtersOf, subjectsOf } from "../../jetstream/consumer-filters.ts";
@@ -26,7 +26,8 @@ const maxRemembered = 100;
 
 /** The last backup of a stream. */
 export interface ConsumersBefore {
-  readonly record: Pick<StreamRecord, "consumers" | "former" | "narrowed" | "state">;
+  readonly record: Pick<StreamRecord, "consumers" | "former" | "narrowed" | "state"> &
+    Partial<Pick<StreamRecord, "live">>;
   /** When a run last saw the stream like that; RFC 3339. */
   readonly takenAt: string;
   /** The restores of the stream since then, oldest first. */
@@ -129,12 +130,26 @@ export function sighting(
   const { name, config, created } = consumer;
   const { first_seq, last_ts } = record.state;
   const firstSequence = first_seq > 1 ? first_seq : undefined;
-  const own = { position: positionOf(consumer), backup: takenAt, lastTime: last_ts, firstSequence };
+  const gaps = findGaps(record.live, positionOf(consumer));
+  const own = { position: positionOf(consumer), backup: takenAt, lastTime: last_ts, firstSequence, gaps };
   const beforeAhead = record.former?.find((one) => one.name === name && one.cause === "ahead");
-  const { position, backup, lastTime, firstSequence: first } = beforeAhead ?? own;
+  const { position, backup, lastTime, firstSequence: first, gaps: lacking } = beforeAhead ?? own;
   const aboveFloor = beforeAhead ? beforeAhead.aboveFloor : progressAboveFloor(consumer);
-  const optional = { ...(first && { firstSequence: first }), ...(aboveFloor && { aboveFloor }) };
+  const optional = {
+    ...(first && { firstSequence: first }),
+    ...(lacking && { gaps: lacking }),
+    ...(aboveFloor && { aboveFloor }),
+  };
   return { name, config: withoutHold(config), created, position, backup, lastTime, ...optional };
+}
+
+/** A stream that overwrites its messages has a gap for most of them. */
+const maxGaps = 100;
+
+function findGaps(live: SequenceRanges | undefined, position: number): FormerConsumer["gaps"] {
+  if (!live?.count || position <= live.first) return undefined;
+  const gaps = SequenceRanges.from([[live.first, position]]).difference(live);
+  return gaps.count > 0 && gaps.runs <= maxGaps ? [...gaps] : undefined;
 }
 
 /** The furthest position that an undo can give back. */

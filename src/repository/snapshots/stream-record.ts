@@ -115,6 +115,8 @@ export interface FormerConsumer {
   readonly lastTime?: string | undefined;
   /** That backup's first sequence, if above 1. The consumer may never have received the messages before it. */
   readonly firstSequence?: number | undefined;
+  /** The ranges that this backup lacks between its first sequence and `position`, unless they are too many. */
+  readonly gaps?: readonly (readonly [first: number, last: number])[] | undefined;
   /** Of an interest stream, which drops them with the consumer: how many messages up to `last` were waiting for it. */
   readonly backlog?: { readonly messages: number; readonly last: number } | undefined;
   /** The consumer that has the name next. */

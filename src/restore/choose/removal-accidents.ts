@@ -13,7 +13,7 @@ import { pieceLocationKey } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { onlyPublishes } from "../../repository/restores/restore-records.ts";
 import type { Removal } from "../../repository/snapshots/finding.ts";
-import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
+import { backupsUpTo, snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isOtherBranch } from "../../repository/snapshots/stream-record.ts";
@@ -61,15 +61,17 @@ export async function removalAccidents(
 
   // An undo raises the limits in the reverse order of their lowering.
   const removal = all.findLast(({ lowered }) => lowered);
-  const start = removal && (await entryAt(search, last, removal.backupAt));
+  const start = removal && (await entryBefore(search, last, removal));
   if (!removal?.lowered || !start) return { unexplained };
   const span = async () => ({
     entry: start,
     record: await search.repository.readRecord(start.record),
     later: await look(),
   });
+  const [first = plainState(start), ...later] = isListed ? [] : await statesSince(search, await span(), last);
+  const expiry = start.takenAt < removal.recordAt ? [expiryWarning(removal.count)] : [];
   const lowered = {
-    ...accident("messages-lost", start, isListed ? [{ entry: start }] : await statesSince(search, await span(), last)),
+    ...accident("messages-lost", start, [{ ...first, warnings: [...(first.warnings ?? []), ...expiry] }, ...later]),
     removed: removal.count,
     lowered: limitNames.filter((name) => name in (removal.lowered?.to ?? {})),
     limits: limitsToSetBack(removal.lowered, info.config),
@@ -114,6 +116,9 @@ async function findSince(
   return removals.filter(({ lowered }) => lowered || (!loss && purges.length === 0));
 }
 
+const expiryWarning = (count: number): string =>
+  `up to ${countText(count, "removed message")} will not be restored, because retention has deleted their backups or they belong to earlier small removals. To restore a specific backup, add ${Flag.at} to the undo command`;
+
 /** One accident that restores only these messages, and none that the application has deleted since. */
 async function describeUnexplained(search: Search, last: StreamEntry, removals: readonly Removal[]) {
   const wanted = removals.map(removedSequences).reduce((all, each) => all.union(each), new SequenceRanges());
@@ -129,19 +134,27 @@ async function describeUnexplained(search: Search, last: StreamEntry, removals: 
   }
   const [first, ...later] = inTimeOrder(states);
   if (!first) return undefined;
-  const warning = `up to ${countText(leftOut, "removed message")} will not be restored, because retention has deleted their backups or they belong to earlier small removals. To restore a specific backup, add ${Flag.at} to the undo command`;
   return {
-    ...accident("messages-lost", first.entry, [{ ...first, ...(leftOut > 0 && { warnings: [warning] }) }, ...later]),
+    ...accident("messages-lost", first.entry, [
+      { ...first, ...(leftOut > 0 && { warnings: [expiryWarning(leftOut)] }) },
+      ...later,
+    ]),
     removed: removals.reduce((sum, { count, omitted = 0 }) => sum + count + omitted, 0),
     removals: removals.map(({ backupAt }) => backupAt),
     ...(removals.every(({ isUnclear }) => isUnclear) && { isUnclear: true as const }),
   };
 }
 
+/** A time does not select a backup that is older than an expired one. That backup still keeps the warning open. */
+async function entryBefore(search: Search, last: StreamEntry, removal: Removal): Promise<StreamEntry | undefined> {
+  const exact = await entryAt(search, last, removal.followedAt ?? removal.backupAt);
+  return exact ?? (await backupsUpTo(search.repository, last, removal).next()).value;
+}
+
 /** The state before a removal, or an older one that retention has kept. `lacking`: at most so many are not in it. */
 async function findBackupWith(search: Search, last: StreamEntry, removal: Removal) {
   const { backupAt, followedAt = backupAt, count } = removal;
-  const entry = await entryAt(search, last, followedAt);
+  const entry = await entryBefore(search, last, removal);
   if (removal.isUnsaved) return { entry, lacking: 0 };
   if (!entry || entry.takenAt === followedAt) return { entry, lacking: entry ? 0 : count };
   const [older, newest] = await Promise.all([entry, last].map(({ record }) => search.repository.readRecord(record)));

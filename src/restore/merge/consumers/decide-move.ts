@@ -17,6 +17,8 @@ export interface Tenure {
   readonly position: number;
   /** The stream had no earlier message when `position` was read. A floor also passes what is removed before delivery. */
   readonly firstHeld?: number | undefined;
+  /** Nor had it these later ones. */
+  readonly gaps?: SequenceRanges | undefined;
   /** The consumer may have advanced to this sequence after its last backup. */
   readonly mayHaveReached: number;
   /** Out-of-order acks above `position`. At most `maxCount` of those sequences match the consumer's filter. */
@@ -33,8 +35,8 @@ export interface MoveSituation {
   readonly isWorkQueue: boolean;
   /** The earlier holders of the name, oldest first. */
   readonly former: readonly Tenure[];
-  /** Undefined if the consumer is missing. `delivered` may be beyond the stream's end. */
-  readonly live: (Omit<Tenure, "mayHaveReached"> & { readonly delivered: number }) | undefined;
+  /** Undefined if the consumer is missing. `delivered` may be beyond the stream's end. Messages above `floor` may be pending. */
+  readonly live: (Omit<Tenure, "mayHaveReached"> & { readonly delivered: number; readonly floor?: number }) | undefined;
   readonly config: ConsumerConfig;
   /** The lowest position that a server-side reset can reach. Undefined if no reset is possible. */
   readonly resetsFrom: number | undefined;
@@ -69,9 +71,15 @@ const between = (after: number, last: number): SequenceRanges =>
 const unionOf = (sets: readonly SequenceRanges[]): SequenceRanges =>
   sets.reduce((union, set) => union.union(set), new SequenceRanges());
 
-/** The messages ahead of the live consumer that had been removed when a position was read, and have come back since. */
-const findUnproven = ({ firstHeld = 0, position }: Tenure, { live, sequences }: MoveSituation): SequenceRanges =>
-  live ? sequences.above(live.delivered).upTo(Math.min(position, firstHeld - 1)) : new SequenceRanges();
+/** The messages that had been removed when a position was read, have come back since, and that the live consumer awaits. */
+function findUnproven({ firstHeld = 0, gaps, position }: Tenure, { live, sequences }: MoveSituation): SequenceRanges {
+  if (!live) return new SequenceRanges();
+  const removed = between(0, firstHeld - 1).union(gaps ?? new SequenceRanges());
+  return sequences
+    .above(live.floor ?? live.delivered)
+    .upTo(position)
+    .intersection(removed);
+}
 
 /** The acknowledged sequences. A rewind to a point in time discards the acks of the live consumer. */
 function findAcknowledged(situation: MoveSituation): SequenceRanges {

@@ -176,7 +176,7 @@ function liveTenure(info: ConsumerInfo, sequenceBeforeStart: number, { shifts }:
   const delivered = shifts.place(info.delivered.stream_seq);
   // It has passed all messages before its start, even if a pending message keeps its floor below that.
   const position = Math.max(shifts.place(positionOf(info)), Math.min(sequenceBeforeStart, delivered));
-  return { after: sequenceBeforeStart, position, delivered };
+  return { after: sequenceBeforeStart, position, delivered, floor: shifts.place(positionOf(info)) };
 }
 
 /** Whether a consumer with pending messages has neither received a new message nor acknowledged one since its backup. */
@@ -222,7 +222,10 @@ async function readFormerTenure(
     after: sequenceBeforeStart,
     position: Math.min(await findFloor(consumer, context), lastBackedUpSequence),
     // Other streams remove what is acknowledged, so there a missing message confirms the position.
-    firstHeld: stream.description.config.retention === "limits" ? consumer.firstSequence : undefined,
+    ...(stream.description.config.retention === "limits" && {
+      firstHeld: consumer.firstSequence,
+      gaps: SequenceRanges.from(consumer.gaps ?? []),
+    }),
     mayHaveReached: Math.max(sequenceAtEnd, successor.isExact ? 0 : successor.sequenceBeforeStart),
     // A consumer that was ahead gets no redeliveries, so only its floor matters.
     aboveFloor:
