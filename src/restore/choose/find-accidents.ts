@@ -390,7 +390,7 @@ export class Accidents {
     const ofConsumers = await this.#consumerAccidents(lastBackup, info, losses);
     const restart = await restartAccident(this.#search, lastBackup);
     const restarts = restart && !losses.some((loss) => isSameStart(loss, restart)) ? [restart] : [];
-    const ofStream = withRemoval(withLoweredLimit([...withPurges(losses, purges), ...restarts], lowered), unexplained);
+    const ofStream = [...withRemoval(withLoweredLimit(withPurges(losses, purges), lowered), unexplained), ...restarts];
     const isUnverified = ofStream.length === 0 && Boolean(queue?.unproven ?? queue?.purges.length);
     return { ofStream, ofConsumers, isUnverified };
   }

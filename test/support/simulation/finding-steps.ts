@@ -96,6 +96,7 @@ async function recreateConsumer(installation: Installation, ledger: StreamLedger
   await installation.parts.application.deleteConsumer(spec, consumer.name);
   await installation.observe();
   await installation.startApplication();
+  ledger.recreated(consumer.name);
   expectSkipped(installation, ledger, consumer, isExact ? waiting : []);
 }
 

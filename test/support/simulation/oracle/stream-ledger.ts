@@ -153,6 +153,12 @@ export class StreamLedger {
     }
   }
 
+  /** The application has recreated a consumer, so no recovery has caused what it now repeats. */
+  recreated(consumer: string): void {
+    for (const id of this.view?.consumers[consumer]?.backlog ?? [])
+      if (setOf(this.#acknowledged, consumer).has(id)) setOf(this.#queuedRepeats, consumer).add(id);
+  }
+
   backedUp(): void {
     this.isReplacedSinceBackup = false;
     if (this.view) this.#restoredConfig = undefined;
