@@ -19,7 +19,9 @@ export function openNotices(facts: RepositoryFacts, overview: RepositoryOverview
   return facts.streams
     .filter((entry) => (entry.findings || entry.isRestart) && covered.has(keyOf(entry)))
     .flatMap((entry) => {
-      const { findings, losses } = statusOf(entry);
+      const { findings, losses, isPresent } = statusOf(entry);
+      // No undo reaches it. The alarm of its account has the command that does.
+      if (entry.unreachable && !isPresent) return [];
       const isExpected = expectsPurges(entry);
       // `undo` still offers to raise a lowered limit, so that stays a note.
       const shown = findings.filter((finding) => !isExpected || finding.kind !== "removal" || finding.lowered);
