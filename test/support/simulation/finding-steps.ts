@@ -1,7 +1,14 @@
 // Events that are too small for a loss, and the warnings that they must raise.
 import { backUp, readStatus } from "./backup-steps.ts";
 import { playApplicationStep } from "./event-steps.ts";
-import { type ConsumerSpec, type FindingStep, isQueue, keepsEveryMessage, streamKey } from "./history.ts";
+import {
+  type ConsumerSpec,
+  expiresQuickly,
+  type FindingStep,
+  isQueue,
+  keepsEveryMessage,
+  streamKey,
+} from "./history.ts";
 import type { Installation } from "./installation.ts";
 import { change, checkConsumers } from "./operator-steps.ts";
 import { isCritical, isFindingWarning } from "./oracle/alarms.ts";
@@ -14,6 +21,8 @@ export async function playFindingStep(installation: Installation, step: FindingS
   if (!ledger?.view) return;
   // The warning about an expired backlog is exact only if nothing else removes messages or changes the consumer.
   ledger.backlogs.observe(ledger.view, ledger.view, true);
+  // The message may have expired since the last read.
+  if ((step.do === "trim" || step.do === "remove-one") && expiresQuickly(ledger.spec)) return;
   if (step.do === "trim") return await trim(installation, ledger, step.isPrefix);
   if (step.do === "remove-one") return await removeOne(installation, ledger, step.pick);
   const consumer = ledger.spec.consumers[step.pick % ledger.spec.consumers.length];
