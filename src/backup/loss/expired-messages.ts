@@ -1,14 +1,14 @@
 import { takeRows } from "../../formats/message-batches.ts";
 import { messageTtl } from "../../formats/message-ttl.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { limitOf } from "../../jetstream/limit-of.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { onlySequences, SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { type RunClock, serverTime } from "./evicted.ts";
 import { lacksMessages } from "./lacks-messages.ts";
-import { type CurrentStream, changeOf, countBetween } from "./stream-change.ts";
+import { type CurrentStream, changeOf, countBetween, strictest } from "./stream-change.ts";
 
 /** A stream whose messages all have a TTL loses some before every backup. This bounds what each backup reads for that. */
 const maxReadBytes = 32 * 1024 * 1024;
@@ -30,11 +30,11 @@ export async function readExpired(
   const change = changeOf(known, stream);
   const { gone } = change;
   const ifNoneExpired = { stream: { ...stream, expired: new SequenceRanges() }, times: clock, evenSmall: true };
-  const isQueue = (config.retention ?? "limits") !== "limits";
+  const isQueue = removesAcknowledged(config);
   if (gone.count === 0 || (!isQueue && !lacksMessages(known, ifNoneExpired))) return gone;
 
   const nowMs = serverTime(change, clock);
-  const maxAgeMs = Math.min(limitOf(known.config.max_age), limitOf(config.max_age)) / 1e6;
+  const maxAgeMs = strictest(change, "max_age") / 1e6;
   // The server raises a shorter TTL to that of delete markers, which only makes a message live longer.
   const isAlive = (time: bigint, headers: Uint8Array): boolean => {
     const ttl = headers.length > 0 ? messageTtl(headers) : undefined;

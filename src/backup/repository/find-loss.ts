@@ -1,13 +1,12 @@
-import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { streamMatcher } from "../../repository/reports/targets.ts";
 import type { Unexpected } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { throwIfCancelled } from "../../system/context.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { compareStates } from "../loss/compare-states.ts";
 import { countKeys } from "../loss/count-keys.ts";
 import type { RunClock } from "../loss/evicted.ts";
+import { unlessCancelled } from "../loss/live-matches.ts";
 import type { CurrentStream } from "../loss/stream-change.ts";
 import type { StoreContext } from "./store-context.ts";
 import { lacksSubjects } from "./vanished-subjects.ts";
@@ -46,19 +45,15 @@ export async function findLossOfMessages(
   lastRecord: StreamRecord,
   stream: CurrentStream,
 ): Promise<Loss | undefined> {
-  const unlessCancelled = (error: unknown): undefined => {
-    throwIfCancelled(context);
-    return ignoring()(error);
-  };
   const loss = findLoss(lastRecord, stream, context);
   if (!loss) {
     const isExpected = streamMatcher(context.expectPurges)(lastRecord);
-    const isLost = !isExpected && (await lacksSubjects(context, lastRecord, stream).catch(unlessCancelled));
+    const isLost = !isExpected && (await lacksSubjects(context, lastRecord, stream).catch(unlessCancelled(context)));
     return isLost ? describeLoss("messages-lost", lastRecord, stream) : undefined;
   }
   if (!lastRecord.stream.startsWith("KV_")) return loss;
   const count = await countKeys(context, context.session, lastRecord, { ...stream, isExact: true }).catch(
-    unlessCancelled,
+    unlessCancelled(context),
   );
   return findLoss(lastRecord, { ...stream, markers: count?.markers }, context);
 }
