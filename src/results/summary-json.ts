@@ -205,6 +205,8 @@ interface Summaries {
   "key list": {
     readonly keys: readonly {
       readonly id: string;
+      /** Whose key it is. Keys of releases up to 1.4.0 have no name. */
+      readonly name?: string | undefined;
       readonly opens: string;
       readonly added: string;
       /** Set if the key was removed, but the store keeps its file. It still reads backups. */

@@ -2,12 +2,21 @@ import { createHash } from "node:crypto";
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
-import { type KeyHolder, keyKind, lockKeys, type RepositoryKeys, type Unlock, unlockKeys } from "../packs/keys.ts";
+import {
+  type KeyHolder,
+  keyKind,
+  lockKeys,
+  type NamedKeys,
+  type RepositoryKeys,
+  type Unlock,
+  unlockKeys,
+} from "../packs/keys.ts";
 import { spellingsOf } from "../packs/seen-password.ts";
 import { isWithdrawal, tryDelete, withdrawalOf, withoutWithdrawn } from "../store/deletions.ts";
 import { listOwn } from "../store/object-names.ts";
 import { deletionRefused, isWithheld, type ObjectVersion, type Store, type StoredObject } from "../store/store.ts";
 import { emptiedHint } from "../store/store-as-of.ts";
+import { deleteKeyName, readKeyName, writeKeyName } from "./key-names.ts";
 
 const prefix = "keys/";
 
@@ -29,7 +38,7 @@ export async function listKeyFiles(store: Store): Promise<KeyFiles> {
 
 export interface OpenKey {
   readonly id: string;
-  readonly keys: RepositoryKeys;
+  readonly keys: NamedKeys;
 }
 
 /** Opens the first file that it can. Throws WRONG_KEY, REPOSITORY_DAMAGED, OBJECT_MISSING. */
@@ -99,8 +108,10 @@ const damagedKey = (name: string): RelightError =>
 /** Returns the file's id. */
 export async function writeKeyFile(store: Store, keys: RepositoryKeys, holder: KeyHolder | undefined): Promise<string> {
   const file = await lockKeys(keys, holder);
-  await store.put(prefix + hashOf(file), file);
-  return hashOf(file);
+  const id = hashOf(file);
+  if (holder?.name !== undefined) await writeKeyName(store, id, holder.name);
+  await store.put(prefix + id, file);
+  return id;
 }
 
 /**
@@ -118,6 +129,7 @@ export async function removeKeyFiles(store: Store, ids: readonly string[], subje
       const left = await store.get(name).catch(ignoring("OBJECT_MISSING", "STORE_DENIED"));
       if (left) throw deletionRefused(store, name, "the delete request succeeded, but the object is still readable");
       if (withdrawn.some((file) => file.name === name)) await tryDelete(store, withdrawalOf(name));
+      await deleteKeyName(store, id);
     } catch (error) {
       if (!isRelightError(error, "DELETION_REFUSED")) throw error;
       kept.set(id, error);
@@ -154,6 +166,8 @@ export async function keptAsVersions(
 
 export interface ListedKey {
   readonly id: string;
+  /** Untrusted text. Missing for keys of releases up to 1.4.0. */
+  readonly name?: string | undefined;
   readonly opens: ReturnType<typeof keyKind> | "unknown: not readable";
   /** RFC 3339. */
   readonly added: string;
@@ -170,7 +184,9 @@ export async function listKeys(store: Store): Promise<readonly ListedKey[]> {
       if (isWithheld(error)) return "unknown: not readable" as const;
       throw error;
     });
-    const key = { id: keyIdOf(file), opens, added: file.modified.toISOString() };
+    const id = keyIdOf(file);
+    const name = await readKeyName(store, id);
+    const key = { id, ...(name !== undefined && { name }), opens, added: file.modified.toISOString() };
     return withdrawn.includes(file) ? { ...key, withdrawn: true } : key;
   });
   return await Promise.all(listed);

@@ -45,7 +45,8 @@ export class KeyRing {
 
   /** Without a holder, the key file is not encrypted. */
   static async make(store: Store, holder: KeyHolder | undefined): Promise<KeyRing> {
-    const keys: RepositoryKeys = { catalogue: [await newKeyPair()], messages: [await newKeyPair()] };
+    const name = holder?.name === undefined ? {} : { name: holder.name };
+    const keys = { catalogue: [await newKeyPair()], messages: [await newKeyPair()], ...name };
     const ring = new KeyRing(store, { keys, id: await writeKeyFile(store, keys, holder) });
     ring.#look = { at: systemClock.monotonic(), done: Promise.resolve() };
     return ring;
@@ -74,6 +75,11 @@ export class KeyRing {
   /** The id of the key file that was opened. */
   get id(): string {
     return this.#open.id;
+  }
+
+  /** The name in the key file that was opened. Whoever added the key chose it, so escape it for display. */
+  get name(): string | undefined {
+    return this.#open.keys.name;
   }
 
   /**

@@ -22,6 +22,12 @@ export interface RepositoryKeys {
   readonly messages: readonly KeyPair[];
 }
 
+/** The content of a file in `keys/`. */
+export interface NamedKeys extends RepositoryKeys {
+  /** Whose key it is. Releases up to 1.4.0 stored no name. */
+  readonly name?: string;
+}
+
 /** The credentials for a file in `keys/`. */
 export interface Unlock {
   readonly password?: string | undefined;
@@ -32,7 +38,9 @@ export interface Unlock {
 }
 
 /** The password or the public age keys that a new file in `keys/` is encrypted for. */
-export type KeyHolder = { readonly password: string } | { readonly recipients: readonly string[] };
+export type KeyHolder = ({ readonly password: string } | { readonly recipients: readonly string[] }) & {
+  readonly name?: string | undefined;
+};
 
 /** The scrypt cost, as log2. Each password guess takes 64 MiB and a few tenths of a second. */
 const workFactor = 16;
@@ -75,13 +83,15 @@ export async function encrypterFor(holder: KeyHolder): Promise<Encrypter> {
 
 /** Encodes a file for `keys/`. Without a holder it is not encrypted, so anybody can read the repository. */
 export async function lockKeys(keys: RepositoryKeys, holder: KeyHolder | undefined): Promise<Uint8Array> {
-  const text = JSON.stringify({ format: "relight-keys", formatVersion: 1, ...keys }, undefined, 2);
+  const { catalogue, messages } = keys;
+  const content = { format: "relight-keys", formatVersion: 1, name: holder?.name, catalogue, messages };
+  const text = JSON.stringify(content, undefined, 2);
   if (holder === undefined) return new TextEncoder().encode(text);
   return await gathered((await encrypterFor(holder)).encrypt(streamed(Buffer.from(text))));
 }
 
 /** Returns undefined if the file is encrypted for somebody else. Throws REPOSITORY_DAMAGED. */
-export async function unlockKeys(file: Uint8Array, unlock: Unlock): Promise<RepositoryKeys | undefined> {
+export async function unlockKeys(file: Uint8Array, unlock: Unlock): Promise<NamedKeys | undefined> {
   const begin = new TextDecoder().decode(file.subarray(0, 4096));
   let text = begin;
   if (begin.startsWith(ageMagic)) {
@@ -100,8 +110,9 @@ export async function unlockKeys(file: Uint8Array, unlock: Unlock): Promise<Repo
     }
   }
   try {
-    const { format, catalogue, messages } = JSON.parse(text) as RepositoryKeys & { readonly format: string };
-    if (format === "relight-keys" && catalogue.length > 0 && messages.length > 0) return { catalogue, messages };
+    const { format, name, catalogue, messages } = JSON.parse(text) as NamedKeys & { readonly format: string };
+    if (format === "relight-keys" && catalogue.length > 0 && messages.length > 0)
+      return { catalogue, messages, ...(typeof name === "string" && { name }) };
   } catch {
     // Invalid JSON gets the same error as a file without keys.
   }

@@ -66,7 +66,7 @@ async function claimsIn(store: Store): Promise<readonly StoredObject[]> {
   if (used[0] === undefined) return claims;
   const [claim] = claims;
   // The keys are written before the configuration.
-  if (claim && used.every(({ name }) => name.startsWith("keys/"))) throw beingMade(store, claim.name, true);
+  if (claim && used.every(({ name }) => /^(?:keys|key-info)\//.test(name))) throw beingMade(store, claim.name, true);
   const { name } = used[0];
   throw new RelightError("REPOSITORY_EXISTS", `${store.address} is not empty`, {
     context: { name },

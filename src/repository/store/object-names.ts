@@ -10,6 +10,7 @@ const ownNames = new RegExp(
     "config",
     String.raw`site-list/\d{6}-\d{8}`,
     "keys/(?:[0-9a-f]{8}|[0-9a-f]{12})(?:-withdrawn)?",
+    "key-info/(?:[0-9a-f]{8}|[0-9a-f]{12})-(?:name|link-[0-9a-f]{16})",
     "(?:packs|attachments)/[0-9a-f]{32}",
     String.raw`packs/trimmed-[0-9a-f]{32}-\d{6}-[0-9a-f]{24}`,
     `snapshots/(?:hold-)?${snapshot}`,

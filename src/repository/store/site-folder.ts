@@ -8,4 +8,4 @@ export const siteFolder = (number: number): string => (number === 1 ? "" : `site
 export const withinSite = (name: string): string => name.replace(/^site-\d+\//, "");
 
 /** Whether an object belongs to the whole repository. */
-export const isOfAllSites = (name: string): boolean => /^(?:config$|keys\/|site-list\/)/.test(name);
+export const isOfAllSites = (name: string): boolean => /^(?:config$|keys\/|key-info\/|site-list\/)/.test(name);
