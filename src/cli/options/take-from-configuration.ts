@@ -82,7 +82,9 @@ export async function takeFromConfiguration(
         if (name !== "cluster status") throw error;
       });
     }
-    if (isOwnRepository && hasOption(command, "exclude")) takeChoice(command, await file(), connection.usesAllAccounts);
+    // The file's `exclude` only stops backups. A restore still includes the last backup of such a stream.
+    const selectsBackups = hasOption(command, "exclude") && name !== "restore";
+    if (isOwnRepository && selectsBackups) takeChoice(command, await file(), connection.usesAllAccounts);
     if (isOwnRepository && /^(?:backup|check)$/.test(name) && command.getOptionValueSource("auditEvents") !== "cli") {
       command.setOptionValueWithSource("auditEvents", readChoice(await file()).audit_events, "config");
     }
