@@ -29,7 +29,18 @@ interface Attempt<Result> {
 }
 
 /** These choose the backups or the streams, which the suggested command does by itself, or only shape the output. */
-const notRepeated = ["at", "lost", "shard", "restoreId", "waitForShards", "first", "salvage", "json", "progress"];
+const notRepeated = [
+  "at",
+  "lost",
+  "exclude",
+  "shard",
+  "restoreId",
+  "waitForShards",
+  "first",
+  "salvage",
+  "json",
+  "progress",
+];
 
 /** The typed flags, for the same command with another backup. */
 export const repeatedFlags = (): readonly string[] => typedWords(notRepeated);

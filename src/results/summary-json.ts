@@ -27,6 +27,7 @@ import type { Change } from "../web/server/changes/change-log.ts";
 import type { BackupResultJson } from "./backup-result-json.ts";
 import type { ConvertedStreamJson, EditResultJson, ExtractedStreamJson } from "./edit-result-json.ts";
 import { type ErrorJson, errorJson } from "./error-json.ts";
+import type { ExcludedJson } from "./excluded-json.ts";
 import type { ExpiredJson } from "./expired-json.ts";
 import type { HoldsJson } from "./holds-json.ts";
 import type { IntactBackupsJson } from "./intact-backups-json.ts";
@@ -66,6 +67,7 @@ interface Summaries {
   restore: WithLossReport &
     IntactBackupsJson &
     ExpiredJson &
+    ExcludedJson &
     LateShardsJson &
     RouteJson & {
       readonly shard?: ShardJson;
@@ -75,6 +77,7 @@ interface Summaries {
   "restore --all-accounts": RestoredSiteJson &
     IntactBackupsJson &
     ExpiredJson &
+    ExcludedJson &
     WithLossReport &
     LateShardsJson &
     RouteJson & { readonly lost: LostJson; readonly shard?: ShardJson };

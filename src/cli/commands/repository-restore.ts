@@ -49,6 +49,7 @@ import { damagedStreams, withFallback } from "../with-fallback.ts";
 
 interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags, RestoreShardFlags, SiteRestoreFlags {
   readonly at?: Date;
+  readonly exclude?: readonly string[];
   readonly lost?: string | true;
   readonly salvage?: boolean;
 }
@@ -71,6 +72,7 @@ const helpFooter =
   "  relight restore latest -r /backups/nats\n" +
   "  relight restore latest --if-exists merge\n" +
   "  relight restore latest --tail\n" +
+  "  relight restore latest --exclude 'TMP_*'\n" +
   "  relight restore latest --all-accounts --system-context sys --signing-keys keys\n" +
   "  relight restore '10m ago' ORDERS --as ORDERS_BEFORE\n" +
   "  relight restore latest ORDERS --at 2026-12-18T03:10:00Z --as ORDERS_CHECK\n" +
@@ -89,6 +91,10 @@ export function registerRepositoryRestore(parent: Command): void {
     .summary("restore streams from a snapshot or a point in time")
     .description(description)
     .addOption(flagOption("at", "restore to this point in time, e.g. '10m ago' or 14:02"));
+  // A stream that is restored under another name could replace an excluded one.
+  command.addOption(
+    flagOption("exclude", "do not restore matching streams; may be repeated").conflicts(["as", "config"]),
+  );
   addOneStreamOptions(command);
   addRestoreOptions(command, {
     safety: "a snapshot in the repository",
@@ -152,6 +158,10 @@ function checkFlags(command: Command, { shard, lost, ifExists }: Flags): void {
 
 const purposeOf = ({ ifExists }: Flags): "merge" | "restore" => (ifExists === "merge" ? "merge" : "restore");
 
+/** A run or a shard with other exclusions must not join this restore. The space keeps the words apart from stream names. */
+const excludeWords = ({ exclude = [] }: Flags): readonly string[] =>
+  exclude.map((pattern) => `${Flag.exclude} ${pattern}`).sort();
+
 /** With `--lost`, narrows the selection to the streams that have lost data. Throws what `lostStreams` throws. */
 async function applyLostFilter(
   repository: Repository,
@@ -171,7 +181,7 @@ async function restoreIntoAccount(
 ): Promise<RestoredAccount & WithFallback> {
   const { command } = context;
   const { snapshot, typedSnapshot, streams } = args;
-  const { at, salvage } = flags;
+  const { at, exclude, salvage } = flags;
   const openRepository = await restoreSites(context, flags);
   const safetyDirectory = flags.safetyDir ?? legacyNotesDirectory(flags);
   const sessionSettings = {
@@ -198,23 +208,24 @@ async function restoreIntoAccount(
     const siteNames = routeWords(route);
     const account = accountNameOf(connected);
     const selected = await applyLostFilter(repository, streams, flags, account);
-    const request = { purpose: purposeOf(flags), snapshot, at, streams: selected, account };
+    const request = { purpose: purposeOf(flags), snapshot, at, streams: selected, exclude, account };
     const restore = async () =>
       await restoreAccount(context, session, repository, {
         snapshot,
         at,
         streams: selected,
+        exclude,
         salvage,
         connected,
         route,
         agreeToOverwrite: confirmOverwrite(flags, sessionContext.signal),
         // A rerun and the other shards recognise this restore by the next two values.
         words: accountRestoreArgs(
-          [repository.config.id, typedSnapshot, ...streams, ...siteNames],
+          [repository.config.id, typedSnapshot, ...streams, ...excludeWords(flags), ...siteNames],
           flags,
           typedSnapshot,
         ),
-        shard: buildShardRequest(typedSnapshot, [account, streams, ...siteNames], flags),
+        shard: buildShardRequest(typedSnapshot, [account, streams, ...excludeWords(flags), ...siteNames], flags),
         options: engineOptions(sessionContext, flags, {
           ...(await oneStreamOptions(flags)),
           isOfMany: streams.length !== 1,
@@ -242,23 +253,28 @@ async function restoreIntoSite(
   flags: Flags,
 ): Promise<RestoredAccounts & WithFallback> {
   const { command, signal, use } = context;
-  const { at, salvage, whatFits, mapAccount } = flags;
+  const { at, exclude, salvage, whatFits, mapAccount } = flags;
   const openRepository = await restoreSites(context, flags);
   const { openSite } = await import("../open-site.ts");
   const { restoreAllAccounts } = await import("../../restore/site/restore-all-accounts.ts");
   const access = use(await openSite(command, signal));
   const { repository, route } = await openRepository(access);
   const selected = await applyLostFilter(repository, streams, flags);
-  const request = { purpose: purposeOf(flags), snapshot, at, streams: selected };
+  const request = { purpose: purposeOf(flags), snapshot, at, streams: selected, exclude };
   const restore = () =>
     restoreAllAccounts(context, access, repository, {
       route,
       snapshot,
       at,
       streams: selected,
+      exclude,
       salvage,
-      words: siteRestoreArgs(typedSnapshot, [...streams, ...routeWords(route)], flags),
-      shard: buildShardRequest(typedSnapshot, ["all accounts", streams, mapAccount, ...routeWords(route)], flags),
+      words: siteRestoreArgs(typedSnapshot, [...streams, ...excludeWords(flags), ...routeWords(route)], flags),
+      shard: buildShardRequest(
+        typedSnapshot,
+        ["all accounts", streams, mapAccount, ...excludeWords(flags), ...routeWords(route)],
+        flags,
+      ),
       options: {
         choices: {
           ...choicesOf(flags),

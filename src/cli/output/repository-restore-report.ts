@@ -5,6 +5,7 @@ import { lacksWantedData } from "../../restore/plan/loss-report.ts";
 import type { AccountEvent, RestoredAccount } from "../../restore/site/restore-account.ts";
 import type { RestoredAccounts, SiteEvent } from "../../restore/site/restore-all-accounts.ts";
 import type { ShardEnd } from "../../restore/site/shards/restore-shard.ts";
+import { excludedJson } from "../../results/excluded-json.ts";
 import { expiredJson } from "../../results/expired-json.ts";
 import { lateShardsJson } from "../../results/repository-json.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
@@ -13,7 +14,7 @@ import type { ShardJson } from "../../results/summary-json.ts";
 import { countText, timeText } from "../../text/text.ts";
 import { fallbackJson, printFallback, type WithFallback } from "./fallback-report.ts";
 import { printLateShards, printUnfinishedShards } from "./late-shards.ts";
-import { lostJson, printExpired, printLost } from "./left-out.ts";
+import { lostJson, printExcluded, printExcluding, printExpired, printLost } from "./left-out.ts";
 import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
 import { printManyPlans, printManyResults } from "./many-merges.ts";
 import { printJson, printMessage, printNotice, printSummary, printText, printWarning } from "./print-text.ts";
@@ -29,7 +30,10 @@ import { withSuggestions } from "./suggest.ts";
 const maxDetailedMerges = 3;
 
 /** What the results of one account and of all have in common. */
-type RunEnd = Pick<RestoredAccount, "lost" | "late" | "expired" | "isPartial" | "route" | "shard" | "lossReport"> &
+type RunEnd = Pick<
+  RestoredAccount,
+  "lost" | "late" | "expired" | "excluded" | "isPartial" | "route" | "shard" | "lossReport"
+> &
   WithFallback;
 
 /** `alone`: the exit code of its streams, if it is no shard. */
@@ -83,6 +87,7 @@ export function siteRenderer(printTimes: PrintTimes, dryRun: boolean): Renderer<
   const printOther = (event: SiteEvent): void => {
     if (event.kind === "chosen") printChosen(event);
     else if (event.kind === "expired") printExpired(event.streams);
+    else if (event.kind === "excluded") printExcluding(event.streams);
     else if (event.kind === "notice") printMessage(`${event.text}\n`);
     else if (isNotice(event)) printRunNotice(event, printTimes);
   };
@@ -131,20 +136,23 @@ function printChosen({ lostAt, lost }: Extract<SiteEvent, { kind: "chosen" }>): 
   );
 }
 
-function printEnd({ late, lost, shard, lossReport, fallback }: RunEnd, dryRun: boolean): void {
+function printEnd({ late, lost, excluded, shard, lossReport, fallback }: RunEnd, dryRun: boolean): void {
   printLateShards(late, { withHint: false });
   printLost(lost);
   if (shard && !dryRun) printUnfinishedShards(shardJson(shard));
+  // Without a report, no restore was attempted.
+  if (lossReport) printExcluded(excluded);
   printLossSummary(lossReport);
   printFallback({ fallback });
 }
 
-const endJson = ({ lost, late, expired, route, shard, lossReport, fallback }: RunEnd) => ({
+const endJson = ({ lost, late, expired, excluded, route, shard, lossReport, fallback }: RunEnd) => ({
   ...fallbackJson({ fallback }),
   ...routeJson(route),
   lost: lost.map(lostJson),
   ...lateShardsJson(late),
   ...expiredJson(expired),
+  ...excludedJson(excluded),
   ...(shard && { shard: shardJson(shard) }),
   ...lossSummaryJson(lossReport),
 });

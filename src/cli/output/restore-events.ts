@@ -12,7 +12,7 @@ import type { AccountEvent } from "../../restore/site/restore-account.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { countText, formatBytes, groupDigits, shortNameList, timeText } from "../../text/text.ts";
 import { jsonEvents } from "./json-events.ts";
-import { printExpired, printGone } from "./left-out.ts";
+import { printExcluding, printExpired, printGone } from "./left-out.ts";
 import { printJson, printMessage, printText, printWarning } from "./print-text.ts";
 import type { Renderer, Screen } from "./renderer.ts";
 import { RestoreSummary } from "./restore-summary.ts";
@@ -41,6 +41,7 @@ export function restoreEvents(
   const printNotice = (event: AccountEvent): void => {
     if (event.kind === "gone") printGone(event.streams);
     else if (event.kind === "expired") printExpired(event.streams);
+    else if (event.kind === "excluded") printExcluding(event.streams);
     else if (event.kind === "maybe-not-loaded")
       printWarning(`missing from the server: ${shortNameList(event.streams)}. ${loadFailureWarning}\n`);
     else if (isNotice(event)) printRunNotice(event, printTimes);

@@ -1,6 +1,6 @@
 import { ignoring } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { withAccountKeys } from "../../repository/sites/site-records.ts";
+import { readAccountNames, withAccountKeys } from "../../repository/sites/site-records.ts";
 import { findSnapshot } from "../../repository/snapshots/find-snapshot.ts";
 import { readLastBackups } from "../../repository/snapshots/last-backups.ts";
 import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
@@ -9,6 +9,7 @@ import { type StreamEntry, wasMissing, wasPresent } from "../../repository/snaps
 import { timeIn } from "../../repository/snapshots/times.ts";
 import { withinSite } from "../../repository/store/site-folder.ts";
 import type { Damage } from "../../repository/verify/findings.ts";
+import { exclusionMatcher } from "../../source/exclude-streams.ts";
 import { isPattern, matchesStreamName } from "../../source/select-streams.ts";
 import { findIntactBackups, type SearchOptions, type UsableBackup, type WantedBackup } from "./intact-backups.ts";
 
@@ -20,6 +21,8 @@ export interface FailedRequest {
   readonly at?: Date | undefined;
   /** Names or patterns. Empty: all streams. */
   readonly streams: readonly string[];
+  /** Names or patterns of the streams that were left out. */
+  readonly exclude?: readonly string[] | undefined;
   /** The names of those that have failed. Undefined: all. */
   readonly failed?: readonly string[] | undefined;
   /** The connected account. Undefined in the restore of a site. */
@@ -149,7 +152,7 @@ async function withLaterBackups(
 async function selectEntries(
   repository: Repository,
   entries: readonly StreamEntry[],
-  { streams, failed, account, withGone }: FailedRequest & { readonly withGone: boolean },
+  { streams, exclude, failed, account, withGone }: FailedRequest & { readonly withGone: boolean },
 ): Promise<readonly StreamEntry[]> {
   const names = streams.length > 0 ? await withAccountKeys(repository, streams, entries) : ["*"];
   const selected = names.flatMap((name) => {
@@ -164,7 +167,8 @@ async function selectEntries(
     });
   });
   const failedNames = new Set(failed);
-  return [...new Set(selected)].filter(
-    (entry) => !failed || failedNames.has(entry.stream) || failedNames.has(keyOf(entry)),
-  );
+  const isExcluded = exclude && exclusionMatcher(exclude, await readAccountNames(repository), entries);
+  return [...new Set(selected)]
+    .filter((entry) => !isExcluded?.(entry))
+    .filter((entry) => !failed || failedNames.has(entry.stream) || failedNames.has(keyOf(entry)));
 }

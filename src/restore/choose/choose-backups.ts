@@ -9,11 +9,13 @@ import type { ConsumerAccident } from "../../repository/losses/consumer-accident
 import { readLossStatus } from "../../repository/losses/read-loss-status.ts";
 import { readPriorities } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { readAccountNames } from "../../repository/sites/site-records.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { Moment, StreamState } from "../../source/choose-state.ts";
+import { Exclusion } from "../../source/exclude-streams.ts";
 import { type BackupCommand, listCommand } from "../../source/expired-streams.ts";
 import { findLatestTime } from "../../source/latest-time.ts";
 import type { RemovedAgain } from "../../source/merge/within-limits.ts";
@@ -52,6 +54,8 @@ export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks"
   readonly purpose: "restore" | "merge" | "undo";
   /** Names such as "ORDERS" or "APP/ORDERS", or patterns. Empty: all streams. */
   readonly streams: readonly string[];
+  /** Names or patterns of the streams to leave out. */
+  readonly exclude?: readonly string[] | undefined;
   /** Disambiguates stream names that exist in several accounts. {@link chooseBackups} defaults to the session's. */
   readonly account?: string | undefined;
   /** Those of the session. After a rename, they show under which name the account was backed up. */
@@ -74,6 +78,8 @@ export interface SelectedBackups {
   readonly gone?: readonly StreamEntry[] | undefined;
   /** Streams that "all streams" or a pattern leaves out, because their backups have expired. */
   readonly expired?: readonly StreamName[] | undefined;
+  /** Streams that `exclude` leaves out. They are in none of the other lists. */
+  readonly excluded?: readonly StreamName[] | undefined;
   /** The time that "latest" stands for. */
   readonly latestAt?: Date | undefined;
 }
@@ -153,9 +159,37 @@ export const statesToMerge = (
 
 /**
  * The first half of {@link chooseBackups}, which asks no server. Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, NO_STREAMS,
- * BACKUP_EXPIRED, USAGE if the names are ambiguous, and the repository's read errors.
+ * BACKUP_EXPIRED, USAGE if the names are ambiguous, what `Exclusion` throws, and the repository's read errors.
  */
 export async function selectBackups(repository: Repository, request: BackupRequest): Promise<SelectedBackups> {
+  const selected = await applyExclusion(repository, request, await selectRequested(repository, request));
+  const mode = { isMerge: request.purpose === "merge" };
+  return { ...selected, states: await warnOfMixedRuns(repository, selected.states, mode) };
+}
+
+/** It runs last, so that no other account's stream and no deleted predecessor takes the place of an excluded stream. */
+async function applyExclusion(
+  repository: Repository,
+  { purpose, snapshot, at, exclude = [] }: BackupRequest,
+  selection: SelectedBackups,
+): Promise<SelectedBackups> {
+  if (exclude.length === 0) return selection;
+  const { states, gone = [], expired = [], latestAt } = selection;
+  const selected = states.map(({ entry }) => entry);
+  const accounts = new Set(selected.map(({ account }) => account));
+  const everything = { snapshot, at, latestAt, streams: [], withSafety: purpose !== "restore" };
+  const { available } = await matchStreams(repository, everything);
+  const { keeps, streams: excluded } = new Exclusion(exclude, {
+    accountNames: await readAccountNames(repository),
+    selected,
+    reported: [...gone, ...expired],
+    known: available.filter(({ account }) => accounts.has(account)),
+  });
+  const remaining = states.filter(({ entry }) => keeps(entry));
+  return { states: remaining, gone: gone.filter(keeps), expired: expired.filter(keeps), excluded, latestAt };
+}
+
+async function selectRequested(repository: Repository, request: BackupRequest): Promise<SelectedBackups> {
   const { purpose, snapshot, at, streams, account, logins } = request;
   // Pin "latest" to a time, because concurrent backups record the streams that are not restored yet as deleted.
   const latestAt = request.latestAt ?? (await findLatestTime(repository));
@@ -186,18 +220,11 @@ export async function selectBackups(repository: Repository, request: BackupReque
   }
   gone = gone.filter((entry) => entry.account === matches[0]?.entry.account);
   const includesDeletedStreams = withGone && matches.some(({ entry }) => wasMissing(entry));
-  const mode = { isMerge: purpose === "merge" };
-  if (!includesDeletedStreams)
-    return { states: await warnOfMixedRuns(repository, matches, mode), gone, expired, latestAt };
+  if (!includesDeletedStreams) return { states: matches, gone, expired, latestAt };
   // Another stream may have taken over the subjects of a deleted one, and both cannot be restored.
   const isDeleted = (entry: StreamEntry): boolean => wasMissing(entry) && streams.length === 0;
   const { states, superseded } = await settleSubjects(repository, matches, isDeleted);
-  return {
-    states: await warnOfMixedRuns(repository, states, mode),
-    gone: superseded.map(({ entry }) => entry),
-    expired,
-    latestAt,
-  };
+  return { states, gone: superseded.map(({ entry }) => entry), expired, latestAt };
 }
 
 const backupCommands: Readonly<Record<BackupRequest["purpose"], BackupCommand>> = {

@@ -7,6 +7,7 @@ import { type Chosen, dateOf, type RunRequest } from "./join-run.ts";
 import { type SiteBackup, selectSite, timeBeforeLoss } from "./select-site.ts";
 import { type SizedState, sizeStates } from "./shards/plan-parts.ts";
 import { relatedGroups } from "./shards/split-streams.ts";
+import type { SiteChoices } from "./site-run.ts";
 
 /** What the restore of a site knows besides its streams. */
 export interface SiteFacts {
@@ -19,7 +20,7 @@ export interface SiteFacts {
 /** `given`: the times that are settled already. Throws what `selectSite` throws. */
 export async function chooseSite(
   repository: Repository,
-  { snapshot, streams, options }: RunRequest,
+  { snapshot, streams, exclude, options }: RunRequest & { readonly options: { readonly choices: SiteChoices } },
   given: Times,
 ): Promise<Chosen<SiteFacts>> {
   const isMerge = options.choices.ifExists === "merge";
@@ -34,6 +35,8 @@ export async function chooseSite(
   const { states, ...backup } = await selectSite(repository, {
     ...moment,
     streams,
+    exclude,
+    mapsAccounts: options.choices.accountMap !== undefined,
     withGone: isLatest && isMerge,
     withSafety: isMerge,
   });

@@ -26,6 +26,8 @@ export interface RunRequest {
   readonly at?: Date | undefined;
   /** Names or patterns. Empty: all. */
   readonly streams: readonly string[];
+  /** Names or patterns of the streams to leave out. */
+  readonly exclude?: readonly string[] | undefined;
   /** The command as typed, by which a rerun finds an interrupted run. */
   readonly words: RunWords;
   /** Unless both sites are named, a restore across sites changes only the streams that it has created. */

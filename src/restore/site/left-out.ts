@@ -42,8 +42,13 @@ export function findSiteOmissions(run: SiteRun, planned: Planned): Finding[] {
     return names.inText(`${planned.map.placeOf(key.slice(0, slash)).name}${key.slice(slash)}`);
   };
   const lost = new Set(backup.lost ? lostKeys(run, planned) : []);
-  const named = lost.size > maxNamed ? ["*/*"] : [...lost].map((key) => names.inText(key)).sort();
-  const typed = accountMap.flatMap((pair) => [Flag.mapAccount, pair.join("=")]);
+  const usesPattern = lost.size > maxNamed;
+  const named = usesPattern ? ["*/*"] : [...lost].map((key) => names.inText(key)).sort();
+  const exclude = usesPattern ? (backup.excluded?.patterns ?? []) : [];
+  const typed = [
+    ...accountMap.flatMap((pair) => [Flag.mapAccount, pair.join("=")]),
+    ...exclude.flatMap((pattern) => [Flag.exclude, pattern]),
+  ];
   const merge = shellCommand`relight restore latest ${named} --all-accounts --if-exists merge ${{ typed }}`;
   const deleted = gone.map(keyOf).filter((key) => !lost.has(key));
   const meant = new Set(backup.accounts.map(({ id }) => id));

@@ -8,6 +8,7 @@ import type { LateShard } from "../../repository/runs/late-shards.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamState } from "../../source/choose-state.ts";
+import type { ExcludedEvent } from "../../source/exclude-streams.ts";
 import type { ExpiredEvent } from "../../source/expired-streams.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
@@ -53,6 +54,7 @@ export type AccountEvent =
   | RunEvent
   | RestoreEvent
   | ExpiredEvent
+  | ExcludedEvent
   /** These streams are left out, because the account no longer had them. */
   | { readonly kind: "gone"; readonly streams: readonly { readonly stream: string }[] }
   /** A merge will create these streams. They may only have failed to load, and their files would be overwritten. */
@@ -67,11 +69,12 @@ export interface RestoredAccount {
   readonly late: readonly LateShard[];
   /** The streams that were left out, because their backups have expired. */
   readonly expired: readonly StreamName[];
+  readonly excluded: readonly StreamName[];
   /** The restored backups are known to be incomplete. */
   readonly isPartial: boolean;
   readonly route: RunRequest["route"];
   readonly shard: ShardEnd | undefined;
-  /** See `lossReportOf`. It also has the streams that were left out, because the account no longer had them. */
+  /** See `lossReportOf`. It also has the streams that were left out, as deleted or excluded. */
   readonly lossReport?: LossReport | undefined;
 }
 
@@ -80,6 +83,7 @@ interface AccountFacts {
   readonly times: Times;
   readonly gone: readonly { readonly stream: string }[];
   readonly expired?: readonly StreamName[] | undefined;
+  readonly excluded?: readonly StreamName[] | undefined;
 }
 
 /**
@@ -103,10 +107,11 @@ export async function restoreAccount(
     choose: (times) => choose(repository, { ...backupRequest(request, times), logins: session.logins }, times),
     share: async ({ states, facts }) => ({ streams: await sizeStates(repository, states), facts }),
   });
-  const { gone, expired = [], times } = run.facts;
+  const { gone, expired = [], excluded = [], times } = run.facts;
   // A merge normally includes deleted streams, but skips them too if it has joined another restore's plan.
   if (gone.length > 0) context.onEvent?.({ kind: "gone", streams: gone });
   if (expired.length > 0) context.onEvent?.({ kind: "expired", streams: expired });
+  if (excluded.length > 0) context.onEvent?.({ kind: "excluded", streams: excluded });
   const late = await findLateBackupShards(repository, request, times);
 
   const account = run.part[0]?.state.entry.account ?? "";
@@ -119,6 +124,7 @@ export async function restoreAccount(
     lost,
     late,
     expired,
+    excluded,
     isPartial: lost.length > 0 || expired.length > 0 || mayLackStreams(request, late),
     route: request.route,
     shard: shardEnd,
@@ -207,7 +213,7 @@ async function restorePart(
   return { results, lost };
 }
 
-/** Combines the reports of the restored streams with those of deleted streams and streams without a backup. */
+/** Combines the reports of the restored streams with those of deleted and excluded streams, and streams without a backup. */
 async function buildLossReport(
   restore: AccountRestore,
   results: readonly StreamRestoreResult[],
@@ -221,7 +227,8 @@ async function buildLossReport(
   const wantsDeleted =
     request.snapshot === "latest" && request.at === undefined && request.options.choices.ifExists !== "merge";
   const goneReports = await openLossReports(repository, goneKeys, wantsDeleted ? { isWanted: true } : {});
-  return joinReports([restoredReport, ...goneReports.values(), ...unsaved]);
+  const excludedReports = await openLossReports(repository, (run.facts.excluded ?? []).map(keyOf));
+  return joinReports([restoredReport, ...goneReports.values(), ...excludedReports.values(), ...unsaved]);
 }
 
 /** A restore of all streams reports the lost streams that have no backup. With shards, only the first shard does. */
@@ -239,15 +246,23 @@ async function unsavedReports(restore: AccountRestore): Promise<readonly LossRep
 }
 
 function backupRequest(request: AccountRequest, { at, latestAt }: Times): BackupRequest {
-  const { snapshot, streams, options, connected } = request;
+  const { snapshot, streams, exclude, options, connected } = request;
   const purpose = options.choices.ifExists === "merge" ? "merge" : "restore";
-  return { purpose, snapshot, streams, at: dateOf(at), latestAt: dateOf(latestAt), account: accountNameOf(connected) };
+  return {
+    purpose,
+    snapshot,
+    streams,
+    exclude,
+    at: dateOf(at),
+    latestAt: dateOf(latestAt),
+    account: accountNameOf(connected),
+  };
 }
 
 async function choose(repository: Repository, request: BackupRequest, pinned: Times): Promise<Chosen<AccountFacts>> {
-  const { states, gone = [], expired, latestAt } = await selectBackups(repository, request);
+  const { states, gone = [], expired, excluded, latestAt } = await selectBackups(repository, request);
   const times = { ...pinned, latestAt: latestAt?.toISOString() };
-  return { states, facts: { times, gone: gone.map(({ stream }) => ({ stream })), expired } };
+  return { states, facts: { times, gone: gone.map(({ stream }) => ({ stream })), expired, excluded } };
 }
 
 /** Splits the streams into sequential steps: first those that need no other shard, then the copies that do. */

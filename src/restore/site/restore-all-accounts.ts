@@ -8,6 +8,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
 import { readAccountNames } from "../../repository/sites/site-records.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
+import type { ExcludedEvent } from "../../source/exclude-streams.ts";
 import type { ExpiredEvent } from "../../source/expired-streams.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { type Context, clockOf, type EventContext } from "../../system/context.ts";
@@ -46,6 +47,7 @@ export type SiteEvent =
   | RunEvent
   | ProgressEvent
   | ExpiredEvent
+  | ExcludedEvent
   /** `lostAt`: backups since this time found the site empty, so "latest" ignores them. `lost`: see `SiteBackup`. */
   | { readonly kind: "chosen"; readonly lostAt: string | undefined; readonly lost: readonly string[] }
   | { readonly kind: "plan"; readonly plan: SitePlan; readonly leftOut: readonly Remainder[] }
@@ -59,6 +61,7 @@ export interface RestoredAccounts extends RestoredSite {
   readonly late: readonly LateShard[];
   /** The streams that were left out, because their backups have expired. */
   readonly expired: readonly StreamName[];
+  readonly excluded: readonly StreamName[];
   /** The restored backups are known to be incomplete. */
   readonly isPartial: boolean;
   readonly route: RunRequest["route"];
@@ -99,6 +102,8 @@ export async function restoreAllAccounts(
   onEvent({ kind: "chosen", lostAt: run.facts.times.lostAt, lost: backup.lost ?? [] });
   const { expired = [] } = backup;
   if (expired.length > 0) onEvent({ kind: "expired", streams: expired });
+  const excluded = backup.excluded?.streams ?? [];
+  if (excluded.length > 0) onEvent({ kind: "excluded", streams: excluded });
 
   const priority = await readStreamPriority(repository, backup, { first: choices.first, isShard: Boolean(run.shard) });
   const part = run.shard && new SiteShard(run.shard);
@@ -151,6 +156,7 @@ export async function restoreAllAccounts(
     lost,
     late,
     expired,
+    excluded,
     isPartial,
     route: request.route,
     shard,

@@ -4,12 +4,18 @@ import { suggested } from "../../hints/shell-command.ts";
 import { accountIdentity, splitIdentity } from "../../jetstream/accounts/site.ts";
 import { coverage, readTargets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { type RecordedAccount, readSiteRecord, type SiteRecord } from "../../repository/sites/site-records.ts";
+import {
+  type RecordedAccount,
+  readAccountNames,
+  readSiteRecord,
+  type SiteRecord,
+} from "../../repository/sites/site-records.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { exactEntries, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { type StreamEntry, wasMissing, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
 import { type Moment, resolveChoice, type StreamState } from "../../source/choose-state.ts";
+import { Exclusion } from "../../source/exclude-streams.ts";
 import { findStreams, matchStreams } from "../../source/select-streams.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { warnOfMixedRuns } from "../choose/mixed-runs.ts";
@@ -37,16 +43,25 @@ export interface SiteBackup {
   readonly neverBackedUp?: readonly string[] | undefined;
   /** Streams that are left out, because their backups have expired. */
   readonly expired?: readonly StreamName[] | undefined;
+  /** The typed patterns of `--exclude`, and the streams that they leave out. Only `others` has those streams too. */
+  readonly excluded?: { readonly patterns: readonly string[]; readonly streams: readonly StreamName[] } | undefined;
 }
 
 export interface SiteSelection extends Moment {
   /** Names such as "APP/ORDERS", or patterns. Empty: the whole site. */
   readonly streams: readonly string[];
+  /** Names or patterns of the streams to leave out. Their accounts are still restored. */
+  readonly exclude?: readonly string[] | undefined;
+  /** Streams go into other accounts, so `exclude` must name a restored account, and not the one that receives it. */
+  readonly mapsAccounts?: boolean | undefined;
   /** Streams that are gone come back too, unless their account is gone. It is the default of `withSafety`. */
   readonly withGone?: boolean | undefined;
 }
 
-/** Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, BACKUP_EXPIRED, NO_STREAMS, and the repository's read errors. */
+/**
+ * Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, BACKUP_EXPIRED, NO_STREAMS, what `Exclusion` throws, and the repository's
+ * read errors.
+ */
 export async function selectSite(repository: Repository, given: SiteSelection): Promise<SiteBackup> {
   const selection: SiteSelection = {
     ...given,
@@ -91,19 +106,60 @@ export async function selectSite(repository: Repository, given: SiteSelection): 
   }
   const chosen = new Set(meant.map(({ entry }) => keyOf(entry)));
   const others = all.filter(({ entry }) => !chosen.has(keyOf(entry)));
-  return {
+  // A record from after the moment has streams that did not exist yet.
+  const unsaved = record && !(at && at < record.time) ? neverBackedUp([...known.values()], listed) : [];
+  const requested: SiteBackup = {
     record,
-    states: await warnOfMixedRuns(repository, states, { isMerge: withGone }),
+    states,
     superseded,
     deleted: states.flatMap(({ entry }) => (isDeleted(entry) ? keyOf(entry) : [])),
     others: others.filter(isThere),
     accounts: [...ids].sort().map((id) => jwts.get(id) ?? { id, name: id, jwt: null }),
     lost: isLatest ? [...lost].filter((key) => chosen.has(key)) : undefined,
     gone: isWhole ? others.map(({ entry }) => entry) : [],
-    // A record from after the moment has streams that did not exist yet.
-    neverBackedUp: isWhole && record && !(at && at < record.time) ? neverBackedUp([...known.values()], listed) : [],
+    neverBackedUp: isWhole ? unsaved : [],
     ...(expired.length > 0 && { expired: expired.map(({ account, stream }) => ({ account, stream })) }),
   };
+  const backup = await applyExclusion(repository, selection, requested, [...listed, ...unsaved.map(parseKey)]);
+  return { ...backup, states: await warnOfMixedRuns(repository, backup.states, { isMerge: withGone }) };
+}
+
+/** `siteStreams`: all that the site had, whether or not they are selected or backed up. */
+async function applyExclusion(
+  repository: Repository,
+  { exclude: patterns = [], mapsAccounts }: SiteSelection,
+  backup: SiteBackup,
+  siteStreams: readonly StreamName[],
+): Promise<SiteBackup> {
+  if (patterns.length === 0) return backup;
+  const { states, others = [], gone = [], superseded = [], expired = [], neverBackedUp = [] } = backup;
+  const selected = states.map(({ entry }) => entry);
+  const accounts = new Set(backup.accounts.map(({ id }) => id));
+  const { keeps, streams } = new Exclusion(patterns, {
+    accountNames: await readAccountNames(repository),
+    selected,
+    reported: [...gone, ...superseded.map(({ entry }) => entry), ...expired, ...neverBackedUp.map(parseKey)],
+    known: siteStreams.filter(({ account }) => !mapsAccounts || accounts.has(splitIdentity(account).account)),
+  });
+  const keepsKey = (key: string): boolean => keeps(parseKey(key));
+  return {
+    ...backup,
+    states: states.filter(({ entry }) => keeps(entry)),
+    // A restored origin must not reuse the sequences that an excluded copy has seen.
+    others: [...others, ...states.filter(({ entry }) => !keeps(entry))],
+    gone: gone.filter(keeps),
+    superseded: superseded.filter(({ entry }) => keeps(entry)),
+    expired: expired.filter(keeps),
+    deleted: backup.deleted?.filter(keepsKey),
+    lost: backup.lost?.filter(keepsKey),
+    neverBackedUp: neverBackedUp.filter(keepsKey),
+    excluded: { patterns, streams },
+  };
+}
+
+function parseKey(key: string): StreamName {
+  const slash = key.lastIndexOf("/");
+  return { account: key.slice(0, slash), stream: key.slice(slash + 1) };
 }
 
 /** A pattern leaves deleted streams out, but not those that were `lost` with the site. */
@@ -128,10 +184,7 @@ async function findNamed(
 export async function lackingBackups(repository: Repository, { neverBackedUp = [] }: SiteBackup): Promise<string[]> {
   if (neverBackedUp.length === 0) return [];
   const isCovered = coverage((await readTargets(repository)) ?? { streams: null, exclude: [] });
-  return neverBackedUp.filter((key) => {
-    const slash = key.lastIndexOf("/");
-    return isCovered({ account: key.slice(0, slash), stream: key.slice(slash + 1) });
-  });
+  return neverBackedUp.filter((key) => isCovered(parseKey(key)));
 }
 
 /**

@@ -40,11 +40,11 @@ export async function readSiteLosses(
   { results, reports }: Tally,
   begun: string,
 ): Promise<LossReport> {
-  const { gone = [], superseded = [], neverBackedUp = [] } = backup;
+  const { gone = [], superseded = [], neverBackedUp = [], excluded } = backup;
   const uncompared = [...results.values()].filter(
     ({ key, status }) => !reports.has(key) && (status === "back" || status === "restored"),
   );
-  const leftOut = [...gone, ...superseded.map(({ entry }) => entry)].map(keyOf);
+  const leftOut = [...gone, ...superseded.map(({ entry }) => entry), ...(excluded?.streams ?? [])].map(keyOf);
   // Only `latest` has `lost`. A merge leaves out only what cannot be restored, such as the streams of a deleted account.
   const wantsDeleted = backup.lost !== undefined && choices.ifExists !== "merge";
   const inRestoredAccounts = gone.filter(({ account }) =>
