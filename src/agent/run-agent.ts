@@ -2,6 +2,7 @@ import { stallText } from "../backup/follow/follow-text.ts";
 import { type Stall, unexplained } from "../backup/follow/watchdog.ts";
 import { type Whereabouts, withWhereabouts } from "../hints/suggested-commands.ts";
 import { noFacts, type RepositoryFacts } from "../maintenance/overview/facts.ts";
+import { actAs } from "../repository/history/operation.ts";
 import { rememberLocation } from "../repository/known-locations.ts";
 import { strictestLossMs } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -59,9 +60,11 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
     const replaced = new AbortController();
     const signal = AbortSignal.any([context.signal, replaced.signal]);
     const start = { wasReplaced, onReplaced: () => replaced.abort() };
-    await runWithRepository({ ...context, signal }, settings, host, start).catch((error: unknown) => {
-      if (!replaced.signal.aborted) throw error;
-    });
+    await actAs({ via: "agent" }, () => runWithRepository({ ...context, signal }, settings, host, start)).catch(
+      (error: unknown) => {
+        if (!replaced.signal.aborted) throw error;
+      },
+    );
     if (!replaced.signal.aborted) return;
   }
 }

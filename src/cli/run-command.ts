@@ -8,6 +8,7 @@ import { failureJson } from "../results/summary-json.ts";
 import { systemClock } from "../system/clock.ts";
 import type { ResourceStack } from "../system/resource-stack.ts";
 import { didYouMean } from "../text/nearest-name.ts";
+import { auditCommand } from "./audit-command.ts";
 import { commandPath } from "./command-path.ts";
 import type { StreamsToRestore } from "./open-account.ts";
 import { connectionFlags } from "./options/connection-options.ts";
@@ -81,7 +82,7 @@ export async function runCommand(
   try {
     settings.validate?.();
     if (!settings.printsMoments) printMoments();
-    lastCommand.exitCode = await work({ signal: controller.signal });
+    lastCommand.exitCode = await auditCommand(name, () => work({ signal: controller.signal }));
   } catch (thrown) {
     const known = asRelightError(thrown);
     // Cancelling closes connections, so a request that still waits may fail first, with an error of its own.

@@ -203,6 +203,7 @@ export async function cancelStream(
     });
   }
   const cancelled = await cancelUndo({ signal, onEvent: onNotice }, session, stream, { openJournal, log, dryRun });
+  if (!dryRun) await log.audit([{ stream, text: "unfinished undo cancelled" }]);
   return {
     kind: "cancelled",
     stream,

@@ -7,10 +7,10 @@ import { type RelightRun, runRelight, summaryOf } from "../../test/support/relig
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { tokenFileIn } from "../../test/support/web-token.ts";
+import { writeReport } from "../repository/reports/reports.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
 import { ensureToken } from "../web/server/access/token-file.ts";
-import { noteChange } from "../web/server/changes/change-log.ts";
 
 describe("relight web", () => {
   it("prints the URL of the configured web UI, and never creates a token that no web UI has", async () => {
@@ -39,8 +39,13 @@ describe("relight web", () => {
     await inTemporaryDirectory(async (directory) => {
       const repository = await Repository.init(new DiskStore(join(directory, "repository")), undefined);
       const change = { id: "1", user: "alice", what: "Restore of ORDERS", command: "", text: "" };
-      await noteChange(repository, { ...change, state: "begun" });
-      await noteChange(repository, { ...change, id: "2", state: "done", text: "One is back.\nTwo is not." });
+      await writeReport(repository, "page-change", { ...change, state: "begun" });
+      await writeReport(repository, "page-change", {
+        ...change,
+        id: "2",
+        state: "done",
+        text: "One is back.\nTwo is not.",
+      });
       const place = ["-r", repository.store.address];
       const [open, changes, json, user] = await Promise.all([
         runRelight(directory, ["web", "--listen", "0.0.0.0:0", ...place]),

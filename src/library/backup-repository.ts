@@ -15,6 +15,7 @@ import {
 import type { Session } from "../jetstream/session.ts";
 import { readPolicy } from "../maintenance/retention/read-policy.ts";
 import type { RequestedPolicy } from "../maintenance/retention/resolve-policy.ts";
+import { recordOperation } from "../repository/history/operation.ts";
 import { isSiteName } from "../repository/known-site.ts";
 import { LocationTrust } from "../repository/location-trust.ts";
 import type { Unlock } from "../repository/packs/keys.ts";
@@ -35,6 +36,7 @@ import { chooseSites, newerSiteText, newerText } from "../restore/choose/choose-
 import { type PlainLossReport, plainReport } from "../restore/plan/loss-report.ts";
 import { restoreFromRepository } from "../restore/restore-from-repository.ts";
 import type { RestoreEvent } from "../restore/restore-sources.ts";
+import { beginExport } from "../source/begin-export.ts";
 import { readChosenStates } from "../source/choose-state.ts";
 import { streamSource } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
@@ -201,7 +203,10 @@ export class BackupRepository {
     checkOptions("readMessages() options", options, optionsOf.read);
     const { at = "latest", signal, onWarning } = options;
     const repository = await this.#oneSite(at);
-    for (const state of await selectStreams(repository, { ...momentOf(at), streams: [stream] })) {
+    const states = await selectStreams(repository, { ...momentOf(at), streams: [stream] });
+    // The caller may stop iterating at any time, so the entry cannot wait for the end.
+    await recordOperation({ kind: "export" }, async () => beginExport(repository, states, "Read messages"));
+    for (const state of states) {
       const { read, config, warnings } = await streamSource(repository, state);
       const warn = (text: string): void => onWarning?.({ stream: state.entry.stream, text });
       warnings.forEach(warn);
@@ -222,6 +227,10 @@ export class BackupRepository {
    */
   async restore(server: ConnectionFlags, options: RestoreOptions = {}): Promise<void> {
     checkOptions("restore() options", options, optionsOf.restore);
+    await recordOperation({ kind: "restore" }, () => this.#restore(server, options));
+  }
+
+  async #restore(server: ConnectionFlags, options: RestoreOptions): Promise<void> {
     const { at = "latest", streams = [], as, signal, onWarning } = options;
     await using session = await connectTo(server, options);
     const request = { site: this.#site, snapshot: momentOf(at).snapshot };

@@ -1,8 +1,9 @@
 import { createHash } from "node:crypto";
-import { hostname, userInfo } from "node:os";
+import { hostname } from "node:os";
 import { RelightError } from "../errors.ts";
 import { hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
+import { hostUser } from "../system/host-user.ts";
 import { notEncrypted } from "./not-encrypted.ts";
 import type { Repository } from "./repository.ts";
 import { locationNames } from "./store/locations.ts";
@@ -127,11 +128,4 @@ function repositoryChanged(record: TrustRecord, { config, fingerprint, store }: 
   );
 }
 
-function describeWriter(): string {
-  try {
-    return `user ${userInfo().username} on ${hostname()}`;
-  } catch {
-    // A container may run with a UID that has no name.
-    return `user ${process.getuid?.()} on ${hostname()}`;
-  }
-}
+const describeWriter = (): string => `user ${hostUser()} on ${hostname()}`;

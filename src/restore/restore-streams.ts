@@ -1,6 +1,7 @@
 import { RelightError } from "../errors.ts";
 import { SessionsByIdentity } from "../jetstream/accounts/sessions-by-identity.ts";
 import type { Session } from "../jetstream/session.ts";
+import { recordOperation } from "../repository/history/operation.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { ResourceStack } from "../system/resource-stack.ts";
 import { withStarts } from "./choose/choose-starts.ts";
@@ -37,11 +38,14 @@ export interface RestoreStreamsOptions extends RunOptions {
  *
  * Throws USAGE, ACCOUNT_MISMATCH, LOCKED, CANCELLED and repository errors, before any stream is changed.
  */
-export async function restoreWithoutWaiting(
+export function restoreWithoutWaiting(
   session: Session,
   request: RestoreStreamsOptions,
 ): Promise<StreamRestoreResult[]> {
-  const options = inTargetSite(request);
+  return recordOperation({ kind: "restore" }, () => restoreStreams(session, inTargetSite(request)));
+}
+
+async function restoreStreams(session: Session, options: RestoreStreamsOptions): Promise<StreamRestoreResult[]> {
   await using resources = new ResourceStack();
   resources.defer(() => closeAll(options.sources));
   const job = resources.use(new RestoreJob(session, options));

@@ -1,7 +1,8 @@
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { Repository } from "../repository/repository.ts";
 import type { EventContext } from "../system/context.ts";
 import { namesOnVolume } from "../system/files/names-on-volume.ts";
+import { beginExport } from "./begin-export.ts";
 import type { StreamState } from "./choose-state.ts";
 import { exportStream, refuseExport } from "./export-stream.ts";
 import { repositorySources } from "./repository-source.ts";
@@ -39,6 +40,7 @@ export async function exportStreams(
   const names = states.map(({ entry }) => entry.stream);
   const lost: LostMessages[] = [];
   const warnings: ExportedStreams["warnings"][number][] = [];
+  if (!dryRun) beginExport(repository, states, `Exported to the directory ${resolve(directory)}`);
   const nameOf = await namesOnVolume(directory, names);
   for (const source of repositorySources(repository, states, salvage ? (messages) => lost.push(messages) : undefined)) {
     const { stream } = source;

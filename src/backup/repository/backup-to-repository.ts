@@ -4,6 +4,7 @@
 import { tmpdir } from "node:os";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
+import { maxUnrecordedRuns, recordNewestRuns } from "../../repository/daily/update-daily-records.ts";
 import { withLogins } from "../../repository/losses/unreachable-accounts.ts";
 import type { UnreleasedLoss } from "../../repository/losses/unreleased-losses.ts";
 import { readAuditEvents } from "../../repository/reports/audit-events.ts";
@@ -207,7 +208,10 @@ async function storeAndCommit(
   const coveredAccounts = fullyCoveredAccounts(visited, streams, { shard: run.shard, isSite: Boolean(siteRecord) });
   const serverVersion = parseServerVersion(connection?.info?.version ?? "")?.text ?? "";
   if (!isSameServer()) await options.confirmSite?.();
+  const unrecorded = (run.predecessors.snapshots.at(-1)?.unrecorded ?? 0) + 1;
+  const isRecordDue = unrecorded >= maxUnrecordedRuns && !isForRestore(options);
   const content = {
+    unrecorded: isRecordDue ? 0 : unrecorded,
     tool: options.tool,
     server: serverVersion,
     site,
@@ -226,6 +230,7 @@ async function storeAndCommit(
   const snapshot = await run.commit(content, await readAuditEvents(repository, restores.reports));
   if (options.repack) await ifWritable(reportRepack(repository, { snapshot: snapshot.id, packs: [...packs] }));
   const latest = (!isForRestore(options) && (await overlaps.joinAfter(snapshot))) || snapshot;
+  if (isRecordDue) await recordNewestRuns(repository, run.shard?.count);
 
   return {
     snapshot: { ...snapshot, unexpected: [...snapshot.unexpected, ...overlaps.losses] },

@@ -1,7 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { rm } from "node:fs/promises";
 import { resolve } from "node:path";
+import { recordOperation } from "../../repository/history/operation.ts";
 import { FileLock } from "../../system/files/file-lock.ts";
+import { shortNameList } from "../../text/text.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import { readLedgerFile } from "../ledger/ledger-file.ts";
 import type { Ledger } from "../state/ledger.ts";
@@ -10,7 +12,7 @@ import { AuditLog } from "./audit-log.ts";
 import { findBackups, withEarlierBackups } from "./find-backups.ts";
 import { Recovery } from "./recovery.ts";
 import { RecoveryBackups } from "./recovery-backups.ts";
-import type { RecoveryOptions, RecoveryOutcome, RecoveryRequest } from "./recovery-request.ts";
+import type { RecoveryEvent, RecoveryOptions, RecoveryOutcome, RecoveryRequest } from "./recovery-request.ts";
 import { openSharedRecovery } from "./share-recovery.ts";
 
 /**
@@ -21,10 +23,27 @@ import { openSharedRecovery } from "./share-recovery.ts";
  * Failed steps are part of the outcome. Throws only if the recovery cannot begin or cannot be recorded: LOCKED, USAGE
  * (the ledger belongs to another cluster), FILE_SYSTEM, BACKUP_NOT_FOUND, BACKUP_INVALID, ARCHIVE_DAMAGED.
  */
-export async function recoverCluster(
-  request: RecoveryRequest,
-  options: RecoveryOptions = {},
-): Promise<RecoveryOutcome> {
+export function recoverCluster(request: RecoveryRequest, options: RecoveryOptions = {}): Promise<RecoveryOutcome> {
+  return recordOperation({ repository: request.repository, kind: "recovery" }, async (operation) => {
+    const begun: string[] = [];
+    const onEvent = (event: RecoveryEvent): void => {
+      if (event.kind === "step-begun") {
+        begun.push(`${event.step.kind} ${event.step.target}`);
+        operation.begin({ summary: `Cluster recovery: ${shortNameList(begun, maxNamedSteps)}` });
+      }
+      options.onEvent?.(event);
+    };
+    const outcome = await recover(request, { ...options, onEvent });
+    if (outcome.status === "left") operation.markIncomplete();
+    if (outcome.status === "failed" || outcome.status === "cancelled") operation.fail();
+    return outcome;
+  });
+}
+
+/** The recovery's own audit file has all steps. */
+const maxNamedSteps = 10;
+
+async function recover(request: RecoveryRequest, options: RecoveryOptions): Promise<RecoveryOutcome> {
   const defaultPaths = recoveryPlaces(request.ledger);
   const { audit = defaultPaths.audit, newBackups = defaultPaths.newBackups } = request;
   const places = { audit, newBackups, lock: defaultPaths.lock };

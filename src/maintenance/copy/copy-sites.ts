@@ -8,6 +8,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { newSite, noteGuessedSites, readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
 import { lastRuns } from "../../repository/snapshots/latest-entries.ts";
 import { isSnapshotId, matchesId } from "../../repository/snapshots/times.ts";
+import { copyHistory } from "./copy-history.ts";
 import { type CopyOptions, type CopyResult, copySnapshots } from "./copy-snapshots.ts";
 import { refuseToHideBackups } from "./missed-backups.ts";
 
@@ -17,6 +18,16 @@ import { refuseToHideBackups } from "./missed-backups.ts";
  * Throws SITE_MISMATCH if the site has other servers in the target, and what `copySnapshots` and `writeSite` throw.
  */
 export async function copySite(
+  source: Repository,
+  whole: Repository,
+  options: CopyOptions & { /** Of the copy in the configuration file. */ readonly name?: string | undefined },
+): Promise<CopyResult & { readonly target: Repository }> {
+  const result = await copyBackups(source, whole, options);
+  if (!options.dryRun) await copyHistory(source, result.target, options);
+  return result;
+}
+
+async function copyBackups(
   given: Repository,
   whole: Repository,
   options: CopyOptions,

@@ -2,6 +2,7 @@ import { ignoring, RelightError } from "../../errors.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import { recordOperation } from "../../repository/history/operation.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { lastBackups } from "../../repository/retention/backup-histories.ts";
 import { heldSnapshots, holdSnapshot, idsToHold, releaseSnapshot } from "../../repository/retention/holds.ts";
@@ -15,7 +16,14 @@ export async function holdSnapshots(
   wanted: string,
   options: { readonly dryRun: boolean },
 ): Promise<readonly string[]> {
-  return await Array.fromAsync(await idsToHold(repository, wanted), (id) => holdSnapshot(repository, id, options));
+  const ids = await idsToHold(repository, wanted);
+  return await recordOperation({ repository, kind: "hold" }, (operation) =>
+    Array.fromAsync(ids, async (name) => {
+      const id = await holdSnapshot(repository, name, options);
+      if (!options.dryRun) operation.add({ summary: "Placed a hold", snapshots: [id] });
+      return id;
+    }),
+  );
 }
 
 /** Ends the holds that a name stands for, and returns their ids. Throws SNAPSHOT_NOT_FOUND if none is held. */
@@ -26,7 +34,13 @@ export async function releaseSnapshots(
 ): Promise<readonly string[]> {
   const held = await heldSnapshots(repository);
   const named = (await idsToHold(repository, wanted)).filter((id) => held.has(id));
-  return await Array.fromAsync(named.length > 0 ? named : [wanted], (id) => releaseSnapshot(repository, id, options));
+  return await recordOperation({ repository, kind: "release" }, (operation) =>
+    Array.fromAsync(named.length > 0 ? named : [wanted], async (name) => {
+      const id = await releaseSnapshot(repository, name, options);
+      if (!options.dryRun) operation.add({ summary: "Removed a hold", snapshots: [id] });
+      return id;
+    }),
+  );
 }
 
 /**

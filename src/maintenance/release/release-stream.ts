@@ -2,6 +2,7 @@ import { isAhead } from "../../backup/loss/former-consumers.ts";
 import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import { type Operation, recordOperation } from "../../repository/history/operation.ts";
 import type { ExpiredBacklog } from "../../repository/losses/expired-backlogs.ts";
 import { streamNotices } from "../../repository/losses/open-findings.ts";
 import { readLossStatus } from "../../repository/losses/read-loss-status.ts";
@@ -158,10 +159,17 @@ interface Releaser {
 const concurrency = 16;
 
 /** The same for several streams, with one snapshot. */
-export async function releaseStreams(
+export const releaseStreams = (
   repository: Repository,
   wanted: readonly string[],
   { tool }: Releaser,
+): Promise<readonly ReleasePlan[]> =>
+  recordOperation({ repository, kind: "release" }, (operation) => release(repository, wanted, { tool, operation }));
+
+async function release(
+  repository: Repository,
+  wanted: readonly string[],
+  { tool, operation }: Releaser & { readonly operation: Operation },
 ): Promise<readonly ReleasePlan[]> {
   await using run = await Run.begin(repository);
   const plans = await planReleases(repository, wanted);
@@ -170,6 +178,7 @@ export async function releaseStreams(
   await inParallel(plans, concurrency, async ({ entry, isGone, kept, consumers, backlogs, removed }) => {
     if (kept.length === 0 && !consumers && !backlogs && !removed) return;
     const { account, stream, takenAt } = entry;
+    operation.begin({ streams: [{ account, stream, text: isGone ? "last backup released" : "data loss accepted" }] });
     const until = isGone || kept[0]?.takenAt === takenAt ? takenAt : entry.beforeLosses?.[0];
     if (until) await writeRelease(repository, { account, stream, until });
     const known = run.find(account, stream);

@@ -16,6 +16,7 @@ import type { StoredObject } from "../../repository/store/store.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { countText } from "../../text/text.ts";
+import { noteSiteChange } from "./note-site-change.ts";
 
 /** Throws SITE_NOT_FOUND, USAGE if the new name is taken, and the store's errors. */
 export async function renameSite(
@@ -31,7 +32,9 @@ export async function renameSite(
     }
     // A name answers whether the site is a new one, and what it is called. It decides no claim.
     const question = site.question?.kind === "claim" ? site.question : undefined;
-    if (!dryRun) await writeSite(repository, { ...site, name: newName, isNamed: true, question });
+    if (dryRun) return;
+    await writeSite(repository, { ...site, name: newName, isNamed: true, question });
+    await noteSiteChange(repository, [site], `Renamed site ${name} to ${newName}`);
   });
 }
 
@@ -90,6 +93,10 @@ export async function removeSite(
   const kept = (await list()).length;
   if (kept === 0)
     await withSites(repository, (now) => writeSite(repository, { ...siteNamed(now, name), ended: "removed" }));
+  // The site's own log is deleted with it.
+  const others = sites.filter((other) => other !== site && other.ended !== "removed");
+  const extent = kept === 0 ? "Removed" : "Partly removed";
+  await noteSiteChange(repository, others, `${extent} site ${name} with ${countText(snapshots.length, "snapshot")}`);
   return { ...removal, kept };
 }
 

@@ -6,6 +6,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { siteNamed } from "../../repository/sites/pick-sites.ts";
 import { withSites, writeSite } from "../../repository/sites/site-list.ts";
 import { findSiteClaim, openQuestions, undecided } from "../../repository/sites/site-questions.ts";
+import { noteSiteChange } from "./note-site-change.ts";
 
 export interface KeptSite {
   /** "cluster east at 10.0.0.1:4222". */
@@ -42,6 +43,7 @@ export function keepSite(
     const next = displacedAt ? leavingOthers(site, { since: await timeOfStay(repository, site), servers }, own) : site;
     await writeSite(repository, { ...next, question: undefined, isConfirmed: true });
     await dismissClaims(repository, sites, site);
+    await noteSiteChange(repository, [site], `Confirmed that site ${name} stays on ${kept.servers}`);
     return kept;
   });
 }

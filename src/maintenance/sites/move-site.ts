@@ -21,6 +21,7 @@ import type { SetAside } from "../../repository/store/set-aside.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { nameList } from "../../text/text.ts";
 import { dismissClaims } from "./keep-site.ts";
+import { noteSiteChange } from "./note-site-change.ts";
 
 export interface MoveRequest {
   readonly name: string;
@@ -78,6 +79,7 @@ export async function moveSite(context: Context, repository: Repository, request
   const doubt = await doubtOf(repository, plan);
   if (doubt) await agree(doubt);
   await withSites(repository, async (sites) => move(context, repository, sites, await planOf(sites)));
+  await noteSiteChange(repository, [site], `Moved site ${name} to ${moved.servers}`);
   return { ...moved, unmerged: await readSetAsideBackups(repository, siteNamed(await readSites(repository), name)) };
 }
 

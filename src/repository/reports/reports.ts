@@ -20,9 +20,6 @@ export interface TimedReport {
   readonly durationMs?: number | undefined;
 }
 
-/** The report kind for changes made on the web page. */
-export const changeKind = "page-change";
-
 export type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote">;
 
 export const reportPrefix = "reports/";
@@ -66,7 +63,10 @@ export async function readReport(repository: Reports, { name }: Pick<ReportName,
 }
 
 /** Returns undefined for a report that is deleted or cannot be read, which must not stop backups. `verify` names it. */
-export async function readIntactReport<Content>(repository: Reports, report: ReportName): Promise<Content | undefined> {
+export async function readIntactReport<Content>(
+  repository: Reports,
+  report: Pick<ReportName, "name">,
+): Promise<Content | undefined> {
   try {
     return (await readReport(repository, report)) as Content;
   } catch (error) {

@@ -3,10 +3,12 @@
 // A backup has two such times: its stream record has the time when the state was first stored, and its snapshot entry
 // the time when it was last found unchanged.
 // A "followed" state is one from the continuous backup log. The field names here are stored, and must not change.
+
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isOtherSite } from "../../jetstream/site-of.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { newestTime } from "../../time/newest-time.ts";
+import { currentOperation } from "../history/operation.ts";
 import { withFollowed } from "../log/latest-followed.ts";
 import { listReports, type ReportName, readReport, type TimedReport, writeReport } from "../reports/reports.ts";
 import type { Repository } from "../repository.ts";
@@ -180,7 +182,7 @@ export async function recordRestore(
       isElsewhere: isOtherSite(backedUpSite, stream.site),
     });
   });
-  await writeReport(repository, restoreKind, { streams: records, durationMs });
+  await writeReport(repository, restoreKind, { streams: records, durationMs, ...currentOperation()?.stamp });
   return records;
 }
 

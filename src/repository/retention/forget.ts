@@ -2,6 +2,8 @@
 //
 // Dependents are deleted first, so that a crash at any step leaves a consistent repository: the log builds on snapshots,
 // and snapshots on packs. Packs are left to `prune`. See docs/design/retention.md.
+import { recordBeforeRemoval } from "../daily/update-daily-records.ts";
+import { recordOperation } from "../history/operation.ts";
 import type { LogExpiry } from "../log/expire-log.ts";
 import type { Repository } from "../repository.ts";
 import { removeTruncatedObjects } from "../runs/truncated-objects.ts";
@@ -9,6 +11,7 @@ import type { Catalogue } from "../snapshots/catalogue.ts";
 import { retryIfForgotten } from "../snapshots/find-snapshot.ts";
 import { tryDelete } from "../store/deletions.ts";
 import { RefusedWrites } from "../store/refused-writes.ts";
+import { affectedSnapshots, describeForget } from "./describe-forget.ts";
 import { expireBackups } from "./expire-backups.ts";
 import { type ForgetDecision, planRetention, type RetentionPlan } from "./plan-retention.ts";
 import { checkPolicy, type ForgetPolicy, isPerStream } from "./policy.ts";
@@ -58,6 +61,29 @@ export async function forgetBackups(
   const needsMarker = needsPerStreamFormat(requested.plan, policy) || logTrim.planned.rewritten > 0;
   const changesFormat = needsMarker && !catalogue.timeline?.expiry.isPerStream;
   if (dryRun) return { ...requested.plan, changesFormat, log: logTrim.planned };
+  return await recordOperation({ repository: catalogue, kind: "forget" }, async (operation) => {
+    const { snapshots } = requested.state;
+    const affected = affectedSnapshots(requested.plan, policy);
+    if (affected.length > 0) operation.begin(describeForget(requested.plan, policy));
+    await recordBeforeRemoval(catalogue, snapshots, affected);
+    const result = await applyPlan(catalogue, policy, { requested, logTrim, needsMarker, writes });
+    if (affected.length > 0) operation.replace(describeForget(result, policy));
+    return { ...result, changesFormat };
+  });
+}
+
+interface PlannedForget {
+  readonly requested: StateAndPlan;
+  readonly logTrim: Awaited<ReturnType<typeof LogTrim.prepare>>;
+  readonly needsMarker: boolean;
+  readonly writes: RefusedWrites;
+}
+
+async function applyPlan(
+  catalogue: Catalogue | Repository,
+  policy: ForgetPolicy,
+  { requested, logTrim, needsMarker, writes }: PlannedForget,
+): Promise<Omit<ForgetResult, "changesFormat">> {
   // Whole snapshots and log objects can be deleted without the marker. Expiry notes and rewrites must wait for it.
   const isFormatReady = !needsMarker || (await writes.attempt(() => catalogue.enablePerStreamRetention()));
 
@@ -83,7 +109,7 @@ export async function forgetBackups(
   const snapshots = requested.plan.snapshots.map((decision) =>
     locked.has(decision.snapshot.name) ? { ...decision, reasons: ["locked by the store"] } : decision,
   );
-  return { snapshots, streams: feasible.plan.streams, changesFormat, log };
+  return { snapshots, streams: feasible.plan.streams, log };
 }
 
 /** {@link forgetBackups} for callers that need only the snapshots. */

@@ -1,5 +1,8 @@
 import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import { inParallel } from "../../system/in-parallel.ts";
+import { formatBytes } from "../../text/text.ts";
+import { expireHistory } from "../daily/update-daily-records.ts";
+import { recordOperation } from "../history/operation.ts";
 import type { Repository } from "../repository.ts";
 import { endNote } from "../runs/end-note.ts";
 import { duePacks, type PruneNote, readPruneNotes, writePruneNote } from "../runs/prune-notes.ts";
@@ -61,9 +64,21 @@ const defaultGraceMs = 24 * 3_600_000;
  * If reading the repository fails, it throws before it deletes anything: a damaged snapshot could need any pack.
  * A refused write stops no deletion and no renewal of a lock, because a full store depends on both.
  */
-export async function pruneRepository(
+export function pruneRepository(catalogue: Catalogue, options: PruneOptions = {}): Promise<PruneResult> {
+  return recordOperation({ repository: catalogue, kind: "prune" }, async (operation) => {
+    const result = await prune(catalogue, options);
+    const { deleted, trimmed, lockFailure, writeFailure } = result;
+    const freedBytes = deleted.bytes + (trimmed?.freed.bytes ?? 0);
+    if (options.dryRun || freedBytes === 0) return result;
+    operation.add({ summary: `Deleted ${formatBytes(freedBytes)} of unreferenced data` });
+    if (lockFailure ?? writeFailure) operation.markIncomplete();
+    return result;
+  });
+}
+
+async function prune(
   { withSetAside: repository }: Catalogue,
-  { graceMs: givenMs, maxRewriteBytes = defaultMaxRewriteBytes, dryRun = false, onProgress }: PruneOptions = {},
+  { graceMs: givenMs, maxRewriteBytes = defaultMaxRewriteBytes, dryRun = false, onProgress }: PruneOptions,
 ): Promise<PruneResult> {
   const graceMs = givenMs ?? defaultGraceMs;
   const writes = new RefusedWrites();
@@ -96,6 +111,7 @@ export async function pruneRepository(
   });
   // Best effort: they only take a little space.
   await deleteLeftovers(repository.store, now).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
+  await expireHistory(repository, now).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
   // A run that is still under way names its record only at its end.
   const sites = { named: siteRecords.named, now, graceMs: Math.max(graceMs, now.getTime() - siteRecords.since) };
   const spareRecords = await spareSiteRecords(repository, sites);

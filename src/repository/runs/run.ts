@@ -225,6 +225,7 @@ export class Run implements AsyncDisposable {
       streams: withLossRecords({ ...content, finished: finished.toISOString() }, this.known, events),
       ...(this.shard && { shard: this.shard }),
       id: snapshotId(finished, randomPart(this.shard)),
+      previous: this.predecessors.snapshots.at(-1)?.id ?? null,
       started: this.started.toISOString(),
       finished: finished.toISOString(),
     });

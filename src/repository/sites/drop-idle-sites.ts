@@ -1,4 +1,5 @@
 import { ignoring } from "../../errors.ts";
+import { historyPrefix } from "../history/history-record.ts";
 import type { KnownSite } from "../known-site.ts";
 import { reportPrefix } from "../reports/reports.ts";
 import type { Repository } from "../repository.ts";
@@ -19,7 +20,7 @@ export async function dropIdleSites(repository: Repository, sites: readonly Know
     const has = await Array.fromAsync(unnamed, (site) => hasBackups(repository, site));
     for (const site of unnamed.filter((_, at) => !has[at]).slice(0, -maxIdle)) {
       const { store } = repository.ofSite(site);
-      for (const prefix of [reportPrefix, notePrefix(site)]) {
+      for (const prefix of [reportPrefix, historyPrefix, notePrefix(site)]) {
         for (const { name } of await listOwn(store, prefix)) await store.delete(name);
       }
     }

@@ -95,6 +95,10 @@ export interface Snapshot {
   readonly shard?: Shard | undefined;
   readonly started: string;
   readonly finished: string;
+  /** The id of the newest snapshot when its run began, or null for the first. Earlier releases did not record it. */
+  readonly previous?: string | null | undefined;
+  /** How many backups in a row, up to this one, have not updated the daily record. */
+  readonly unrecorded?: number | undefined;
   readonly tool: string;
   readonly server: string;
   /** The servers that were backed up: see `siteOf`. Undefined if the run asked none, or is of an older version. */

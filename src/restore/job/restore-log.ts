@@ -2,6 +2,8 @@ import { asRelightError, ignoring } from "../../errors.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
+import type { StreamChange } from "../../repository/history/history-record.ts";
+import { currentOperation } from "../../repository/history/operation.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RestoredStream, type RestoreRecord, recordRestore } from "../../repository/restores/restore-records.ts";
 import { announceRestore, withdrawKilled } from "../../repository/restores/restores-under-way.ts";
@@ -72,6 +74,16 @@ export class RestoreLog implements AsyncDisposable {
     const isAcrossSites = repository?.target !== repository;
     const fromSite = isAcrossSites ? repository?.site?.id : options.fromSite;
     this.#options = { ...options, repository: repository?.target, fromSite };
+  }
+
+  /** Starts the entry in the audit log, or adds to it. The restore does not wait for the write. Never throws. */
+  async audit(changes: readonly Pick<StreamChange, "stream" | "text">[]): Promise<void> {
+    const operation = currentOperation();
+    const { repository } = this.#options;
+    if (!operation || !repository || changes.length === 0) return;
+    operation.repository ??= repository;
+    const account = await this.account().catch(() => "");
+    operation.begin({ streams: changes.map((change) => ({ account, ...change })) });
   }
 
   /** Call it before streams are changed. Until the log is disposed, backups do not take their changes for losses. */

@@ -1,6 +1,5 @@
 import type { Repository } from "../../repository/repository.ts";
 import type { JobDocument, ReleaseOrder } from "./api.ts";
-import { noteChange } from "./changes/change-log.ts";
 import { Jobs } from "./changes/jobs.ts";
 import { RecoveryService } from "./changes/recovery-service.ts";
 import { releaseJob } from "./changes/release-losses.ts";
@@ -23,11 +22,10 @@ export class Services implements AsyncDisposable {
   readonly release: (order: ReleaseOrder, user: string) => Promise<JobDocument>;
 
   constructor({ repository, servers, signal, onChange }: ServicesOptions) {
-    this.jobs = new Jobs({ signal, onChange, note: (change) => noteChange(repository, change) });
+    this.jobs = new Jobs({ signal, onChange, repository });
     this.restore = new RestoreService(repository, servers, this.jobs);
     this.recovery = new RecoveryService(repository, servers, this.jobs);
-    this.release = async (order, user) =>
-      await this.jobs.begin({ ...(await releaseJob(repository, servers, order)), user });
+    this.release = async (order, user) => this.jobs.begin({ ...(await releaseJob(repository, servers, order)), user });
   }
 
   /** Waits for what runs. */

@@ -6,7 +6,6 @@ import { inTemporaryDirectory } from "../../../../test/support/temporary-directo
 import { writeReport } from "../../../repository/reports/reports.ts";
 import { Repository } from "../../../repository/repository.ts";
 import { DiskStore } from "../../../repository/store/disk/disk-store.ts";
-import { noteChange } from "../changes/change-log.ts";
 import { ActivityLog } from "./activity-log.ts";
 
 const withRepository = (work: (repository: Repository, log: ActivityLog) => Promise<void>): Promise<void> =>
@@ -39,9 +38,9 @@ it("shows a user's action once, and updates it when it ends", () =>
     const action = { id: "1", user: "alice", what: "Restore ORDERS", command: "" };
     const list = async (): Promise<unknown> =>
       (await log.list({})).rows.map(({ result, user, errors }) => [result, user, errors]);
-    await noteChange(repository, { ...action, state: "begun", text: "" });
+    await writeReport(repository, "page-change", { ...action, state: "begun", text: "" });
     assert.deepEqual(await list(), [["unfinished", "alice", []]]);
-    await noteChange(repository, { ...action, state: "failed", text: "no leader" });
+    await writeReport(repository, "page-change", { ...action, state: "failed", text: "no leader" });
     assert.deepEqual(await list(), [["failed", "alice", ["no leader"]]]);
   }));
 

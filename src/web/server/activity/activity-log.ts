@@ -1,14 +1,15 @@
+import { HistoryReader } from "../../../maintenance/history/read-history.ts";
 import type { Failure } from "../../../maintenance/overview/alarm.ts";
 import type { WorkFailures } from "../../../maintenance/overview/facts.ts";
-import { changeKind, listReports, type ReportName, readIntactReport } from "../../../repository/reports/reports.ts";
+import { listReports, type ReportName, readIntactReport } from "../../../repository/reports/reports.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { isUnreadable, readableSnapshots } from "../../../repository/snapshots/latest-entries.ts";
-import { inParallel, readAhead } from "../../../system/in-parallel.ts";
-import type { Change, NotedChange } from "../changes/change-log.ts";
+import { readAhead } from "../../../system/in-parallel.ts";
 import {
   type ActivityKind,
-  actionOutcome,
+  activityKindsOf,
   backupOutcome,
+  entryOutcome,
   findReportType,
   type Outcome,
   unreadableOutcome,
@@ -18,7 +19,7 @@ export interface ActivityRow extends Outcome {
   /** Of the snapshot or the report. */
   readonly id: string;
   readonly kind: ActivityKind;
-  /** When the run ended; RFC 3339. */
+  /** When the run ended, or the entry of the audit log began; RFC 3339. */
   readonly at: string;
 }
 
@@ -40,6 +41,8 @@ export interface ActivityQuery {
 interface Entry extends Pick<ActivityRow, "id" | "kind" | "at"> {
   /** Undefined if the record is unreadable. */
   readonly read: () => Promise<Outcome | undefined>;
+  /** An operation ends, and the cause of an accident becomes known. */
+  readonly mayChange?: boolean;
 }
 
 const pageSize = 50;
@@ -50,27 +53,31 @@ const agentJobs = ["backup", "verification", "drill", "retention", "copy"] as co
 /** The id breaks ties, so that paging neither skips nor repeats runs that ended in the same millisecond. */
 const sortKey = ({ at, id }: Entry): string => `${at}_${id}`;
 
-/** Lists past runs from the repository's snapshots and reports. Those are immutable, so their outcomes are cached. */
+/** Lists the audit log among the past runs. Snapshots and reports are immutable, so their outcomes are cached. */
 export class ActivityLog {
   readonly #repository: Repository;
   #outcomes = new Map<string, Outcome>();
-  readonly #changes = new Map<string, NotedChange>();
+  readonly #history: HistoryReader;
 
   constructor(repository: Repository) {
     this.#repository = repository;
+    this.#history = new HistoryReader(repository);
   }
 
   /** Throws the store's errors. */
   async list({ kind, before }: ActivityQuery, failures: WorkFailures = {}): Promise<ActivityDocument> {
     const isWanted = (candidate: ActivityKind): boolean => kind === undefined || candidate === kind;
     const reports = await listReports(this.#repository);
-    const entries = [
+    const newestFirst = (candidates: readonly Entry[]): readonly Entry[] =>
+      candidates
+        .filter((entry) => before === undefined || sortKey(entry) < before)
+        .sort((a, b) => (sortKey(a) < sortKey(b) ? 1 : -1));
+    const runs = newestFirst([
       ...(isWanted("backup") ? await this.#backupEntries() : []),
-      ...(isWanted("action") ? await this.#actionEntries(reports) : []),
-      ...this.#reportEntries(reports),
-    ]
-      .filter((entry) => isWanted(entry.kind) && (before === undefined || sortKey(entry) < before))
-      .sort((a, b) => (sortKey(a) < sortKey(b) ? 1 : -1));
+      ...this.#reportEntries(reports).filter((entry) => isWanted(entry.kind)),
+    ]);
+    // The runs alone may fill the page, and then nothing older has to be read.
+    const entries = newestFirst([...runs, ...(await this.#historyEntries(kind, runs[pageSize]?.at))]);
     const page = entries.slice(0, pageSize);
     const rows = await Array.fromAsync(readAhead(page, concurrency, (entry) => this.#readRow(entry)));
     this.#outcomes = new Map([...this.#outcomes].slice(-maxCachedOutcomes));
@@ -82,9 +89,9 @@ export class ActivityLog {
     };
   }
 
-  async #readRow({ id, kind, at, read }: Entry): Promise<ActivityRow> {
+  async #readRow({ id, kind, at, read, mayChange }: Entry): Promise<ActivityRow> {
     const outcome = this.#outcomes.get(id) ?? (await read());
-    if (outcome) this.#outcomes.set(id, outcome);
+    if (outcome && !mayChange) this.#outcomes.set(id, outcome);
     return { id, kind, at, ...(outcome ?? unreadableOutcome) };
   }
 
@@ -112,19 +119,15 @@ export class ActivityLog {
     });
   }
 
-  /** An action has one record for its start and one for its end, and only their contents link the two. */
-  async #actionEntries(reports: readonly ReportName[]): Promise<readonly Entry[]> {
-    const names = reports.filter(({ kind }) => kind === changeKind);
-    const unread = names.filter(({ id }) => !this.#changes.has(id));
-    await inParallel(unread, concurrency, async (report) => {
-      const change = await readIntactReport<Change>(this.#repository, report);
-      if (change) this.#changes.set(report.id, { ...change, time: report.time });
-    });
-    const changes = names.flatMap(({ id }) => this.#changes.get(id) ?? []);
-    return [...Map.groupBy(changes, ({ id }) => id).values()].flatMap(([start, latest = start]) => {
-      if (!start || !latest) return [];
-      const read = async (): Promise<Outcome> => actionOutcome(start, latest);
-      return { id: `${latest.id}-${latest.state}`, kind: "action", at: latest.time.toISOString(), read };
+  async #historyEntries(kind: ActivityKind | undefined, since: string | undefined): Promise<readonly Entry[]> {
+    if (agentJobs.some((job) => job === kind)) return [];
+    const period = { since: since === undefined ? undefined : new Date(since) };
+    const { entries } = await this.#history.read(period, { withAccidents: (kind ?? "accident") === "accident" });
+    return entries.flatMap((entry) => {
+      const kinds = activityKindsOf(entry);
+      const [shownAs] = kinds;
+      if (shownAs === undefined || (kind && !kinds.includes(kind))) return [];
+      return { id: entry.id, kind: shownAs, at: entry.at, read: async () => entryOutcome(entry), mayChange: true };
     });
   }
 }

@@ -1,3 +1,5 @@
+import { actorText, entryText, errorMeaning, type HistoryEntry } from "../../../maintenance/history/history-entries.ts";
+import { verificationText } from "../../../maintenance/history/history-records.ts";
 import type { AgentReports, CopyReport } from "../../../maintenance/overview/facts.ts";
 import { partialText } from "../../../maintenance/overview/partial-drills.ts";
 import {
@@ -6,24 +8,30 @@ import {
   storedVerdict,
 } from "../../../maintenance/overview/restore-drill-report.ts";
 import type { TimedReport } from "../../../repository/reports/reports.ts";
-import { type RestoreRecord, restoreKind } from "../../../repository/restores/restore-records.ts";
-import { restoreText } from "../../../repository/restores/restore-text.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import { isSafetySnapshot, type Snapshot } from "../../../repository/snapshots/snapshot.ts";
 import { findingsText } from "../../../repository/verify/findings.ts";
 import type { VerifiedRepository } from "../../../repository/verify/verification-reports.ts";
-import { countText, formatBytes, groupDigits, shortNameList } from "../../../text/text.ts";
-import type { NotedChange } from "../changes/change-log.ts";
+import { countText, formatBytes, groupDigits } from "../../../text/text.ts";
 import { backupRow } from "../documents/backups-document.ts";
 
-/** `action`: something that a user started in the web UI. */
-export const activityKinds = ["backup", "restore", "verification", "drill", "retention", "copy", "action"] as const;
+/** `action`: a change that a person or a program has made, rather than the agent. */
+export const activityKinds = [
+  "backup",
+  "accident",
+  "restore",
+  "verification",
+  "drill",
+  "retention",
+  "copy",
+  "action",
+] as const;
 export type ActivityKind = (typeof activityKinds)[number];
 
 /** What a stored record says about one run. */
 export interface Outcome {
   /** `unfinished`: only the start is recorded, so the run is in progress or was interrupted. */
-  readonly result: "ok" | "warning" | "failed" | "unfinished" | "unknown";
+  readonly result: "ok" | "warning" | "failed" | "loss" | "unfinished" | "unknown";
   readonly text: string;
   readonly errors: readonly string[];
   readonly durationMs?: number | undefined;
@@ -56,23 +64,8 @@ export function backupOutcome(snapshot: Snapshot): Outcome {
   };
 }
 
-function restoreOutcome({
-  streams,
-  durationMs,
-}: TimedReport & { readonly streams: readonly RestoreRecord[] }): Outcome {
-  const [first] = streams;
-  const text =
-    first && streams.length === 1
-      ? `${keyOf(first)}: ${restoreText(first)}`
-      : `Restored ${countText(streams.length, "stream")}: ${shortNameList(streams.map(keyOf))}`;
-  return outcome(text, [], durationMs);
-}
-
-function verificationOutcome(report: VerifiedRepository & TimedReport): Outcome {
-  const { snapshots, packs, read, lifecycle, durationMs } = report;
-  const text = `Checked ${countText(snapshots, "snapshot")}, and read ${groupDigits(read)} of ${countText(packs, "pack")}`;
-  return outcome(text, [findingsText(report), lifecycle?.expiry?.text], durationMs);
-}
+const verificationOutcome = (report: VerifiedRepository & TimedReport): Outcome =>
+  outcome(verificationText(report), [findingsText(report), report.lifecycle?.expiry?.text], report.durationMs);
 
 function drillOutcome(report: RestoreDrillReport): Outcome {
   const { streams, site, seconds } = report;
@@ -110,7 +103,6 @@ interface ReportType {
 
 /** Undefined for a report that does not record a run. */
 export function findReportType(reportKind: string): ReportType | undefined {
-  if (reportKind === restoreKind) return { kind: "restore", describe: restoreOutcome };
   if (reportKind === restoreDrill) return { kind: "drill", describe: drillOutcome };
   if (reportKind === "retention") return { kind: "retention", describe: retentionOutcome };
   if (reportKind.startsWith("verification")) return { kind: "verification", describe: verificationOutcome };
@@ -118,10 +110,23 @@ export function findReportType(reportKind: string): ReportType | undefined {
   return undefined;
 }
 
-/** Takes the first and the last record of one action. */
-export function actionOutcome(start: NotedChange, latest: NotedChange): Outcome {
-  const { what, user, state, text, time } = latest;
-  if (state === "begun") return { result: "unfinished", text: what, errors: [], user };
-  const durationMs = start === latest ? undefined : time.getTime() - start.time.getTime();
-  return { ...outcome(what, [state === "failed" && text], durationMs), user };
+/** The filters that show an entry of the audit log. The first is its type. Empty if a report's row shows the same. */
+export function activityKindsOf({ kind, by }: HistoryEntry): readonly ActivityKind[] {
+  if (kind === "accident") return [kind];
+  const ofActor = by && by.via !== "agent" ? (["action"] as const) : [];
+  return ["restore", "undo", "recovery"].includes(kind) ? ["restore", ...ofActor] : ofActor;
+}
+
+const entryResults = { started: "unfinished", ok: "ok", incomplete: "warning", failed: "failed" } as const;
+
+export function entryOutcome(entry: HistoryEntry): Outcome {
+  const { result, error, web, by, durationMs } = entry;
+  const reason = web?.text ?? (error && errorMeaning(error));
+  return {
+    result: result ? entryResults[result] : "loss",
+    text: entryText(entry),
+    errors: result === "failed" && reason ? [reason] : [],
+    durationMs,
+    user: by && actorText(by),
+  };
 }

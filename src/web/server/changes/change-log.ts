@@ -1,7 +1,8 @@
-import { changeKind, listReports, readReport, writeReport } from "../../../repository/reports/reports.ts";
+import { listHistory } from "../../../maintenance/history/history-records.ts";
 import type { Repository } from "../../../repository/repository.ts";
+import { readAhead } from "../../../system/in-parallel.ts";
 
-/** Something that a person began on the page, or how it ended. */
+/** The start or the end of a job of the web UI. */
 export interface Change {
   /** The same at its beginning and its end. */
   readonly id: string;
@@ -13,19 +14,22 @@ export interface Change {
   readonly text: string;
 }
 
-/** Throws what the repository throws. */
-export async function noteChange(repository: Repository, change: Change): Promise<void> {
-  await writeReport(repository, changeKind, change);
-}
-
 export interface NotedChange extends Change {
   readonly time: Date;
 }
 
-/** Oldest first. Throws what the repository throws. */
+const states = { started: "begun", ok: "done", incomplete: "done", failed: "failed" } as const;
+
+/** The web UI's part of the audit log, oldest first. Throws the store's errors. */
 export async function listChanges(repository: Repository): Promise<readonly NotedChange[]> {
-  const reports = await listReports(repository, changeKind);
-  return await Promise.all(
-    reports.map(async (report) => ({ time: report.time, ...((await readReport(repository, report)) as Change) })),
-  );
+  const listed = (await listHistory(repository)).filter(({ id }) => !/-(?:verification|forget|prune)/.test(id));
+  const changes = (await Array.fromAsync(readAhead(listed, 8, ({ read }) => read()))).flatMap((record) => {
+    if (!record?.web) return [];
+    const { at, operation: id, by, web, result } = record;
+    const { what, command, text } = web;
+    return { time: new Date(at), id, user: by?.user ?? "", what, command, state: states[result], text };
+  });
+  // A short job can start and end at the same time by the store's clock.
+  const rank = ({ state }: Change): number => Number(state !== "begun");
+  return changes.sort((a, b) => Number(a.time) - Number(b.time) || rank(a) - rank(b));
 }

@@ -1,11 +1,14 @@
 import { randomBytes } from "node:crypto";
 import { asRelightError, RelightError } from "../../../errors.ts";
+import type { OperationKind, WebJob } from "../../../repository/history/history-record.ts";
+import { actAs, type HistoryStore, type Operation, recordOperation } from "../../../repository/history/operation.ts";
 import type { Clock } from "../../../system/clock.ts";
 import { type Context, clockOf } from "../../../system/context.ts";
 import type { ClusterStep, JobDocument } from "../api.ts";
-import type { Change } from "./change-log.ts";
 
-export interface JobOrder extends Pick<Change, "user" | "what" | "command"> {
+export interface JobOrder extends Pick<WebJob, "what" | "command"> {
+  readonly user: string;
+  readonly kind: OperationKind;
   readonly steps: readonly string[];
   /** Returns the result as a sentence. */
   readonly work: (job: RunningJob, signal: AbortSignal) => Promise<string>;
@@ -14,8 +17,8 @@ export interface JobOrder extends Pick<Change, "user" | "what" | "command"> {
 export interface JobsOptions extends Context {
   readonly signal: AbortSignal;
   readonly onChange: (job: JobDocument) => void;
-  /** Writes down who did what. If it fails at the beginning, nothing is done. */
-  readonly note: (change: Change) => Promise<void>;
+  /** Gets the entries of the audit log. */
+  readonly repository: HistoryStore;
 }
 
 /** Progress is sent to the browser at most this often. */
@@ -27,10 +30,8 @@ const maxJobs = 50;
 export class Jobs {
   readonly #options: JobsOptions;
   readonly #jobs = new Map<string, RunningJob>();
-  /** Set as soon as a request arrives, so that two simultaneous requests cannot both start a job. */
-  #running: Promise<void> | undefined;
-  /** Writes down how the last job ended. */
-  #noting: Promise<void> = Promise.resolve();
+  /** Resolves when all jobs have ended, and their entries are stored. */
+  #recorded: Promise<unknown> = Promise.resolve();
 
   constructor(options: JobsOptions) {
     this.#options = options;
@@ -45,52 +46,45 @@ export class Jobs {
     });
   }
 
-  /** Returns when the job has begun. Throws LOCKED while another one runs, and what noting it throws. */
-  async begin({ work, steps, ...about }: JobOrder): Promise<JobDocument> {
-    const { onChange, note, signal } = this.#options;
+  /** Throws LOCKED while another job runs. */
+  begin(order: JobOrder): JobDocument {
+    const { onChange, repository } = this.#options;
+    const { user, kind, what, steps } = order;
     const running = [...this.#jobs.values()].find(({ document }) => document.state === "running");
-    if (running || this.#running) {
-      throw new RelightError("LOCKED", `another job is ${running ? `running: ${running.document.what}` : "starting"}`, {
+    if (running) {
+      throw new RelightError("LOCKED", `another job is running: ${running.document.what}`, {
         hint: "Wait for the running job to finish, then retry.",
       });
     }
     const id = randomBytes(6).toString("hex");
-    const job = new RunningJob({ id, what: about.what, steps }, onChange, clockOf(this.#options));
-    const begun = Promise.withResolvers<void>();
-    this.#running = begun.promise;
-    try {
-      await this.#noting;
-      await note({ id, ...about, state: "begun", text: "" });
-    } catch (error) {
-      this.#running = undefined;
-      throw error;
-    }
+    const job = new RunningJob({ id, what, steps }, onChange, clockOf(this.#options));
     for (const old of [...this.#jobs.keys()].slice(0, -maxJobs)) this.#jobs.delete(old);
     this.#jobs.set(id, job);
-    const run = async (): Promise<void> => {
-      let end: { readonly state: "done" | "failed"; readonly text: string; readonly hint?: string };
-      try {
-        end = { state: "done", text: await work(job, signal) };
-      } catch (thrown) {
-        const { message, hint } = asRelightError(thrown);
-        end = { state: "failed", text: message, hint };
-      }
-      const { state, text, hint } = end;
-      // The work is done, whether this can be written or not.
-      this.#noting = note({ id, ...about, state, text }).catch(() => {});
-      // Clear this first, because a client that sees "done" may start the next job at once.
-      this.#running = undefined;
-      job.end(state, text, hint);
-      begun.resolve();
-    };
-    void run();
+    const recording = actAs({ via: "web", user }, () =>
+      recordOperation({ id, kind, repository }, (operation) => this.#run(order, job, operation)),
+    );
+    this.#recorded = Promise.all([this.#recorded, recording]);
     return job.document;
+  }
+
+  async #run({ what, command, work }: JobOrder, job: RunningJob, operation: Operation): Promise<void> {
+    operation.web = { what, command, text: "" };
+    operation.begin();
+    try {
+      const text = await work(job, this.#options.signal);
+      operation.web = { what, command, text };
+      job.end("done", text);
+    } catch (thrown) {
+      const { code, message, hint } = asRelightError(thrown);
+      operation.web = { what, command, text: message };
+      operation.fail(code);
+      job.end("failed", message, hint);
+    }
   }
 
   /** Waits for what runs. */
   async end(): Promise<void> {
-    await this.#running;
-    await this.#noting;
+    await this.#recorded;
   }
 }
 

@@ -136,8 +136,9 @@ export class RecoveryService {
     if (wanted.some((word, index) => confirm[index] !== word)) {
       throw new RelightError("USAGE", `to confirm the recovery, type: ${wanted.join(", ")}`);
     }
-    const job = await this.#jobs.begin({
+    const job = this.#jobs.begin({
       user,
+      kind: "recovery",
       command,
       what: "Cluster recovery",
       steps: steps.map(({ text }) => text),

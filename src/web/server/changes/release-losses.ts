@@ -18,6 +18,7 @@ export async function releaseJob(
   const expected = incident || keys.length > 1 ? countText(keys.length, "stream") : stream;
   if (confirm !== expected) throw new RelightError("USAGE", `type "${expected}" to confirm`);
   return {
+    kind: "release",
     what: `Accept data loss in ${shortNameList(keys)}`,
     command: shellCommand`relight release ${incident ? [] : keys} --lost ${incident} ${{ typed }}`,
     steps: [],

@@ -103,13 +103,14 @@ export class RestoreService implements AsyncDisposable {
     this.#open = undefined;
     const order: JobOrder = {
       user,
+      kind: request.isUndo ? "undo" : "restore",
       steps: open.steps,
       command: document.command,
       what: jobTitle(request),
       work: (job, signal) => this.#restore(open, { job, signal }),
     };
     try {
-      return await this.#jobs.begin(order);
+      return this.#jobs.begin(order);
     } catch (error) {
       this.#open = open;
       throw error;

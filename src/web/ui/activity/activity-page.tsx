@@ -8,6 +8,7 @@ import { useDocument } from "../use-document.ts";
 
 const kindNames: Readonly<Record<ActivityRow["kind"], string>> = {
   backup: "Backup",
+  accident: "Accident",
   restore: "Restore",
   verification: "Verification",
   drill: "Drill",
@@ -20,6 +21,7 @@ const results: Readonly<Record<ActivityRow["result"], { readonly state: PageStat
   ok: { state: "safe", label: "OK" },
   warning: { state: "late", label: "Warning" },
   failed: { state: "wrong", label: "Failed" },
+  loss: { state: "wrong", label: "Data loss" },
   unfinished: { state: "late", label: "Not finished" },
   unknown: { state: "late", label: "Unknown" },
 };
