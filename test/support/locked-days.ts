@@ -23,7 +23,7 @@ export interface LockedBucket extends AsyncDisposable {
   open(): Store;
   /** Since the last call. */
   requests(): number;
-  /** Applies the lifecycle rule, and returns the size of every version that is left. */
+  /** Applies the lifecycle rule, and returns the size of every version that is left, apart from the history. */
   expire(): readonly number[];
   /** Undefined if the bucket's locks cannot be renewed. */
   readonly lockOf?: ((name: string) => Date | undefined) | undefined;
@@ -31,6 +31,12 @@ export interface LockedBucket extends AsyncDisposable {
 
 /** Its timers never fire, so a slow machine repeats no request. */
 const clock: Clock = { ...systemClock, after: () => () => {} };
+
+/** The audit log and the daily records grow until they are 400 days old. */
+const sizesOf = (versions: ReadonlyMap<string, readonly { readonly bytes: Uint8Array }[]>): readonly number[] =>
+  [...versions].flatMap(([name, ofName]) =>
+    /^(?:history|daily)\//.test(name) ? [] : ofName.map(({ bytes }) => bytes.length),
+  );
 
 const onS3 =
   (lock: (days: number) => Partial<AmazonBucket>) =>
@@ -42,7 +48,7 @@ const onS3 =
       requests: () => server.requests.splice(0).length,
       expire() {
         bucket.expireOldVersions();
-        return [...bucket.versions.values()].flat().map(({ bytes }) => bytes.length);
+        return sizesOf(bucket.versions);
       },
       lockOf: bucket.lockedDays ? (name) => bucket.objects.get(name)?.lockedUntil : undefined,
       [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
@@ -62,7 +68,7 @@ const onAzure =
       },
       expire() {
         container.expireOldVersions();
-        return [...container.versions.values()].flat().map(({ bytes }) => bytes.length);
+        return sizesOf(container.versions);
       },
       lockOf: level === "version" ? (name) => container.versions.get(name)?.at(-1)?.policy?.until : undefined,
       [Symbol.asyncDispose]: () => container[Symbol.asyncDispose](),

@@ -41,9 +41,11 @@ describe("removing a site", () => {
     await scene.site(3);
     await assert.rejects(remove("site"), { code: "SITE_NOT_FOUND" });
     await remove("site1");
+    const entries = await scene.names("site-2/history/");
+    assert.equal(entries.length, 1, "the removal is in the audit log of the other sites");
     await remove("site2");
     await assert.rejects(remove("site20"), /the only site with backups/);
-    assert.deepEqual(scene.deleted(), expected.flat());
+    assert.deepEqual(scene.deleted(), expected.toSpliced(3, 0, entries).flat());
     assert.deepEqual(await removedSites(), ["site1", "site2"]);
   });
 

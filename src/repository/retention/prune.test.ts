@@ -31,6 +31,8 @@ const needing = (record: string, ...packs: readonly string[]): StreamEntry =>
   entryOf(record, 1, { record: { pack: record, offset: 0, length: 1 }, packs });
 const packsIn = (catalogue: PlainCatalogue): readonly string[] =>
   catalogue.names("packs/").map((name) => name.slice("packs/".length));
+const foldersIn = (catalogue: PlainCatalogue): readonly unknown[] =>
+  catalogue.names().map((name) => name.split("/")[0]);
 const notedIn = async (catalogue: PlainCatalogue): Promise<readonly string[]> =>
   (await readPruneNotes(catalogue)).map(({ packs }) => packs.join(" ")).sort();
 
@@ -124,7 +126,7 @@ describe("RP-51: a prune keeps a pack that is due", () => {
     catalogue.put(pending, { snapshot: id, packs: ["a"] });
     await assert.rejects(pruneRepository(catalogue, { dryRun: true }), { code: "REPOSITORY_DAMAGED" });
     await pruneRepository(catalogue);
-    assert.deepEqual(catalogue.names(), []);
+    assert.deepEqual(foldersIn(catalogue), ["history"]);
   });
 });
 
@@ -148,7 +150,7 @@ describe("RP-51: the grace of a pack", () => {
     const catalogue = withPacks("a");
     assert.deepEqual(await prune(catalogue, { graceMs: 0 }), ["a"]);
     assert.deepEqual(await prune(catalogue, { graceMs: 0 }), []);
-    assert.deepEqual(catalogue.names(), []);
+    assert.deepEqual(foldersIn(catalogue), ["history"]);
   });
 
   it("begins again if the pack was needed in between", async () => {

@@ -75,17 +75,18 @@ describe("a restore in the web UI", () => {
     return { scene, repository, clock, target, plan, run };
   }
 
-  it("needs the exact confirmation and an audit record, runs once, and holds a safety snapshot", async () => {
+  it("needs the exact confirmation and a safety backup, runs once, and holds a safety snapshot", async () => {
     const { scene, repository, clock, plan, run } = await setUp();
     const objects = await repository.store.list("");
-    const order = await plan();
+    const denied = await plan();
     for (const confirm of ["", "orders", "ORDER", "ORDERS2"])
-      await assert.rejects(run({ ...order, confirm }), { code: "USAGE" });
+      await assert.rejects(run({ ...denied, confirm }), { code: "USAGE" });
     scene.deniedWrites = /./;
-    await assert.rejects(run(order), { code: "STORE_DENIED" });
+    assert.equal((await run(denied)).state, "failed");
     assert.deepEqual([scene.server.changes, await repository.store.list("")], [[], objects]);
 
     scene.deniedWrites = undefined;
+    const order = await plan();
     clock.time += 15 * 60_000;
     const [job] = await Promise.all([run({ ...order, confirm: "ORDERS" }), assert.rejects(run(order), outdated)]);
     assert.equal(job.state, "done", job.text);
