@@ -88,6 +88,20 @@ describe("a damaged backup", { concurrency: 2 }, () => {
     assert.deepEqual([await site.count("A"), await site.count("B")], [64, 74]);
   });
 
+  it("suggests no backup of an excluded stream", async () => {
+    await using site = await start();
+    await site.backUp();
+    const second = await site.backUp("A", "B");
+    await rm(join(site.story.store.address, "snapshots", second.id));
+    await writeFile(join(site.story.store.address, "snapshots", second.id), "damaged");
+    for (const name of ["A", "B"]) await site.api.deleteStream(name);
+
+    const { code, output } = await site.run("restore", "latest", "--exclude", "B", ...site.locations);
+    assert.equal(code, 13, output);
+    await site.paste(output);
+    assert.deepEqual(await site.api.streamNames(), ["A"]);
+  });
+
   it("restores the other streams if one stream's record or messages are damaged", async () => {
     for (const damaged of ["record", "messages"]) {
       await using site = await start();

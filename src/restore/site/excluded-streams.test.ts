@@ -79,6 +79,10 @@ describe("restore --exclude into all accounts", () => {
 
   it("restores their accounts, and keeps the sequences that an excluded mirror has seen", async () => {
     await using story = await loseSite();
+    // The flag names backups, so it could not spare a stream of the account that receives them.
+    const mapped = await story.restore(1, "SHOP/*", "--map-account", "SHOP=IDLE", "--exclude", "IDLE/NOTES");
+    assert.match(mapped.stderr, /matches no stream in the backups of account SHOP/);
+
     const restored = await story.restoreJson(0, "--yes", "--exclude", "AUDIT/*", "--exclude", "NOTES");
     assert.deepEqual(restored.plan.streams.map(({ name }) => name).sort(), ["SHOP/CARTS", "SHOP/ORDERS"]);
     assert.partialDeepStrictEqual(restored, { excluded_streams: [{}, {}] });
