@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { action } from "./hint.ts";
 import { suggested } from "./shell-command.ts";
-import { forAccount, withWhereabouts } from "./suggested-commands.ts";
+import { forAccount, nowhere, withWhereabouts } from "./suggested-commands.ts";
 
 it("a command for a stream of one account never gets the connection of another", () => {
   const plain = { repository: ["-r", "repo"], connection: ["--context", "first"] };
@@ -64,4 +64,9 @@ it("after a run in several accounts, no command gets or passes on the connection
   const undo = suggested`relight undo SHOP/ORDERS`;
   assert.match(withWhereabouts([action("recover", "SHOP", undo)], whereabouts), /--context shop$/);
   assert.match(withWhereabouts([undo], whereabouts), /--context <context of its account>$/);
+});
+
+it("a release that follows a restore across sites names the target site", () => {
+  const across = { ...nowhere, siteName: "prod", toSiteName: "staging" };
+  assert.equal(withWhereabouts([suggested`relight release ORDERS`], across), "relight release ORDERS --site staging");
 });

@@ -164,9 +164,10 @@ function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): S
     if (asOf && !isOneOf(writingCommands) && lacks(Flag.asOf)) typed.push(Flag.asOf, asOf);
     // For a backup the name would say what the servers are, and after a restore they may be another site.
     if (siteName && !["key", "site", "backup", "check"].includes(first) && lacks(Flag.site)) {
+      // After a restore into staging, a release must not accept a loss of production.
       typed.push(
         Flag.site,
-        siteName,
+        (first === "release" && toSiteName) || siteName,
         ...(toSiteName && ["restore", "undo"].includes(first) ? [Flag.toSite, toSiteName] : []),
       );
     }

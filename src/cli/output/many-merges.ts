@@ -10,7 +10,7 @@ import { faultLines } from "../../restore/plan/fault.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { printText } from "./print-text.ts";
-import { suggest } from "./suggest.ts";
+import { suggest, suggestInTarget } from "./suggest.ts";
 
 const maxStreamLines = 30;
 
@@ -58,7 +58,7 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
     if (safety) printText(`  Saved the previous state of ${plan.stream} in ${safety}\n`);
   if (done.some(({ safetySnapshot }) => safetySnapshot))
     printText(
-      suggest(
+      suggestInTarget(
         hintWith`  Saved the previous state of these streams in safety snapshots, which are kept for ${String(safetyHoldDays)} days. To list them: ${suggested`relight snapshots`}\n`,
       ),
     );

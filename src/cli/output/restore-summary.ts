@@ -13,7 +13,7 @@ import { countText, groupDigits, shortCommaList } from "../../text/text.ts";
 import { printMessage, printText } from "./print-text.ts";
 import { groupRemarks, remarksText } from "./restore-remarks.ts";
 import { planHeadline, printRestoreResult, restoredHeadline } from "./restore-report.ts";
-import { suggest } from "./suggest.ts";
+import { suggest, suggestInTarget } from "./suggest.ts";
 
 /** A merge has its own report, and shows its warnings before it asks. */
 export const hasMergePlan = ({ plan }: StreamRestoreResult): boolean =>
@@ -148,7 +148,7 @@ function printSnapshotHolds(results: readonly StreamRestoreResult[]): void {
   if (!results.some((result) => result.status === "restored" && result.done.safetySnapshot)) return;
   const days = String(safetyHoldDays);
   printText(
-    suggest(
+    suggestInTarget(
       hintWith`Safety snapshots are protected from deletion for ${days} days. To list them: ${suggested`relight snapshots`}\n`,
     ),
   );
