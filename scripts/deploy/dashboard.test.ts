@@ -20,10 +20,18 @@ interface Panel {
   readonly targets: readonly [{ readonly expr: string; readonly instant?: boolean }];
 }
 
-const { panels } = JSON.parse(readFileSync(join(root, "deploy/grafana/relight.json"), "utf8")) as { panels: Panel[] };
+const { panels, templating } = JSON.parse(readFileSync(join(root, "deploy/grafana/relight.json"), "utf8")) as {
+  panels: Panel[];
+  templating: { list: { name: string; definition?: string }[] };
+};
 
 /** The values of the dashboard's variables. The others are "All". */
 type Selection = Readonly<Record<string, string>>;
+
+const interpolate = (expression: string, selection: Selection): string =>
+  expression
+    .replaceAll("[$__range]", "[1h]")
+    .replace(/\$([a-z]+)/g, (_, variable: string) => selection[variable] ?? ".*");
 
 const production: Selection = { namespace: "prod" };
 const staging: Selection = { namespace: "staging" };
@@ -57,11 +65,7 @@ it("the dashboard shows a running agent, and keeps its history but no green 0 on
   ]);
   const query = (title: string, selection: Selection): Promise<readonly Series[]> => {
     const [{ expr, instant }] = panels.find((panel) => panel.title === title)?.targets ?? assert.fail(title);
-    const expression = expr.replaceAll("[$__range]", "[1h]");
-    return prometheus.query(
-      expression.replace(/\$(\w+)/g, (_, variable: string) => selection[variable] ?? ".*"),
-      instant ? undefined : startedAt,
-    );
+    return prometheus.query(interpolate(expr, selection), instant ? undefined : startedAt);
   };
   const values = async (title: string, selection: Selection): Promise<readonly unknown[]> =>
     (await query(title, selection)).map(({ value }) => value?.[1]);
@@ -79,7 +83,8 @@ it("the dashboard shows a running agent, and keeps its history but no green 0 on
     assert.deepEqual(await alarmRows({}), ["plain warning no-copy", "prod warning no-copy"]);
   }, 500);
   const metrics = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
-  stagingMetrics = metrics.replace(/^relight_alarm.*\n/gm, "");
+  // Only in staging does the account have a name, as in operator mode.
+  stagingMetrics = `${metrics.replace(/^relight_alarm.*\n/gm, "")}relight_account_info{account="$G",name="SHOP"} 1\n`;
 
   await agent.stop();
   await eventually(async () => {
@@ -94,6 +99,17 @@ it("the dashboard shows a running agent, and keeps its history but no green 0 on
       else assert.deepEqual(namespaces, new Set(["prod", "staging", undefined]), title);
     }
   }, 500);
+
+  const accountNames = async (selection: Selection): Promise<readonly unknown[]> =>
+    (await query("RPO usage (top 10 streams)", selection)).map(({ metric }) => metric.name);
+  assert.deepEqual([await accountNames(staging), await accountNames(production)], [["SHOP"], ["$G"]]);
+  const accountChoices = async (selection: Selection): Promise<readonly unknown[]> => {
+    const { definition = "" } = templating.list.find(({ name }) => name === "account") ?? assert.fail();
+    const series = await prometheus.query(interpolate(definition.replace(/^query_result/, ""), selection));
+    return series.map(({ metric }) => metric);
+  };
+  assert.deepEqual(await accountChoices(staging), [{ account: "$G", name: "SHOP" }]);
+  assert.deepEqual(await accountChoices(production), [{ account: "$G", name: "$G" }]);
 
   const neverSeen = { job: "other" };
   assert.deepEqual(await values("Active alarms", neverSeen), []);

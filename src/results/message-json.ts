@@ -2,6 +2,7 @@ import type { BucketObject } from "../archive/read/bucket-content.ts";
 import type { BucketKey } from "../archive/read/key-list.ts";
 import type { ArchivedMessage } from "../archive/read/message-source.ts";
 import { isoTime } from "../formats/directory/archive-facts.ts";
+import type { AccountNames } from "../jetstream/accounts/account-names.ts";
 import type { FoundMessage } from "../maintenance/inspect/find-everywhere.ts";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -10,6 +11,8 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 export interface ContextJson {
   /** "APP/ORDERS". */
   readonly stream?: string;
+  /** The name of the stream's account; only where `stream` has a key. */
+  readonly account_name?: string;
   /** At a time between two backups, if the stream may have been different. Warnings on stderr say how. */
   readonly exact?: false;
   /** With `relight diff`. */
@@ -18,6 +21,13 @@ export interface ContextJson {
   readonly warnings?: readonly string[];
   /** With `relight find`: the snapshots that have the message. */
   readonly snapshots?: FoundMessage["snapshots"];
+}
+
+/** The fields that name a stream. `stream`: "ACCOUNT/STREAM", as the repository has it. */
+export function streamContextJson(stream: string, names: AccountNames): ContextJson {
+  const account = stream.slice(0, stream.lastIndexOf("/"));
+  const name = names.nameOf(account);
+  return name === account ? { stream } : { stream, account_name: name };
 }
 
 export interface MessageJson extends ContextJson {

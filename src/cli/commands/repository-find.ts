@@ -4,7 +4,7 @@ import { isStreamName } from "../../formats/directory/backup-json.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { FoundMessage } from "../../maintenance/inspect/find-everywhere.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
-import { type MessageJson, messageJson } from "../../results/message-json.ts";
+import { type MessageJson, messageJson, streamContextJson } from "../../results/message-json.ts";
 import { countText } from "../../text/text.ts";
 import { visibleJson } from "../../text/visible-text.ts";
 import { beginsWithDate } from "../../time/moment.ts";
@@ -103,8 +103,10 @@ function foundRenderer(): Renderer<Searched, FoundMessage> {
       last = found.stream;
       return writeStdout(heading + details(found), terminalWidth());
     },
-    eventJson: ({ stream, snapshots, message }) =>
-      writeStdout(`${visibleJson({ stream, snapshots, ...messageJson(message, false) } satisfies MessageJson)}\n`),
+    eventJson: ({ stream, snapshots, message }) => {
+      const context = { ...streamContextJson(stream, shownNames()), snapshots };
+      return writeStdout(`${visibleJson({ ...context, ...messageJson(message, false) } satisfies MessageJson)}\n`);
+    },
     text: ({ count }) => {
       if (count === 0) printNothingFound();
     },

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { wasPresent } from "../../repository/snapshots/snapshot.ts";
-import type { ContextJson } from "../../results/message-json.ts";
+import { type ContextJson, streamContextJson } from "../../results/message-json.ts";
 import type { StreamSource } from "../../source/repository-source.ts";
 import { addSelectOptions, refuseEmptyRange, selectionFromFlags } from "../options/edit-options.ts";
 import { flagOption } from "../options/flag-option.ts";
@@ -16,6 +16,7 @@ import { messageLine } from "../output/message-lines.ts";
 import type { FoundValue, Listing, ListStyle } from "../output/print-content.ts";
 import { contentOf, listingRenderer, valueRenderer } from "../output/print-content.ts";
 import { printWarnings, toStreamWarnings } from "../output/print-text.ts";
+import { shownNames } from "../output/shown-names.ts";
 import { printEntries, printEntriesJson, warnOfOtherTimes } from "../output/stream-entries.ts";
 import { performCommand } from "../perform-command.ts";
 
@@ -174,5 +175,7 @@ export function printStreams(
 }
 
 /** What each JSON document says of its stream. */
-const fieldsOf = ({ name, warnings }: StreamSource): ContextJson =>
-  warnings.length > 0 ? { stream: name, exact: false } : { stream: name };
+const fieldsOf = ({ name, warnings }: StreamSource): ContextJson => ({
+  ...streamContextJson(name, shownNames()),
+  ...(warnings.length > 0 && { exact: false }),
+});
