@@ -68,7 +68,11 @@ export async function retain({ repository, settings, signal }: UpkeepContext): P
       ignoring("STORE_DENIED", "FILE_SYSTEM"),
     );
   }
-  await reportOf(repository, "retention", { ...retention, durationMs: elapsedMs(systemClock, startedAt) });
+  await reportOf(repository, "retention", {
+    ...retention,
+    deletesReceipts: true,
+    durationMs: elapsedMs(systemClock, startedAt),
+  });
   const { forgotten, kept, freedBytes, lockFailure, lockWarning } = retention;
   const text = `retention deleted ${countText(forgotten, "snapshot")}, kept ${groupDigits(kept)} and freed ${formatBytes(freedBytes)}${details}`;
   const ofLocks = lockFailure?.text ?? lockWarning;

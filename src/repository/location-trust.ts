@@ -38,6 +38,11 @@ export class LocationTrust {
     return new LocationTrust(await locationNames(address, settings), requiresEncryption);
   }
 
+  /** The location's name, with symlinks resolved. */
+  get location(): string | undefined {
+    return this.#locations.at(-1);
+  }
+
   /** The reason not to write messages to this repository: NOT_ENCRYPTED or REPOSITORY_CHANGED. Records nothing. */
   async findRefusal(repository: Identified): Promise<RelightError | undefined> {
     const { config, fingerprint, store } = repository;

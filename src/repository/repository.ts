@@ -18,6 +18,7 @@ import { ObjectReader, ObjectWriter } from "./packs/sealed-object.ts";
 import { withoutForgedGenerations } from "./packs/trimmed-pack.ts";
 import { DamageLog } from "./reports/damage-log.ts";
 import type { ReadTarget } from "./reports/read-failures.ts";
+import { SnapshotWitness } from "./snapshot-witness.ts";
 import type { Catalogue, PackObject, SnapshotName, WantedSnapshots } from "./snapshots/catalogue.ts";
 import { perStreamMarker, perStreamMarkerText } from "./snapshots/expiry-notes.ts";
 import { KeyedHash } from "./snapshots/keyed-hash.ts";
@@ -64,6 +65,8 @@ export class Repository implements Catalogue {
   readonly site: KnownSite | undefined;
   /** The site that a restore of these backups goes to. It gets the restore's records and safety snapshots. */
   readonly target: Repository;
+  /** Where it was opened, so that this host remembers its snapshots. Set it before any view is derived. */
+  location: string | undefined;
   readonly #whole: Store;
   readonly #packs: PackReader;
   #damageLog: DamageLog | undefined = new DamageLog(() => this.withoutDamageLog());
@@ -153,6 +156,7 @@ export class Repository implements Catalogue {
 
   #derived(repository: Repository): Repository {
     if (!this.#damageLog) repository.#damageLog = undefined;
+    repository.location = this.location;
     return repository;
   }
 
@@ -190,6 +194,14 @@ export class Repository implements Catalogue {
       this.keyRing.keys.messages.at(-1)?.recipient,
     ];
     return this.hash.of(Buffer.from(JSON.stringify(identity))).slice(0, 24);
+  }
+
+  get witness(): SnapshotWitness {
+    const { location, site, store } = this;
+    const hasPresent = location !== undefined && site !== undefined && site.ended !== "removed" && !store.asOf;
+    // The number of a further site can be used again. The first site has no lasting id until it has a note.
+    const key = hasPresent ? [location, this.fingerprint, site.number > 1 ? site.id : ""].join("\n") : undefined;
+    return new SnapshotWitness(this, { key, mayRecord: this.#damageLog !== undefined });
   }
 
   /** False for a key that can only write and list backups. */

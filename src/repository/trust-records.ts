@@ -49,8 +49,11 @@ function parseRecord(text: string): TrustRecord | undefined {
 }
 
 /** Replaces the record atomically, because a torn one would trust any repository. Throws FILE_SYSTEM. */
-export async function writeTrustRecord(record: TrustRecord): Promise<void> {
-  const path = pathOf(record.location);
+export const writeTrustRecord = (record: TrustRecord): Promise<void> =>
+  replaceStateFile(pathOf(record.location), record);
+
+/** Writes JSON atomically. Throws FILE_SYSTEM. */
+export async function replaceStateFile(path: string, record: object): Promise<void> {
   const staged = `${path}.${randomBytes(6).toString("hex")}.partial`;
   try {
     await mkdir(dirname(path), { recursive: true });

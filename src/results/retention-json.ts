@@ -88,6 +88,8 @@ export type PruneJson = Pick<PruneResult, "kept" | "deleted" | "locked"> & {
   readonly lock_failure?: ErrorJson | undefined;
   /** What the store's settings or this user's permissions rule out when locks are renewed. */
   readonly lock_warning?: string | undefined;
+  /** The IDs of snapshots that are gone without a `forget`. With any, their site keeps all its packs. */
+  readonly missing_snapshots?: readonly string[] | undefined;
 };
 
 const trimJson = ({ writtenBytes, ...counts }: TrimResult): PruneJson["trimmed"] => ({
@@ -104,4 +106,5 @@ export const pruneJson = (result: PruneResult): PruneJson => ({
   locks_renewed: result.renewedLocks,
   lock_failure: result.lockFailure && errorJson(result.lockFailure),
   lock_warning: result.lockWarning,
+  missing_snapshots: result.missingSnapshots,
 });

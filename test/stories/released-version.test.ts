@@ -3,6 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { findMissingSnapshots } from "../../src/repository/reports/missing-snapshots.ts";
 import { verifyRepository } from "../../src/repository/verify/verify-repository.ts";
 import { buildReleased, firstRelease, hasCommit } from "../support/build-released.ts";
 import { assertSameStream } from "../support/compare-streams.ts";
@@ -38,10 +39,13 @@ async function succeeds(story: RepositoryStory, ...words: readonly string[]): Pr
 }
 
 /** Lets the released version delete all that it will, and checks that it has deleted nothing needed. */
-async function thinOut(story: RepositoryStory): Promise<void> {
+async function thinOut(story: RepositoryStory, { leavesNoEvidence = false } = {}): Promise<void> {
   await succeeds(story, "forget", "--keep-last", "1");
   for (let step = 0; step < 2; step++) await succeeds(story, "prune", "--grace", "0s");
-  assert.deepEqual((await verifyRepository(await story.open(), { share: 1 })).damages, []);
+  const repository = await story.open();
+  // Without a backup of its own since, nothing tells its `forget` from a deletion by hand.
+  if (leavesNoEvidence) await repository.witness.accept((await findMissingSnapshots(repository)).missing);
+  assert.deepEqual((await verifyRepository(repository, { share: 1 })).damages, []);
 }
 
 let seed = 0;
@@ -77,7 +81,7 @@ describe("the released version", { skip }, () => {
     const long = await lastBackup(story.repository, "LONG");
     assert.deepEqual([short.record.segments.length, pagesIn(long.record).length], [3, 2]);
     const packs = (await story.repository.packs()).length;
-    await thinOut(story);
+    await thinOut(story, { leavesNoEvidence: true });
     assert.ok((await story.repository.packs()).length < packs / 2);
 
     const stored = await readStream(nc, "LONG");

@@ -2,6 +2,9 @@
 export const repositoryFiles: readonly string[] = [
   "src/repository/retention/forget.ts",
   "src/repository/retention/prune.ts",
+  "src/repository/snapshots/receipts.ts",
+  "src/repository/reports/missing-snapshots.ts",
+  "src/repository/snapshot-witness.ts",
   "src/repository/retention/split-packs.ts",
   "src/repository/losses/unreleased-losses.ts",
   "src/repository/retention/policy.ts",

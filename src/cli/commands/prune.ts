@@ -1,15 +1,19 @@
 import type { Command } from "commander";
 import { ExitCode, type RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { PruneResult } from "../../repository/retention/prune.ts";
 import { sumOf } from "../../repository/retention/trim-result.ts";
 import { pruneJson } from "../../results/retention-json.ts";
+import { countText } from "../../text/text.ts";
 import { addFlags } from "../options/flag-option.ts";
 import { openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import { printSummary, printText, printWarning, reportError } from "../output/print-text.ts";
 import { renderPruneResult } from "../output/prune-report.ts";
+import { suggest } from "../output/suggest.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
 
@@ -106,7 +110,11 @@ function combineSteps(first: PruneResult, second: PruneResult): PruneResult {
   return { ...second, deleted, trimmed, renewedLocks: first.renewedLocks + second.renewedLocks };
 }
 
-export function printPruneProblems({ lockWarning, lockFailure }: PruneResult): void {
+export function printPruneProblems({ lockWarning, lockFailure, missingSnapshots }: PruneResult): void {
+  if (missingSnapshots) {
+    const hint = hintWith`For details, run: ${suggested`relight verify`}`;
+    printWarning(`kept all packs for ${countText(missingSnapshots.length, "missing snapshot")}\n  ${suggest(hint)}\n`);
+  }
   if (lockWarning) printWarning(`${lockWarning}\n`);
   if (lockFailure) reportError(lockFailure);
 }

@@ -149,6 +149,7 @@ export async function guardWrites(
   opening: Opening = {},
 ): Promise<void> {
   const trust = await trustOf(flags, opening);
+  repository.location = trust.location;
   const refusal = await trust.findRefusal(repository);
   if (refusal && opening.isForBackups) throw refusal;
   if (refusal?.code === "REPOSITORY_CHANGED") warnOnce(refusal.message);

@@ -3,6 +3,7 @@ import { Flag } from "../../hints/flag.ts";
 import { type Hint, hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
+import { isMissingSnapshot } from "../../repository/reports/missing-snapshots.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
 import { type Shard, shardText } from "../../repository/snapshots/shard.ts";
 import { withinSite } from "../../repository/store/site-folder.ts";
@@ -104,7 +105,8 @@ function printVerified(
 
 /** The only snapshot that this advises to delete is one that cannot be read at all. Pure. */
 export function damageAdvice(damages: readonly Damage[]): Hint {
-  const objects = damages.map(({ object }) => withinSite(object));
+  const objects = damages.filter((damage) => !isMissingSnapshot(damage)).map(({ object }) => withinSite(object));
+  const lacksSnapshot = damages.some(isMissingSnapshot);
   const has = (folder: string): boolean => objects.some((object) => object.startsWith(folder));
   const unreadable = objects.flatMap((object) => /^snapshots\/(\d.*)/.exec(object)?.[1] ?? []);
   const advice: Hint[] = [];
@@ -121,6 +123,14 @@ export function damageAdvice(damages: readonly Damage[]): Hint {
       ...unreadable.map((id) => hintWith`  ${suggested`relight forget ${id}`}\n`),
     );
   }
+  if (lacksSnapshot) {
+    advice.push(
+      hintWith`A missing snapshot was deleted outside Relight, or the repository was rolled\n`,
+      hintWith`back. Put the file back if you have an exact copy. Until then, prune deletes\n`,
+      hintWith`nothing. A forget by Relight 1.4.0 or earlier has the same effect, so upgrade\n`,
+      hintWith`every host that runs forget.\n`,
+    );
+  }
   if (has("packs/")) {
     advice.push(
       hintWith`The next backup will re-upload damaged messages that are still on the server.\n`,
@@ -128,7 +138,7 @@ export function damageAdvice(damages: readonly Damage[]): Hint {
       hintWith`To recover the readable part of a damaged stream, restore it with ${Flag.salvage}.\n`,
     );
   }
-  if (objects.some((object) => !/^(?:keys\/|snapshots\/\d)/.test(object))) {
+  if (lacksSnapshot || objects.some((object) => !/^(?:keys\/|snapshots\/\d)/.test(object))) {
     advice.push(
       hintWith`To clear the alarm without deleting anything, accept the damage:\n`,
       hintWith`  ${suggested`relight verify --accept-damage`}\n`,

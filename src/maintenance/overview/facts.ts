@@ -52,6 +52,8 @@ export interface AgentReports {
     readonly forgotten: number;
     readonly kept: number;
     readonly freedBytes: number;
+    /** Releases up to 1.4.0 leave the receipts of the snapshots that they forget. */
+    readonly deletesReceipts?: true;
     /** Why the locks of the store were not renewed. */
     readonly lockFailure?: Failure | undefined;
     /** A limit of the store's locks. It raises no alarm. */
@@ -335,6 +337,8 @@ export class FactReader {
       },
     });
 
+    // Later reads rely on this host's memory, which costs no request.
+    const missing = await repository.witness.check({ newestReceipts: last === undefined });
     const streams = await this.#losses.complete([...mergeEntries(snapshots).values()]);
     const reports = await listReports(repository);
     const reportListing = `${reports.length} ${reports.at(-1)?.name}`;
@@ -387,6 +391,7 @@ export class FactReader {
       reports,
       // With read-only access, the log lacks what this read has found.
       failures: [...logged.failures, ...damagedSnapshots.map((name) => unreadableObject(name, now))],
+      missing: { ids: missing, at: now.toISOString() },
       verified: newest.verification?.content,
       last: streams,
       cache: once,

@@ -1,5 +1,6 @@
 import { catalogue } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { isMissingSnapshot, missingSnapshotIds } from "../../repository/reports/missing-snapshots.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Damage, Unavailable } from "../../repository/verify/findings.ts";
 import { countText, shortNameList } from "../../text/text.ts";
@@ -18,9 +19,10 @@ export function findingAlarms(facts: RepositoryFacts): readonly Alarm[] {
   const isOverwritten = ({ code }: Damage): boolean => code === "OBJECT_OVERWRITTEN";
   return [
     ...damageAlarms(
-      damages.filter((one) => !isOverwritten(one)),
+      damages.filter((one) => !isOverwritten(one) && !isMissingSnapshot(one)),
       facts.streams,
     ),
+    ...missingSnapshotAlarms(missingSnapshotIds(damages)),
     ...overwriteAlarms(damages.filter(isOverwritten)),
     ...(content?.unavailable ?? []).map(unavailableAlarm),
   ].map((told) => ({
@@ -56,6 +58,16 @@ function damageAlarms(damages: readonly Damage[], last: readonly StreamEntry[]):
           "For repair steps, run: relight verify",
         ];
   return [{ id: "damaged", kind: "damaged", ...causedBy(wrong, { text: `${first.object}: ${first.text}`, hint }) }];
+}
+
+function missingSnapshotAlarms(ids: readonly string[]): readonly Told[] {
+  if (ids.length === 0) return [];
+  const wrong = `${countText(ids.length, "snapshot")} ${ids.length === 1 ? "is" : "are"} missing from the repository`;
+  const failure = {
+    text: `${ids.at(-1)}${ids.length === 1 ? " was" : " and older ones were"} deleted outside Relight, or the repository was rolled back`,
+    hint: `Put the missing files back from a copy of the repository. If that is not possible, clear the alarm with: ${shellCommand`relight verify --accept-damage`}`,
+  };
+  return [{ id: "missing-snapshots", kind: "damaged", ...causedBy(wrong, failure) }];
 }
 
 function overwriteAlarms([first]: readonly Damage[]): readonly Told[] {

@@ -1,5 +1,11 @@
 import { lacksPiece } from "../../repository/reports/damage-log.ts";
 import {
+  confirmMissing,
+  isMissingSnapshot,
+  missingSnapshot,
+  missingSnapshotIds,
+} from "../../repository/reports/missing-snapshots.ts";
+import {
   type AffectedSearch,
   failsAgain,
   failureKey,
@@ -28,6 +34,8 @@ export interface FoundDamage extends Damage {
 interface DamageSources {
   readonly reports: readonly ReportName[];
   readonly failures: readonly ReadFailure[];
+  /** The snapshots that this host has just found missing, with the time of the check. */
+  readonly missing: { readonly ids: readonly string[]; readonly at: string };
   /** The last verification of the whole repository, with only the damage that is still present. */
   readonly verified: VerifiedRepository | undefined;
   /** The last backup of each stream. */
@@ -42,14 +50,16 @@ interface DamageSources {
 export async function readFoundDamage(site: Repository, sources: DamageSources): Promise<readonly FoundDamage[]> {
   const { reports, failures, verified, last, cache } = sources;
   const verifications = lastVerificationReports(reports);
-  const found: FoundDamage[] = [];
+  const found = await readMissingSnapshots(site, sources);
   for (const report of verifications.filter(({ kind }) => kind !== verificationKind())) {
     const ofShard = await cache(report.name, () => readIntactReport<VerifiedRepository>(site, report));
     if (!ofShard?.damages.length) continue;
     const { damages } = withPresentDamage(ofShard, await site.withSetAside.snapshots(), last);
     found.push(...damages.map((damage) => ({ ...damage, at: report.time.toISOString() })));
   }
-  const open = failures.filter((failure) => !isVerified(failure, verified, verifications[0]?.time));
+  const open = failures.filter(
+    (failure) => !isMissingSnapshot(failure) && !isVerified(failure, verified, verifications[0]?.time),
+  );
   if (open.length === 0) return found;
 
   const repository = site.withoutDamageLog();
@@ -61,6 +71,16 @@ export async function readFoundDamage(site: Repository, sources: DamageSources):
     if (isPresent) found.push({ ...failureDamage(failure, backups), at: failure.at });
   }
   return found;
+}
+
+/** Oldest first. One from the damage log may have been put back or accepted since. */
+async function readMissingSnapshots(site: Repository, { failures, missing }: DamageSources): Promise<FoundDamage[]> {
+  const logged = await confirmMissing(site, missingSnapshotIds(failures));
+  const loggedAt = new Map(failures.map(({ object, at }) => [object, at]));
+  return [...new Set([...logged.missing, ...missing.ids])]
+    .sort()
+    .map(missingSnapshot)
+    .map((damage) => ({ ...damage, streams: [], snapshots: [], at: loggedAt.get(damage.object) ?? missing.at }));
 }
 
 /** Whether a verification accounts for the failure, so that its own alarm or acceptance applies. Pure. */

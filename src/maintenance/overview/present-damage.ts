@@ -1,3 +1,4 @@
+import { isMissingSnapshot } from "../../repository/reports/missing-snapshots.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -21,6 +22,8 @@ export function withPresentDamage(
   const present = new Set(snapshots.flatMap(({ id, name }) => [id, name]));
   const isInLast = (damage: Damage): boolean => last.some((entry) => needs(entry, damage));
   const isPresent = (damage: Damage): boolean => {
+    // `readFoundDamage` has those that are still missing.
+    if (isMissingSnapshot(damage)) return false;
     if (/^snapshots\/\d/.test(damage.object)) return present.has(damage.object);
     return damage.snapshots.length === 0 || damage.snapshots.some((id) => present.has(id)) || isInLast(damage);
   };

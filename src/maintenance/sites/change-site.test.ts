@@ -45,7 +45,11 @@ describe("removing a site", () => {
     assert.equal(entries.length, 1, "the removal is in the audit log of the other sites");
     await remove("site2");
     await assert.rejects(remove("site20"), /the only site with backups/);
-    assert.deepEqual(scene.deleted(), expected.toSpliced(3, 0, entries).flat());
+    assert.deepEqual(
+      scene.deleted().filter((name) => !name.includes("receipts/")),
+      expected.toSpliced(3, 0, entries).flat(),
+    );
+    assert.deepEqual([await scene.names("receipts/"), await scene.names("site-2/")], [[], []]);
     assert.deepEqual(await removedSites(), ["site1", "site2"]);
   });
 

@@ -9,7 +9,8 @@ import { siteNamed, sitesWithBackups } from "../../repository/sites/pick-sites.t
 import { readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
 import { openQuestions, undecided } from "../../repository/sites/site-questions.ts";
 import { perStreamMarker } from "../../repository/snapshots/expiry-notes.ts";
-import { tryDelete } from "../../repository/store/deletions.ts";
+import { deleteSnapshots, receiptPrefix } from "../../repository/snapshots/receipts.ts";
+import { isWithdrawal, tryDelete } from "../../repository/store/deletions.ts";
 import { listOwn } from "../../repository/store/object-names.ts";
 import { isOfAllSites } from "../../repository/store/site-folder.ts";
 import type { StoredObject } from "../../repository/store/store.ts";
@@ -69,8 +70,11 @@ export async function removeSite(
   const sites = await readSites(repository);
   const site = siteNamed(sites, name);
   const own = repository.ofSite({ ...site, aside: undefined, setAside: undefined });
+  // Until the site has ended, a withdrawal tells other hosts that its newest snapshot was deleted on purpose.
+  const isWithdrawnReceipt = (object: StoredObject): boolean =>
+    object.name.startsWith(receiptPrefix) && isWithdrawal(object);
   const list = async (): Promise<readonly StoredObject[]> =>
-    (await listOwn(own.store, "")).filter((object) => !isOfAllSites(object.name));
+    (await listOwn(own.store, "")).filter((object) => !isOfAllSites(object.name) && !isWithdrawnReceipt(object));
   const [objects, snapshots] = await Promise.all([list(), own.snapshots()]);
   const claim = openQuestions(sites, site).find(({ asker, displacedAt }) => asker !== site || displacedAt);
   if (claim) throw undecided(claim, `removing ${name}`);
@@ -85,14 +89,20 @@ export async function removeSite(
     });
   // Neither a kill nor a lock may leave a snapshot without its packs, or without the notes that say which of its
   // backups have expired.
-  await deleteAll(objects.filter(({ name }) => isSnapshot(name)));
+  await deleteSnapshots(
+    own,
+    snapshots.map(({ id }) => id),
+    { deleting: own.deleting, concurrency, signal },
+  );
   if ((await own.snapshots()).length === 0) await deleteAll(await list());
   const names = (await list()).map((one) => one.name).filter((name) => isSnapshot(name) || name.startsWith("logs/"));
   // A user who may not delete may not be allowed to write either. The result says what is kept.
   await noteUnwanted(own, { names, by: "person" }).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
   const kept = (await list()).length;
-  if (kept === 0)
+  if (kept === 0) {
     await withSites(repository, (now) => writeSite(repository, { ...siteNamed(now, name), ended: "removed" }));
+    await deleteAll(await listOwn(own.store, receiptPrefix));
+  }
   // The site's own log is deleted with it.
   const others = sites.filter((other) => other !== site && other.ended !== "removed");
   const extent = kept === 0 ? "Removed" : "Partly removed";

@@ -5,6 +5,7 @@ import { objectOf } from "../packs/pack-writer.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { latestEntries } from "../snapshots/latest-entries.ts";
 import { packsOf } from "../snapshots/snapshot.ts";
+import { confirmMissing, isMissingSnapshot, missingSnapshot, missingSnapshotIds } from "./missing-snapshots.ts";
 import {
   failsAgain,
   failureKey,
@@ -76,8 +77,11 @@ export const lacksPiece = (failure: ReadFailure): boolean => isOfPack(failure) &
 export async function recheckDamageLog(repository: Rereader): Promise<LoggedDamage> {
   const { packs, failures } = await readDamageLog(repository);
   const affected = await findAffectedBackups(repository, failures);
+  const { missing } = await confirmMissing(repository, missingSnapshotIds(failures));
+  const stillMissing = new Set(missing.map((id) => missingSnapshot(id).object));
   const cleared = new Set<string>();
   await inParallel(failures, 8, async (failure) => {
+    if (stillMissing.has(failure.object)) return;
     const isNeeded = !isOfPack(failure) || affected.has(failureKey(failure));
     const mayLast = isNeeded && (lacksPiece(failure) || (await failsAgain(repository, failure).catch(() => true)));
     if (!mayLast) cleared.add(failureKey(failure));
@@ -85,6 +89,24 @@ export async function recheckDamageLog(repository: Rereader): Promise<LoggedDama
   const left = { packs, failures: failures.filter((failure) => !cleared.has(failureKey(failure))) };
   if (cleared.size > 0) await ifWritable(writeDamageReport(repository, { ...left, cleared: [...cleared] }));
   return left;
+}
+
+/** A lifecycle rule can delete thousands, which must not displace the failed reads. */
+const maxMissingSnapshots = 100;
+
+/** Adds the newest of these snapshots, which must have receipts. Idempotent. Throws the store's errors. */
+export async function logMissingSnapshots(catalogue: Catalogue, ids: readonly string[]): Promise<void> {
+  if (ids.length === 0) return;
+  const { packs, failures } = await readDamageLog(catalogue);
+  const logged = new Set(failures.filter(isMissingSnapshot).map(({ object }) => object));
+  const newest = ids.toSorted().slice(-maxMissingSnapshots).map(missingSnapshot);
+  const added = newest.filter(({ object }) => !logged.has(object));
+  if (added.length === 0) return;
+  const at = (await catalogue.store.now()).toISOString();
+  await writeDamageReport(catalogue, {
+    packs,
+    failures: [...failures, ...added.map((failure) => ({ ...failure, at }))],
+  });
 }
 
 function writeDamageReport(catalogue: Catalogue, { failures, ...rest }: DamageReport & LoggedDamage): Promise<unknown> {

@@ -40,7 +40,7 @@ export const damagedOffset = ({ code, piece }: Failure): number | undefined =>
 /** Two failures with the same key are the same damage. Pure. */
 export const failureKey = (failure: Failure): string => `${failure.object} ${damagedOffset(failure) ?? "*"}`;
 
-/** Only a pack can be missing: Relight itself deletes snapshots and objects of the log. Pure. */
+/** Relight itself deletes snapshots and objects of the log, so a read proves only that a pack is missing. Pure. */
 export const showsDamage = (target: ReadTarget, error: unknown): boolean =>
   isDamage(error) && (error.code !== "OBJECT_MISSING" || isOfPack(target));
 

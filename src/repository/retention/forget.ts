@@ -5,11 +5,13 @@
 import { recordBeforeRemoval } from "../daily/update-daily-records.ts";
 import { recordOperation } from "../history/operation.ts";
 import type { LogExpiry } from "../log/expire-log.ts";
+import { findMissingSnapshots } from "../reports/missing-snapshots.ts";
 import type { Repository } from "../repository.ts";
 import { removeTruncatedObjects } from "../runs/truncated-objects.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { retryIfForgotten } from "../snapshots/find-snapshot.ts";
-import { tryDelete } from "../store/deletions.ts";
+import { deleteSnapshots } from "../snapshots/receipts.ts";
+import { deleteSpare, tryDelete } from "../store/deletions.ts";
 import { RefusedWrites } from "../store/refused-writes.ts";
 import { affectedSnapshots, describeForget } from "./describe-forget.ts";
 import { expireBackups } from "./expire-backups.ts";
@@ -92,7 +94,7 @@ async function applyPlan(
   // Log objects that could not be deleted still need their snapshots, so plan again as if none had expired.
   const feasible = isLogLocked ? await readAndPlan(catalogue, withWholeLog(policy)) : requested;
 
-  const { deleted, locked } = await deleteSnapshots(catalogue, requested.plan, feasible.plan);
+  const { deleted, locked } = await deleteUnwanted(catalogue, requested.plan, feasible.plan);
   if (isPerStream(policy) && isFormatReady)
     await writes.attempt(() => expireBackups(catalogue, feasible.state, { plan: feasible.plan, deleted }));
 
@@ -148,21 +150,18 @@ interface SnapshotDeletions {
 }
 
 /** Deletes the snapshots that neither plan keeps. */
-async function deleteSnapshots(
+async function deleteUnwanted(
   catalogue: Catalogue,
   requested: RetentionPlan,
   feasible: RetentionPlan,
 ): Promise<SnapshotDeletions> {
   const stillNeeded = new Set(feasible.snapshots.filter(isKept).map(({ snapshot }) => snapshot.id));
-  const deleted = new Set<string>();
-  const locked = new Set<string>();
-  for (const decision of requested.snapshots) {
-    if (isKept(decision)) continue;
-    const { id, name } = decision.snapshot;
-    const isDeleted = !stillNeeded.has(id) && (await tryDelete(catalogue.deleting, name));
-    if (isDeleted) deleted.add(id);
-    else locked.add(name);
-  }
+  const unwanted = requested.snapshots.filter((decision) => !isKept(decision)).map(({ snapshot }) => snapshot);
+  const ids = unwanted.map(({ id }) => id).filter((id) => !stillNeeded.has(id));
+  // Otherwise they would raise an alarm once the evidence of the earlier release is deleted.
+  await deleteSpare(catalogue.deleting, (await findMissingSnapshots(catalogue)).spent);
+  const deleted = await deleteSnapshots(catalogue, ids, { deleting: catalogue.deleting });
+  const locked = new Set(unwanted.filter(({ id }) => !deleted.has(id)).map(({ name }) => name));
   return { deleted, locked };
 }
 

@@ -79,7 +79,12 @@ describe("a repository with concurrent writers", () => {
         }
       };
       await world.play(["a", "b", "c"].map(actor));
-      assert.deepEqual(world.overwritten, [], `seed ${seed}`);
+      // Only the name of a withdrawal counts.
+      assert.deepEqual(
+        world.overwritten.filter((name) => !name.startsWith("receipts/")),
+        [],
+        `seed ${seed}`,
+      );
       for (const snapshot of committed) {
         if (!world.objects.has(`snapshots/${snapshot.id}`)) continue;
         const lost = [...packsOf(snapshot)].filter((pack) => !world.objects.has(`packs/${pack}`));

@@ -119,10 +119,10 @@ describe("removing truncated objects", () => {
     const { catalogue, snapshot, note } = withPendingSnapshot();
     catalogue.fail("delete", catalogue.put(snapshot, damaged), "DELETION_REFUSED");
     await removeTruncatedObjects(catalogue);
-    assert.deepEqual(catalogue.names(), [snapshot, note]);
+    assert.deepEqual(catalogue.names("snapshots/"), [snapshot, note]);
     catalogue.onRequest = () => {};
     await removeTruncatedObjects(catalogue);
-    assert.deepEqual(catalogue.names(), []);
+    assert.deepEqual(catalogue.names("snapshots/"), []);
   });
 });
 

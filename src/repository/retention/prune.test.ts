@@ -126,7 +126,7 @@ describe("RP-51: a prune keeps a pack that is due", () => {
     catalogue.put(pending, { snapshot: id, packs: ["a"] });
     await assert.rejects(pruneRepository(catalogue, { dryRun: true }), { code: "REPOSITORY_DAMAGED" });
     await pruneRepository(catalogue);
-    assert.deepEqual(foldersIn(catalogue), ["history"]);
+    assert.deepEqual(foldersIn(catalogue), ["history", "receipts"]);
   });
 });
 

@@ -3,6 +3,8 @@ import { inParallel } from "../../system/in-parallel.ts";
 import { formatBytes } from "../../text/text.ts";
 import { expireHistory } from "../daily/update-daily-records.ts";
 import { recordOperation } from "../history/operation.ts";
+import { logMissingSnapshots } from "../reports/damage-log.ts";
+import { findMissingSnapshots } from "../reports/missing-snapshots.ts";
 import type { Repository } from "../repository.ts";
 import { endNote } from "../runs/end-note.ts";
 import { duePacks, type PruneNote, readPruneNotes, writePruneNote } from "../runs/prune-notes.ts";
@@ -42,6 +44,8 @@ export interface PruneResult {
   readonly noted: { readonly packs: number; readonly bytes: number };
   /** Set if the site has retention per stream. `kept` includes the parts that are not freed yet. */
   readonly trimmed?: TrimResult | undefined;
+  /** The ids of the snapshots that are gone without a `forget`. With any, no pack is deleted or trimmed. */
+  readonly missingSnapshots?: readonly string[] | undefined;
   /** How many needed objects had their lock renewed, if the store locks objects. */
   readonly renewedLocks: number;
   /** LOCKS_NOT_RENEWED, if needed objects may be left without a new lock. */
@@ -62,6 +66,7 @@ const defaultGraceMs = 24 * 3_600_000;
  * in a note. A prune after the grace period, by the store's clock, deletes those that are still unreferenced.
  *
  * If reading the repository fails, it throws before it deletes anything: a damaged snapshot could need any pack.
+ * So could a missing one, which may still be put back. All packs then count as needed, and get new locks.
  * A refused write stops no deletion and no renewal of a lock, because a full store depends on both.
  */
 export function pruneRepository(catalogue: Catalogue, options: PruneOptions = {}): Promise<PruneResult> {
@@ -90,14 +95,22 @@ async function prune(
   const now = await repository.store.now();
   const isDue = new Set([...duePacks(notes, now), ...(dryRun ? packsIn(early) : [])]);
   const unwanted = dryRun ? new Set<string>() : await unwantedNames(repository, writes);
-  const { needed, spare, ending, siteRecords } = await splitPacks(repository, now, onProgress, unwanted);
+  const split = await splitPacks(repository, now, onProgress, unwanted);
+  // This follows the reading of the snapshots, so it also finds one that has vanished meanwhile.
+  const { missing } = await findMissingSnapshots(repository);
+  const keepsAll = missing.length > 0;
+  const { needed, spare, ending, siteRecords } = keepsAll
+    ? { ...split, needed: [...split.needed, ...split.spare], spare: [], ending: [] }
+    : split;
+  const ofMissing = keepsAll && { missingSnapshots: missing };
   const due = spare.filter(({ id }) => isDue.has(id));
   const noted = spare.filter(({ id }) => !isDue.has(id));
   const trimOptions = { now, graceMs, maxRewriteBytes, dryRun, writes };
-  const beginTrim = async () => (hasTrimmedPacks(repository) ? await startTrim(repository, trimOptions) : undefined);
+  const beginTrim = async () =>
+    hasTrimmedPacks(repository) && !keepsAll ? await startTrim(repository, trimOptions) : undefined;
   if (dryRun) {
     const sizes = await finishTrim(repository, needed, await beginTrim());
-    return { ...sizes, noted: total(noted), deleted: total(due), locked: total([]), renewedLocks: 0 };
+    return { ...sizes, ...ofMissing, noted: total(noted), deleted: total(due), locked: total([]), renewedLocks: 0 };
   }
 
   // Deletions come first, because they make room for the writes.
@@ -112,9 +125,10 @@ async function prune(
   // Best effort: they only take a little space.
   await deleteLeftovers(repository.store, now).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
   await expireHistory(repository, now).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
+  await writes.attempt(() => logMissingSnapshots(repository, missing));
   // A run that is still under way names its record only at its end.
   const sites = { named: siteRecords.named, now, graceMs: Math.max(graceMs, now.getTime() - siteRecords.since) };
-  const spareRecords = await spareSiteRecords(repository, sites);
+  const spareRecords = keepsAll ? [] : await spareSiteRecords(repository, sites);
   for (const name of spareRecords)
     await tryDelete(repository.store, name).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
   const trim = await beginTrim();
@@ -125,7 +139,7 @@ async function prune(
   const locks = await renewLocks(repository, notLasting, now);
   const sizes = await finishTrim(repository, needed, trim);
   const counts = { noted: total(noted), deleted: total(deleted), locked: total(locked) };
-  return { ...sizes, ...counts, ...locks, ...(writes.first && { writeFailure: writes.first }) };
+  return { ...sizes, ...counts, ...locks, ...ofMissing, ...(writes.first && { writeFailure: writes.first }) };
 }
 
 interface NoteUpdate extends Pick<TrimOptions, "now" | "graceMs" | "writes"> {
@@ -229,7 +243,9 @@ export async function pruneSites(sites: readonly Catalogue[], options: PruneOpti
   }
   const sum = (key: "kept" | "deleted" | "locked" | "noted"): PackCount => sumOf(results.map((result) => result[key]));
   const trims = results.flatMap(({ trimmed }) => trimmed ?? []);
+  const missingSnapshots = results.flatMap((result) => result.missingSnapshots ?? []);
   return {
+    ...(missingSnapshots.length > 0 && { missingSnapshots }),
     ...(trims.length > 0 && { trimmed: sumOfTrims(trims) }),
     kept: sum("kept"),
     deleted: sum("deleted"),

@@ -22,7 +22,7 @@ describe("a run", () => {
     await run.commit(contentOf());
     assert.deepEqual(
       scene.mutations.map(({ kind, name }) => `${kind} ${/pending/.test(name) ? "note" : name.split("/")[0]}`),
-      [...Array<string>(6).fill("put packs"), "put note", "put snapshots", "delete note"],
+      [...Array<string>(6).fill("put packs"), "put note", "put snapshots", "put receipts", "delete note"],
     );
     scene.fail("put", "packs/", "STORE_FAILED");
     await run.messages.add(Buffer.from("x"));

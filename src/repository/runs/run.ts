@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { RelightError } from "../../errors.ts";
+import { ignoring, RelightError } from "../../errors.ts";
 import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";
 import { newestTime } from "../../time/newest-time.ts";
@@ -136,6 +136,8 @@ export class Run implements AsyncDisposable {
     // The run can build on committed backups, and on the checkpoints of other runs.
     const otherCheckpoints = await readCheckpoints(repository, storeTime, shard, note);
     const snapshots = await lastRuns(repository, { shard, skipsIncluded: true });
+    // Once this run has committed, a rollback of the repository would look like retention.
+    await repository.witness?.check().catch(ignoring());
     const committed = mergeEntries(snapshots, shard);
     // A checkpoint dated in the future by a wrong clock would hide the backups that came after it.
     const resumable = otherCheckpoints.map(({ progress }) =>
@@ -260,6 +262,7 @@ export class Run implements AsyncDisposable {
     try {
       await this.#checkPacks(snapshot);
       await this.#repository.writeSnapshot(snapshot);
+      await this.#repository.witness?.confirm(snapshot.id);
     } finally {
       await endNote(this.#repository, pending);
     }

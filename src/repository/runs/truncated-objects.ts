@@ -1,7 +1,8 @@
 import { ignoring, isRelightError } from "../../errors.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
+import { deleteSnapshots } from "../snapshots/receipts.ts";
 import type { Shard } from "../snapshots/shard.ts";
-import { tryDelete, withoutWithdrawn } from "../store/deletions.ts";
+import { withoutWithdrawn } from "../store/deletions.ts";
 import { listOwn, listOwnEnds } from "../store/object-names.ts";
 import { isWithheld } from "../store/store.ts";
 import { endNote } from "./end-note.ts";
@@ -24,7 +25,8 @@ export async function removeTruncatedObjects(catalogue: Catalogue, shard?: Shard
     const isWritten = note?.snapshot !== undefined && (await listOwn(catalogue.store, written)).length > 0;
     const isTruncated = isWritten && (await readUnlessTruncated(catalogue, written)) === undefined;
     // The note stays with a snapshot that the store keeps, so that a later run deletes both.
-    if (isTruncated && !(await tryDelete(catalogue.deleting, written))) continue;
+    if (isTruncated && (await deleteSnapshots(catalogue, [note.snapshot], { deleting: catalogue.deleting })).size === 0)
+      continue;
     // A note is obsolete once its snapshot exists.
     if (isWritten || note === undefined) await endNote(catalogue, name).catch(ignoring("FILE_SYSTEM", "STORE_DENIED"));
   }

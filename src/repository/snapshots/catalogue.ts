@@ -49,6 +49,18 @@ export interface SnapshotOrder {
   correct(moves: readonly Move[]): Promise<void>;
 }
 
+/** Keeps evidence of snapshots, so that one cannot vanish unnoticed. */
+export interface Witness {
+  /** Call it when a snapshot is stored. It ignores the store's errors. */
+  confirm(id: string): Promise<void>;
+  /**
+   * Returns the ids of the snapshots that this host misses in the last listing, and records them if it may. It makes no
+   * request if the listing has the newest snapshot that this host knows. `newestReceipts` costs one more listing, and
+   * also works on a host that knows none. Throws the store's errors.
+   */
+  check(options?: { readonly newestReceipts?: boolean }): Promise<readonly string[]>;
+}
+
 /** The part of a repository that runs and prunes use: its lists of objects and its metadata. */
 export interface Catalogue {
   readonly store: Pick<Store, "list" | "listEnds" | "lookUp" | "delete" | "now" | "renewLocks" | "history" | "asOf">;
@@ -58,6 +70,8 @@ export interface Catalogue {
   readonly withSetAside: Catalogue;
   /** Without it, the times of snapshots are never corrected. */
   readonly timeline?: SnapshotOrder;
+  /** Without it, snapshots get no receipts. */
+  readonly witness?: Witness;
   packs(): Promise<readonly PackObject[]>;
   /** Oldest first. */
   snapshots(wanted?: WantedSnapshots): Promise<readonly SnapshotName[]>;

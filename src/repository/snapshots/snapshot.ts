@@ -135,6 +135,8 @@ export interface Snapshot {
 interface StoredSnapshot extends Omit<Snapshot, "id" | "shard" | "streams"> {
   readonly format: "relight-snapshot";
   readonly formatVersion: 1;
+  /** Its writer stores receipts, and deletes them when it forgets snapshots. Releases up to 1.4.0 do neither. */
+  readonly receipts?: true;
   /** Names of packs, which the streams refer to by their index. */
   readonly packs: readonly string[];
   readonly streams: readonly StoredEntry[];
@@ -185,6 +187,7 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
     format: "relight-snapshot",
     formatVersion: 1,
     ...rest,
+    receipts: true,
     packs,
     compared: streams.map(({ compared }) => (compared ? [compared.at, compared.since, compared.next] : null)),
     // Without the field, `savedByOlderRelease` would take the backup after a restore for a safety backup.
@@ -213,11 +216,18 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
  */
 const poisonEntries = [["", "", ["a snapshot of a shard. Upgrade Relight", 0, 0], []]];
 
+/** Whether the release that has stored a snapshot knows receipts. Pure. */
+export function isOfReleaseWithReceipts(stored: unknown): boolean {
+  const { ofShard = stored as StoredSnapshot } = stored as { readonly ofShard?: StoredSnapshot };
+  return ofShard.receipts === true;
+}
+
 export function decodeSnapshot(id: string, stored: unknown): Snapshot {
   const { ofShard = stored as StoredSnapshot } = stored as { readonly ofShard?: StoredSnapshot };
   const {
     format: _format,
     formatVersion: _version,
+    receipts: _receipts,
     packs,
     streams,
     compared,

@@ -42,6 +42,8 @@ export class Timeline implements SnapshotOrder {
   #inferred: { readonly key: string; readonly corrections: readonly TimeCorrection[] } = noneInferred;
   corrections = new TimeCorrections();
   readonly expiry: ExpiryReader;
+  /** What `list` or `newest` has returned last. */
+  lastListing: readonly SnapshotName[] | undefined;
 
   constructor(objects: Objects, created: Date) {
     this.#objects = objects;
@@ -73,6 +75,7 @@ export class Timeline implements SnapshotOrder {
     if (hasMisdated || missesMovedSnapshot || newest.length < newestRuns) return await this.list();
     this.#inferred = noneInferred;
     this.corrections = corrections;
+    this.lastListing = newest;
     return newest;
   }
 
@@ -84,7 +87,8 @@ export class Timeline implements SnapshotOrder {
       this.#groupByTrust(sortByCorrectedTime(named, new TimeCorrections(storedCorrections)), objects),
     );
     this.corrections = new TimeCorrections([...storedCorrections, ...inferred]);
-    return sortByCorrectedTime(named, this.corrections);
+    this.lastListing = sortByCorrectedTime(named, this.corrections);
+    return this.lastListing;
   }
 
   async #readStoredCorrections(objects: readonly StoredObject[]): Promise<readonly TimeCorrection[]> {

@@ -17,6 +17,7 @@ const ownNames = new RegExp(
     `snapshots/hold-${snapshot}-manual`,
     "snapshots/(?:prune|pending|pending-copy|release|unwanted|expired)-[0-9a-f]{16}(?:-withdrawn)?",
     String.raw`snapshots/clock-\d{8}-[0-9a-f]{8}`,
+    `receipts/${snapshot}(?:-withdrawn)?`,
     `sites/${snapshot}`,
     `(?:reports|history)/${snapshot}-[a-z][a-z0-9-]*`,
     `daily/${snapshot}`,

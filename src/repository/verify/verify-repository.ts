@@ -9,15 +9,17 @@ import { logChecks } from "../log/verify-log.ts";
 import { groupPacks, type PackObject, readAvailableBytes } from "../packs/pack-objects.ts";
 import { type PiecePlace, packPrefix } from "../packs/pack-writer.ts";
 import { isTrimmed, packBytesOf, packIdOf } from "../packs/trimmed-pack.ts";
-import { recheckDamageLog } from "../reports/damage-log.ts";
+import { logMissingSnapshots, recheckDamageLog } from "../reports/damage-log.ts";
+import { findMissingSnapshots, missingSnapshot, missingSnapshotIds } from "../reports/missing-snapshots.ts";
 import { ifWritable, listReports, readReport, reportPrefix, writeReport } from "../reports/reports.ts";
 import type { Repository } from "../repository.ts";
 import { verifySiteRecords } from "../sites/site-upkeep.ts";
 import type { SnapshotName } from "../snapshots/catalogue.ts";
 import { isUnreadable, readableSnapshots } from "../snapshots/latest-entries.ts";
 import { NeededPieces } from "../snapshots/needed-pieces.ts";
+import { receiptPrefix } from "../snapshots/receipts.ts";
 import { SegmentReader } from "../snapshots/segment-reader.ts";
-import { isInShard, realShard, type Shard } from "../snapshots/shard.ts";
+import { isInShard, realShard, type Shard, shardOfId } from "../snapshots/shard.ts";
 import { overlaps } from "../snapshots/shard-cover.ts";
 import type { Segment } from "../snapshots/stream-record.ts";
 import { correctionPrefix } from "../snapshots/timeline.ts";
@@ -41,21 +43,25 @@ export interface VerifyOptions extends Context {
   readonly share?: DataSubset | undefined;
   /** Known damage, by its object. Those packs are always read. For a key that cannot read them, they stay damaged. */
   readonly suspects?: ReadonlyMap<string, Damage | undefined> | undefined;
+  /** The ids of the snapshots that this host misses. They may have lost their receipts too. */
+  readonly missing?: readonly string[] | undefined;
   /** Reports progress: first snapshots read, then bytes of packs. */
   readonly onRead?: ((what: "snapshots" | "packs", done: number, total: number) => void) | undefined;
 }
 
 /**
- * Checks all snapshots, records and reports, and that every pack exists and is not archived. It also checks the messages in the requested
- * share of packs. Throws CANCELLED.
+ * Checks all snapshots, records and reports, that no snapshot is missing, and that every pack exists and is not archived.
+ * It also checks the messages in the requested share of packs. Throws CANCELLED.
  */
 export async function verifyRepository(
   { withSetAside: repository, readsMessages }: Repository,
-  { share = 0, suspects, shard, signal, onRead }: VerifyOptions = {},
+  { share = 0, suspects, missing = [], shard, signal, onRead }: VerifyOptions = {},
 ): Promise<VerifiedRepository> {
   const found = new Map<string, Finding>();
   const report = (damage: Finding): void => void (found.has(damage.object) || found.set(damage.object, damage));
   const { snapshots, segments, siteRecords } = await readCatalogue(repository, report, { shard, signal, onRead });
+  for (const id of [...(await findMissingSnapshots(repository)).missing, ...missing])
+    if (overlaps(shardOfId(id), shard)) report(missingSnapshot(id));
   const isFirst = !shard?.index;
   const others = [
     [reportPrefix, () => repository.store.list(reportPrefix)] as const,
@@ -138,7 +144,10 @@ export async function verifyRepository(
       if (!isRelightError(error, "OBJECT_MISSING")) report(toFinding(error, object));
     }
   });
-  const besides = objects.filter(({ name }) => isFirst && !name.startsWith(packPrefix));
+  // Only the name of a receipt counts.
+  const besides = objects.filter(
+    ({ name }) => isFirst && !name.startsWith(packPrefix) && !name.startsWith(receiptPrefix),
+  );
   for (const finding of [...needed, ...besides].flatMap(overwriting)) report(finding);
   return {
     snapshots,
@@ -246,7 +255,7 @@ async function damagedOffsets(repository: Repository, segments: Iterable<Segment
 /** A report lists at most this many damaged objects. */
 const reportedDamages = 100;
 
-export interface ReportOptions extends Omit<VerifyOptions, "suspects"> {
+export interface ReportOptions extends Omit<VerifyOptions, "suspects" | "missing"> {
   /** Without this, it also works with read-only access. */
   readonly mustReport?: boolean | undefined;
   /** A person accepts the damage that the last verification or a failed read has found. */
@@ -264,13 +273,17 @@ export async function verifyAndReport(
   const startedAt = systemClock.monotonic();
   const last = await lastVerification(repository, undefined, options.shard);
   const { damages: known = [], accepted: earlier = [] } = last ?? {};
+  // A status, which records nothing, may have shown these. So they go into the damage log first, and can be accepted.
+  await repository.snapshots({ newest: true });
+  const missing = await repository.witness.check({ newestReceipts: true });
+  if (accepts) await repository.witness.dismiss();
   const { packs, failures } = await recheckDamageLog(repository.withoutDamageLog());
   const logged = failures.map((failure) => failureDamage(failure));
   const suspects = new Map([
     ...packs.map((pack) => [`packs/${pack}`, undefined] as const),
     ...[...logged, ...earlier, ...known].map((one) => [one.object, one] as const),
   ]);
-  const verified = await verifyRepository(repository.withoutDamageLog(), { ...options, suspects });
+  const verified = await verifyRepository(repository.withoutDamageLog(), { ...options, suspects, missing });
   const lifecycle = options.shard?.index ? undefined : await readLifecycle(repository.store, last?.lifecycle);
   const found = { ...verified, ...(lifecycle && { lifecycle }) };
   // A full report does not list all that its verification has shown.
@@ -281,6 +294,8 @@ export async function verifyAndReport(
   const seen = [...verifiedBefore, ...logged, ...found.damages.filter((damage) => !damage.offsets && isLogged(damage))];
   const now = accepts ? { at: (await repository.store.now()).toISOString(), seen } : undefined;
   const { damages, accepted } = acceptDamage(found.damages, { earlier, now });
+  await repository.witness.accept(missingSnapshotIds(accepted));
+  await ifWritable(logMissingSnapshots(repository, missingSnapshotIds(damages)));
   const report = { ...found, damages: damages.slice(0, reportedDamages), accepted: withEachSnapshotOnce(accepted) };
   const durationMs = Math.round(systemClock.monotonic() - startedAt);
   const writing = writeReport(repository, verificationKind(options.shard), { ...report, durationMs });
