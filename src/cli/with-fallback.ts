@@ -13,6 +13,7 @@ import {
   fallbackSteps,
   type WithFallback,
 } from "./output/fallback-report.ts";
+import { printWarning } from "./output/print-text.ts";
 
 /** The streams that have failed because of damage. */
 export const damagedStreams = (results: readonly StreamRestoreResult[]): readonly string[] =>
@@ -47,19 +48,31 @@ export const repeatedFlags = (): readonly string[] => typedWords(notRepeated);
 
 /**
  * Runs a restore or an undo. If it fails because of damage, its result or its error names the newest intact backups.
- * Nothing is restored from those: the operator has to choose an older state.
+ * Nothing is restored from those: the operator has to choose an older state. A missing snapshot only causes a warning.
  */
 export async function withFallback<Result>(
   attempt: Attempt<Result>,
   run: () => Promise<Result>,
 ): Promise<Result & WithFallback> {
   const { request, damagedIn } = attempt;
+  const missingSnapshots = await warnOfMissingSnapshots(attempt);
   const result = await run().catch(async (error: unknown) => {
     const steps = isDamage(error) ? await findSteps(attempt, request) : [];
     throw isDamage(error) && steps.length > 0 ? withSteps(error, steps) : error;
   });
   const failed = damagedIn(result);
-  return { ...result, fallback: failed.length > 0 ? await findSteps(attempt, { ...request, failed }) : undefined };
+  const fallback = failed.length > 0 ? await findSteps(attempt, { ...request, failed }) : undefined;
+  return { ...result, fallback, missingSnapshots };
+}
+
+async function warnOfMissingSnapshots({
+  repository,
+  request,
+}: Pick<Attempt<unknown>, "repository" | "request">): Promise<readonly string[]> {
+  const { findMissingBackups, missingBackupsText } = await import("../restore/choose/missing-backups.ts");
+  const ids = await findMissingBackups(repository, request);
+  if (ids.length > 0) printWarning(`${missingBackupsText(ids)}\n`);
+  return ids;
 }
 
 /** A search that fails must not hide the error that led to it. */

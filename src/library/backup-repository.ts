@@ -33,6 +33,7 @@ import { openStore, type StoreSettings } from "../repository/store/store-kinds.t
 import type { Damage } from "../repository/verify/findings.ts";
 import { verifySites } from "../repository/verify/verify-repository.ts";
 import { chooseSites, newerSiteText, newerText } from "../restore/choose/choose-sites.ts";
+import { findMissingBackups, missingBackupsText } from "../restore/choose/missing-backups.ts";
 import { type PlainLossReport, plainReport } from "../restore/plan/loss-report.ts";
 import { restoreFromRepository } from "../restore/restore-from-repository.ts";
 import type { RestoreEvent } from "../restore/restore-sources.ts";
@@ -241,12 +242,15 @@ export class BackupRepository {
       onWarning?.({ stream: "", text: `${newerSiteText(route?.from ?? "", newer)}. ${hint}` });
     }
     for (const claim of route?.questions ?? []) onWarning?.({ stream: "", text: questionText(claim) });
+    const backups = { ...momentOf(at), purpose: "restore", streams } as const;
+    const missing = await findMissingBackups(repository, backups);
+    if (missing.length > 0) onWarning?.({ stream: "", text: missingBackupsText(missing) });
     let firstStream = "";
     const onEvent = (event: RestoreEvent): void => {
       if (event.kind === "unrecorded") onWarning?.({ stream: firstStream, text: event.warning });
     };
     const restored = await restoreFromRepository({ signal, onEvent }, session, repository, {
-      backups: { ...momentOf(at), purpose: "restore", streams },
+      backups,
       options: {
         choices: { ifExists: "fail", as },
         accountChoice: "flag",
@@ -334,6 +338,7 @@ export async function openRepository(place: string, options: OpenOptions = {}): 
   const repository = await Repository.open(options.asOf ? storeAsOf(store, options.asOf) : store, options);
   const requiresEncryption = Boolean(options.password || options.identities?.length);
   const trust = await LocationTrust.at(place, options, { requiresEncryption });
+  repository.location = trust.location;
   const hasAgeKey = Boolean(options.identities?.length);
   repository.keyRing.guardMessages(() => trust.admitForRestore(repository, { hasAgeKey }));
   return new BackupRepository(repository, trust, options.site);

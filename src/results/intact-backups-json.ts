@@ -2,6 +2,8 @@
 export interface IntactBackupsJson {
   /** Set if a backup that the command needs is damaged. Oldest first. */
   readonly intact_backups?: readonly IntactBackupJson[] | undefined;
+  /** Of a restore or an undo: the IDs of missing snapshots that may have had newer backups. The exit code is then 3. */
+  readonly missing_snapshots?: readonly string[] | undefined;
 }
 
 export interface IntactBackupJson {

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { AccountSource } from "../../backup/repository/accounts-of-run.ts";
-import { RelightError } from "../../errors.ts";
+import { ExitCode, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { shellCommand, suggested } from "../../hints/shell-command.ts";
@@ -179,9 +179,10 @@ async function undo(
     const undone = await withFallback(await undoAttempt(connected, repository, stream, flags), () =>
       undoStream({ ...connected, onEvent }, repository, stream, flags),
     ).catch((error) => Promise.reject(withSafetyDirCommand(error, command)));
-    if (!flags.key || flags.at) return { ...undone, route };
+    const exitCode = undone.exitCode || (undone.missingSnapshots?.length ? ExitCode.incomplete : ExitCode.ok);
+    if (!flags.key || flags.at) return { ...undone, exitCode, route };
     const { withKeyVersions } = await import("../undo-key-versions.ts");
-    return { ...(await withKeyVersions(connected, repository, undone, flags.key, stream)), route };
+    return { ...(await withKeyVersions(connected, repository, { ...undone, exitCode }, flags.key, stream)), route };
   });
 }
 

@@ -24,6 +24,8 @@ export interface FallbackStep {
 export interface WithFallback {
   /** What to restore in place of the backups that are damaged. */
   readonly fallback?: readonly FallbackStep[] | undefined;
+  /** The ids of the missing snapshots that may have had newer backups. With any, the exit code is 3. */
+  readonly missingSnapshots?: readonly string[] | undefined;
 }
 
 export interface FallbackWords {
@@ -131,13 +133,22 @@ function stepHint({ fallbacks, usable, command, firstCommand, isRemainder }: Fal
 }
 
 /** Follows the errors of the streams, on stderr. */
-export function printFallback({ fallback = [] }: WithFallback): void {
+export function printFallback({ fallback = [], missingSnapshots = [] }: WithFallback): void {
   if (fallback.length > 0) printMessage(suggest(fallbackHint(fallback)));
+  if (missingSnapshots.length > 0) printMessage(suggest(missingSnapshotsHint()));
 }
 
-export function fallbackJson({ fallback: steps = [] }: WithFallback): IntactBackupsJson {
-  if (steps.length === 0) return {};
+const missingSnapshotsHint = (): Hint => [
+  ...hintWith`Action required: a newer snapshot is missing, so newer messages may be missing.\n`,
+  ...hintWith`  Restore them from a copy of the repository. For details, run:\n`,
+  ...hintWith`  ${suggested`relight verify`}\n`,
+];
+
+export function fallbackJson({ fallback: steps = [], missingSnapshots = [] }: WithFallback): IntactBackupsJson {
+  const missing = missingSnapshots.length > 0 ? { missing_snapshots: missingSnapshots } : {};
+  if (steps.length === 0) return missing;
   return {
+    ...missing,
     intact_backups: steps.map(({ fallbacks, usable, command, firstCommand, releases }) => ({
       streams: namesOf(fallbacks),
       snapshot: usable?.snapshot.id ?? null,

@@ -37,8 +37,9 @@ type RunEnd = Pick<
   WithFallback;
 
 /** `alone`: the exit code of its streams, if it is no shard. */
-export const exitCodeOfEnd = ({ shard, isPartial, lossReport }: RunEnd, alone: ExitCode): ExitCode =>
-  (shard?.exitCode ?? alone) || (isPartial || lacksWantedData(lossReport) ? ExitCode.incomplete : ExitCode.ok);
+export const exitCodeOfEnd = ({ shard, isPartial, lossReport, missingSnapshots }: RunEnd, alone: ExitCode): ExitCode =>
+  (shard?.exitCode ?? alone) ||
+  (isPartial || lacksWantedData(lossReport) || missingSnapshots?.length ? ExitCode.incomplete : ExitCode.ok);
 
 /** Renders `relight restore` into one account. A merge of many streams gets one plan and one result. */
 export function accountRenderer(
@@ -136,18 +137,21 @@ function printChosen({ lostAt, lost }: Extract<SiteEvent, { kind: "chosen" }>): 
   );
 }
 
-function printEnd({ late, lost, excluded, shard, lossReport, fallback }: RunEnd, dryRun: boolean): void {
+function printEnd(
+  { late, lost, excluded, shard, lossReport, fallback, missingSnapshots }: RunEnd,
+  dryRun: boolean,
+): void {
   printLateShards(late, { withHint: false });
   printLost(lost);
   if (shard && !dryRun) printUnfinishedShards(shardJson(shard));
   // Without a report, no restore was attempted.
   if (lossReport) printExcluded(excluded);
   printLossSummary(lossReport);
-  printFallback({ fallback });
+  printFallback({ fallback, missingSnapshots });
 }
 
-const endJson = ({ lost, late, expired, excluded, route, shard, lossReport, fallback }: RunEnd) => ({
-  ...fallbackJson({ fallback }),
+const endJson = ({ lost, late, expired, excluded, route, shard, lossReport, fallback, missingSnapshots }: RunEnd) => ({
+  ...fallbackJson({ fallback, missingSnapshots }),
   ...routeJson(route),
   lost: lost.map(lostJson),
   ...lateShardsJson(late),
