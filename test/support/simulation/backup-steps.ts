@@ -323,6 +323,9 @@ async function judgeAlarms(installation: Installation, status: Status): Promise<
   const critical = status.alarms.filter((alarm) => isCritical(alarm) && !installation.ignoredAlarms.has(alarm.id));
   const sent = agent?.notifications.flatMap(({ began = [] }) => began).filter(isCritical) ?? [];
   for (const alarm of [...critical, ...sent]) {
+    // No step deletes a snapshot of the repository itself, so no accident explains this alarm.
+    if (alarm.id === "missing-snapshots")
+      installation.report([{ invariant: 7, code: "false-missing-snapshot", text: alarm.text }]);
     const isRealDamage = alarm.kind === "damaged" && installation.has("lost-packs");
     // The agent may store the audit event only after a backup has found nothing.
     const isRealPurge =

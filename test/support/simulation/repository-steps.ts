@@ -1,4 +1,5 @@
-import { cp, rm } from "node:fs/promises";
+import { randomUUID } from "node:crypto";
+import { cp, readdir, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { connect } from "@nats-io/transport-node";
 import { jsRequest } from "../js-request.ts";
@@ -177,12 +178,17 @@ export async function copy(installation: Installation): Promise<void> {
 /** Works on a clone of the repository, because a verification and a restore leave records that later steps would read. */
 export async function audit(installation: Installation, { pick, of, byTime = false }: Of<"audit">): Promise<void> {
   const { relight, agent } = installation.parts;
-  const clone = join(relight.home, "clone");
-  await rm(clone, { recursive: true, force: true });
+  await rm(join(relight.home, "clones"), { recursive: true, force: true });
+  // At the path of the last clone, this one would look rolled back.
+  const clone = join(relight.home, "clones", randomUUID());
   await agent?.whilePaused(() => cloneRepository(relight[of], clone));
   if (!agent) await cloneRepository(relight[of], clone);
   const mayBeDamaged = of === "repository" && installation.has("lost-packs");
-  const verified = await relight.run(["verify", "--read-data", "--repository", clone]);
+  const verified = await relight.run<Verified>(["verify", "--read-data", "--repository", clone]);
+  installation.report(
+    missingSnapshotsIn(verified).map((text) => ({ invariant: 7, code: "false-missing-snapshot", text })),
+  );
+  if (pick % 3 === 0) await hideSnapshot(installation, clone, pick);
   if (verified.code !== 0 && !mayBeDamaged)
     installation.report([
       { invariant: 5, code: "verify-failed", text: `${verified.brief}${JSON.stringify(verified.summary)}` },
@@ -221,6 +227,25 @@ export async function audit(installation: Installation, { pick, of, byTime = fal
     );
   const isRestored = code === 0 || (code === 3 && faults.length > 0 && faults.every(isLimited));
   installation.report(isRestored ? compareRestored(backup, spec, view, isListed) : failure, key);
+}
+
+type Verified = { readonly damages: readonly { readonly code: string; readonly object: string }[] };
+
+const missingSnapshotsIn = ({ summary: { damages = [] } }: Ran<Verified>): string[] =>
+  damages.flatMap(({ code, object }) => (code === "OBJECT_MISSING" && object.startsWith("snapshots/") ? object : []));
+
+/** Takes the file of a finished backup's snapshot away for one `verify`, which must name it. */
+async function hideSnapshot(installation: Installation, clone: string, pick: number): Promise<void> {
+  const files = await readdir(join(clone, "snapshots")).catch((): string[] => []);
+  const stored = installation.backups.filter(({ snapshot }) => files.includes(snapshot));
+  const backup = stored[(pick / 3) % stored.length];
+  if (!backup) return;
+  const object = `snapshots/${backup.snapshot}`;
+  await rename(join(clone, object), join(clone, "hidden"));
+  const verified = await installation.parts.relight.run<Verified>(["verify", "--repository", clone]);
+  await rename(join(clone, "hidden"), join(clone, object));
+  if (verified.code !== 13 || missingSnapshotsIn(verified).join() !== object)
+    installation.report([{ invariant: 5, code: "missing-snapshot-unreported", text: `${object}: ${verified.brief}` }]);
 }
 
 /** Whether the consumer awaits a message before its start sequence, or the stream ends before there. */
