@@ -139,8 +139,8 @@ export function printFallback({ fallback = [], missingSnapshots = [] }: WithFall
 }
 
 const missingSnapshotsHint = (): Hint => [
-  ...hintWith`Action required: a newer snapshot is missing, so newer messages may be missing.\n`,
-  ...hintWith`  Restore them from a copy of the repository. For details, run:\n`,
+  ...hintWith`Action required: a snapshot is missing, so newer messages may not be restored.\n`,
+  ...hintWith`  If a copy of the repository has it, restore from there. For details, run:\n`,
   ...hintWith`  ${suggested`relight verify`}\n`,
 ];
 

@@ -59,5 +59,5 @@ export function mayHaveNewerBackup(
 /** Pure. */
 export function missingBackupsText(ids: readonly string[]): string {
   const others = ids.length > 1 ? ` and ${countText(ids.length - 1, "older snapshot")} are` : " is";
-  return `snapshot ${ids.at(-1)}${others} missing from the repository, so older backups will be used`;
+  return `snapshot ${ids.at(-1)}${others} missing; using older backups`;
 }
