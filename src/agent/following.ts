@@ -10,7 +10,7 @@ import { failureOf } from "../maintenance/overview/alarm.ts";
 import { ConfirmationWriter } from "../repository/log/confirmations.ts";
 import { mergeLog } from "../repository/log/merge-log.ts";
 import { coverage, followedBelowMs, strictestLossMs, targetFinder } from "../repository/reports/targets.ts";
-import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import { keyOf, splitKey } from "../repository/snapshots/latest-entries.ts";
 import { newestTime } from "../time/newest-time.ts";
 import type { JobContext } from "./job-context.ts";
 import { sharedStreamDetails, streamDetails } from "./log-details.ts";
@@ -53,6 +53,7 @@ export class Following {
   /** Both follow the names of accounts, which each backup may find anew. */
   #isWanted = (_stream: Record<"account" | "stream", string>): boolean => false;
   readonly #expectPurges: string[] = [];
+  #rpoOf = (_key: string): number => followedBelowMs;
 
   constructor(context: JobContext, { backUp, audit, lookAround }: FollowingBackups) {
     const { repository, settings, report } = context;
@@ -66,6 +67,7 @@ export class Following {
       shard: settings.shard,
       clock: context.clock,
       isWanted: (stream) => this.#isWanted(stream),
+      rpoOf: (key) => this.#rpoOf(key),
       expectPurges: this.#expectPurges,
       onEvent: (event) => {
         if (event.kind === "warning") return report("following", followText(event), undefined, { level: "warn" });
@@ -93,6 +95,8 @@ export class Following {
     const isCovered = coverage(targets);
     const targetOf = targetFinder({ ...targets, accounts: [] });
     this.#isWanted = (stream) => isCovered(stream) && targetOf(stream).loseAtMostMs < followedBelowMs;
+    const rpos = new Map<string, number>();
+    this.#rpoOf = (key) => rpos.getOrInsertComputed(key, () => targetOf(splitKey(key)).loseAtMostMs);
     this.#expectPurges.splice(0, Number.POSITIVE_INFINITY, ...(targets.expectPurges ?? []));
   }
 

@@ -19,7 +19,9 @@ import { registerCompletion } from "./commands/completion.ts";
 import { registerDrillCluster } from "./commands/drill-cluster.ts";
 import { registerDrillList, registerDrillRestore, registerDrillVerifyReport } from "./commands/drill-restore.ts";
 import { registerForget } from "./commands/forget.ts";
+import { registerLog } from "./commands/log.ts";
 import { registerPrune } from "./commands/prune.ts";
+import { registerReport } from "./commands/report.ts";
 import { registerRepositoryBackup } from "./commands/repository-backup.ts";
 import { registerRepositoryCheck } from "./commands/repository-check.ts";
 import { registerCopy } from "./commands/repository-copy.ts";
@@ -92,7 +94,13 @@ const topCommands: Readonly<Record<string, Readonly<Record<string, Register>>>> 
     release: registerRelease,
     thaw: registerThaw,
   },
-  "Services:": { agent: registerAgent, status: registerStatus, web: registerWeb },
+  "Services and monitoring:": {
+    agent: registerAgent,
+    status: registerStatus,
+    log: registerLog,
+    report: registerReport,
+    web: registerWeb,
+  },
 };
 
 /** Builds the command tree. If `wanted` is one of `topCommands`, the others are left out to save time. */

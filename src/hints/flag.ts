@@ -4,6 +4,7 @@ import { clusterFlags } from "./flags/cluster-flags.ts";
 import { connectionFlags } from "./flags/connection-flags.ts";
 import type { FlagDeclaration } from "./flags/flag-declaration.ts";
 import { generalFlags } from "./flags/general-flags.ts";
+import { historyFlags } from "./flags/history-flags.ts";
 import { messageFlags } from "./flags/message-flags.ts";
 import { repositoryFlags } from "./flags/repository-flags.ts";
 import { restoreFlags } from "./flags/restore-flags.ts";
@@ -13,6 +14,7 @@ const declared = {
   ...backupFlags,
   ...clusterFlags,
   ...generalFlags,
+  ...historyFlags,
   ...connectionFlags,
   ...messageFlags,
   ...repositoryFlags,

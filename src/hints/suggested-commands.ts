@@ -66,6 +66,8 @@ const restoring = ["restore", "undo", "stream restore"];
 const online = ["backup", "restore", "undo", "check", "site move"];
 const offline = [
   "status",
+  "log",
+  "report",
   "ls",
   "find",
   "diff",

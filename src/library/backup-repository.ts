@@ -206,7 +206,7 @@ export class BackupRepository {
     const repository = await this.#oneSite(at);
     const states = await selectStreams(repository, { ...momentOf(at), streams: [stream] });
     // The caller may stop iterating at any time, so the entry cannot wait for the end.
-    await recordOperation({ kind: "export" }, async () => beginExport(repository, states, "Read messages"));
+    await recordOperation({ kind: "export" }, () => beginExport(repository, states, "Read messages"));
     for (const state of states) {
       const { read, config, warnings } = await streamSource(repository, state);
       const warn = (text: string): void => onWarning?.({ stream: state.entry.stream, text });

@@ -77,6 +77,10 @@ export interface Documents {
   "site-restore": SitePlanJson | SiteResultJson | Ended<"restore --all-accounts">;
   /** @title relight status --json */
   status: Ended<"status">;
+  /** @title relight log --json */
+  log: Ended<"log">;
+  /** @title relight report --json */
+  report: Ended<"report">;
   /** Events, and a summary last. @title relight stream backup --json */
   "stream-backup": EventJson<StreamBackupEvent> | Ended<"stream backup">;
   /** What the server says, and `unfinished` as in `stream ls` if a restore has not ended. @title relight stream info --json */

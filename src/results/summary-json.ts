@@ -29,9 +29,11 @@ import type { ConvertedStreamJson, EditResultJson, ExtractedStreamJson } from ".
 import { type ErrorJson, errorJson } from "./error-json.ts";
 import type { ExcludedJson } from "./excluded-json.ts";
 import type { ExpiredJson } from "./expired-json.ts";
+import type { EntryJson } from "./history-json.ts";
 import type { HoldsJson } from "./holds-json.ts";
 import type { IntactBackupsJson } from "./intact-backups-json.ts";
 import type { WithLossReport } from "./loss-report-json.ts";
+import type { ReportJson } from "./report-json.ts";
 import type {
   BacklogsJson,
   CopiedSnapshotJson,
@@ -239,6 +241,13 @@ interface Summaries {
   };
   stats: StatsJson;
   status: StatusJson;
+  log: {
+    /** Oldest first. */
+    readonly entries: readonly EntryJson[];
+    /** The records that are damaged or withheld. Their entries are missing. */
+    readonly unreadable: readonly string[];
+  };
+  report: ReportJson;
   import: DryRun & { readonly directories: readonly ImportedSetJson[] };
   check: {
     /** In the order in which they were made. What depends on a failed check is left out. */

@@ -40,7 +40,7 @@ export async function exportStreams(
   const names = states.map(({ entry }) => entry.stream);
   const lost: LostMessages[] = [];
   const warnings: ExportedStreams["warnings"][number][] = [];
-  if (!dryRun) beginExport(repository, states, `Exported to the directory ${resolve(directory)}`);
+  if (!dryRun) await beginExport(repository, states, `Exported to the directory ${resolve(directory)}`);
   const nameOf = await namesOnVolume(directory, names);
   for (const source of repositorySources(repository, states, salvage ? (messages) => lost.push(messages) : undefined)) {
     const { stream } = source;

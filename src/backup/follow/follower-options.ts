@@ -33,6 +33,8 @@ export interface FollowerOptions extends Omit<EventContext<FollowEvent>, "signal
   readonly expectPurges?: readonly string[] | undefined;
   /** Quiet streams are polled at least this often, as far as that takes at most a second for each thousand. */
   readonly pollWithinMs?: number | undefined;
+  /** The RPO of a stream, by "ACCOUNT/STREAM", for the daily record. Default: a minute. */
+  readonly rpoOf?: ((key: string) => number) | undefined;
   /** Gets all streams about every second, as far as they are durable. The next call waits for it. It must not reject. */
   readonly onConfirmed?: ((streams: readonly ConfirmedStream[]) => Promise<void>) | undefined;
   /** Makes a snapshot of streams that wait for one, and has the follower `learn` it. Without it, they only wait. */

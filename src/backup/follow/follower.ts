@@ -1,6 +1,7 @@
 import type { RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { ConfirmationWriter } from "../../repository/log/confirmations.ts";
+import { followedBelowMs } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { inShard, isInShard } from "../../repository/snapshots/shard.ts";
@@ -16,6 +17,7 @@ import { ConfirmedServers } from "./confirmed-servers.ts";
 import { earlyBytes } from "./early-tails.ts";
 import { FollowedAccount } from "./followed-account.ts";
 import { FollowedOutputs } from "./followed-outputs.ts";
+import { FollowedSpans } from "./followed-spans.ts";
 import type { FollowContext } from "./followed-stream.ts";
 import { FollowerNotes } from "./follower-notes.ts";
 import type { Beside, FollowerOptions, Named } from "./follower-options.ts";
@@ -65,6 +67,7 @@ export class Follower {
   /** From the monotonic clock to the store's. This host's stands in until the first backup. */
   #offsetMs: number;
   #isConfirming = false;
+  readonly #spans: FollowedSpans;
 
   constructor(repository: Repository, options: FollowerOptions) {
     this.#repository = repository;
@@ -76,6 +79,7 @@ export class Follower {
     this.#promises = new GuaranteeReporter(clock);
     this.#servers = new ConfirmedServers(options.confirmSite, (error) => this.#trouble("the servers", error));
     this.#attempts = new SnapshotAttempts(clock);
+    this.#spans = new FollowedSpans(repository, options.rpoOf ?? (() => followedBelowMs));
     this.#notes = options.notes && new FollowerNotes(repository, clock, options.notes);
     this.#options = { ...options, isWanted: (one) => isInShard(one, shard) && options.isWanted(one) };
     const { signal } = this.#stop;
@@ -298,18 +302,21 @@ export class Follower {
     const writing = () => [
       note.last && new ConfirmationWriter(this.#repository).write(note, new Date(now())).catch(() => {}),
       this.#notes?.end(unread, now()),
+      this.#spans.end(confirmed, Date.parse(now())),
     ];
     if (!unstored) await endsWithin(Promise.all([...writing(), this.#attempts.settled()]), notesMs, this.#context);
     return lacksError(unread, unstored);
   }
 
   async #confirm(): Promise<void> {
-    const { onConfirmed } = this.#options;
-    if (!onConfirmed || this.#isConfirming) return;
+    if (this.#isConfirming) return;
     this.#isConfirming = true;
     const confirmed = this.#chains.confirmed();
     await this.#context.writer.flush();
-    if (!this.#stop.signal.aborted) await onConfirmed(confirmed);
+    if (!this.#stop.signal.aborted) {
+      this.#spans.observe(confirmed, Date.parse(this.#context.now()));
+      await this.#options.onConfirmed?.(confirmed);
+    }
     this.#isConfirming = false;
   }
 

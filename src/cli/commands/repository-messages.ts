@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { type ContextJson, streamContextJson } from "../../results/message-json.ts";
+import { beginExport } from "../../source/begin-export.ts";
 import type { StreamSource } from "../../source/repository-source.ts";
 import { addSelectOptions, refuseEmptyRange, selectionFromFlags } from "../options/edit-options.ts";
 import { flagOption } from "../options/flag-option.ts";
@@ -158,6 +159,7 @@ export function printStreams(
       const onExpired = (skipped: readonly StreamName[]): void => void expired.push(...skipped);
       const states = await findStreams(repository, { snapshot, at: flags.at, streams, onExpired });
       printExpired(expired);
+      await beginExport(repository, states, "Exported messages as JSON");
       for (const state of states) {
         const source = await streamSource(repository, state);
         const heading = streams.length === 1 ? undefined : source.name;

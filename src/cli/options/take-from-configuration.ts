@@ -69,7 +69,7 @@ export async function takeFromConfiguration(
   if (name === "drill restore" && isOwnRepository && command.getOptionValue("allAccounts")) {
     takeDrillKeys(command, await file());
   }
-  if (isOwnRepository && /^(?:status|web)$/.test(name)) {
+  if ((isOwnRepository && /^(?:status|web)$/.test(name)) || (source && name === "report")) {
     // A fault in the file must not hide the status.
     setConfigured(command, { fileTargets: await file().then(readFileTargets).catch(ignoring()) });
   }

@@ -1,4 +1,5 @@
 import { ignoring } from "../../errors.ts";
+import { dayOf } from "../../repository/daily/daily-record.ts";
 import { deleteReplaced, listDailyRecords, readStoredDay } from "../../repository/daily/stored-days.ts";
 import { addToDailyRecord, oldestKept } from "../../repository/daily/update-daily-records.ts";
 import { writeHistoryRecord } from "../../repository/history/history-record.ts";
@@ -40,7 +41,7 @@ async function recordCopy(
   const copied = new Set((await target.snapshots()).map(({ id }) => id));
   const newest = Number(snapshots.findLast(({ id }) => copied.has(id))?.time ?? 0);
   const point = { repository: target.config.id, name, address: target.store.address, at: Number(now), newest };
-  const addition = { time: now, record: { copies: [point] } };
+  const addition = { day: dayOf(now), record: { copies: [point] } };
   // From a read-only source, the copy must still learn where its knowledge ends.
   if (!(await addToDailyRecord(source, addition, snapshots))) await addToDailyRecord(target, addition);
 }

@@ -4,6 +4,7 @@ import type { Accident } from "../../repository/daily/daily-record.ts";
 import {
   type Actor,
   type HistoryRecord,
+  type OperationKind,
   type OperationResult,
   operationKinds,
   type StreamChange,
@@ -12,8 +13,8 @@ import type { AuditClient } from "../../repository/snapshots/audit-event.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 
-export const entryKinds = ["accident", ...operationKinds, "verification"] as const;
-export type EntryKind = (typeof entryKinds)[number];
+export type EntryKind = "accident" | OperationKind | "verification";
+export const entryKinds: readonly EntryKind[] = ["accident", ...operationKinds, "verification"];
 
 export interface ChangedStream extends StreamChange {
   /** When that change was recorded; RFC 3339. */
@@ -72,8 +73,9 @@ export function operationEntries(records: readonly HistoryRecord[]): readonly Hi
   });
 }
 
-/** When it happened, as far as that is known; RFC 3339. */
-export const accidentTime = ({ audit, seenAt }: Accident): string => audit?.at ?? seenAt;
+/** When it happened, or else when it was detected; RFC 3339. The time of an audit event is by the server's clock, which may be wrong. */
+export const accidentTime = ({ audit, backupAt, seenAt }: Accident): string =>
+  audit && audit.at >= backupAt && audit.at <= seenAt ? audit.at : seenAt;
 
 export function accidentEntry(accident: Accident): HistoryEntry {
   const { account, stream, backupAt, consumer, text, audit } = accident;

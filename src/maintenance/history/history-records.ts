@@ -11,7 +11,7 @@ import { listReports, type ReportName, type TimedReport } from "../../repository
 import type { Repository } from "../../repository/repository.ts";
 import { type RestoreRecord, restoreKind } from "../../repository/restores/restore-records.ts";
 import { restoreText } from "../../repository/restores/restore-text.ts";
-import { isUnreadable } from "../../repository/snapshots/latest-entries.ts";
+import { isUnreadable, splitKey } from "../../repository/snapshots/latest-entries.ts";
 import { snapshotId } from "../../repository/snapshots/snapshot.ts";
 import { findingsText } from "../../repository/verify/findings.ts";
 import type { VerifiedRepository } from "../../repository/verify/verification-reports.ts";
@@ -120,9 +120,6 @@ function fromVerification(verified: VerifiedRepository & TimedReport, { id, time
     result: findings ? "failed" : "ok",
     durationMs: verified.durationMs,
     summary: `${verificationText(verified)}: ${findings || "no errors found"}`,
-    streams: [...affected].map((key) => {
-      const slash = key.lastIndexOf("/");
-      return { account: key.slice(0, slash), stream: key.slice(slash + 1) };
-    }),
+    streams: [...affected].map(splitKey),
   };
 }

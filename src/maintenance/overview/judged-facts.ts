@@ -1,4 +1,6 @@
 import { usualLossMs, withoutUnnamedDuplicates } from "../../repository/losses/unreachable-accounts.ts";
+import type { FileTargets, Targets } from "../../repository/reports/targets.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { matchesStreamName } from "../../source/select-streams.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
 import { newestTime } from "../../time/newest-time.ts";
@@ -8,10 +10,18 @@ import type { RepositoryFacts } from "./facts.ts";
 export function judgedFacts(facts: RepositoryFacts): RepositoryFacts {
   const { streams, newest } = facts;
   if (newest.targets || streams.length === 0) return facts;
-  const accounts = [...new Set(withoutUnnamedDuplicates(streams).map(({ account }) => account))];
   const at = newestTime(streams.map(({ takenAt }) => takenAt));
-  const included = facts.fileTargets?.streams;
-  const content = {
+  const content = targetsWithoutAgent(withoutUnnamedDuplicates(streams), facts.fileTargets);
+  return { ...facts, newest: { ...newest, targets: { at, content } } };
+}
+
+type StreamNames = readonly Pick<StreamEntry, "account" | "stream">[];
+
+/** The targets of the configuration file, or else those of a daily cron job. Pure. */
+export function targetsWithoutAgent(streams: StreamNames, fileTargets: FileTargets | undefined): Targets {
+  const accounts = [...new Set(streams.map(({ account }) => account))];
+  const included = fileTargets?.streams;
+  return {
     accounts: accounts.map((name) => ({ label: `account ${name}`, name })),
     exclude: [],
     loseAtMostMs: usualLossMs,
@@ -19,14 +29,13 @@ export function judgedFacts(facts: RepositoryFacts): RepositoryFacts {
     exceptions: [],
     verifiedWithinMs: null,
     provenWithinMs: null,
-    ...facts.fileTargets,
+    ...fileTargets,
     streams: included ? withBucketStreams(included, streams) : null,
   };
-  return { ...facts, newest: { ...newest, targets: { at, content } } };
 }
 
 /** Without an agent, `relight backup` reads `include`, and there a name may be that of a bucket in any account. */
-function withBucketStreams(names: readonly string[], streams: RepositoryFacts["streams"]): string[] {
+function withBucketStreams(names: readonly string[], streams: StreamNames): string[] {
   const byAccount = [...Map.groupBy(streams, ({ account }) => account).values()];
   return names.flatMap((name) => {
     const buckets = byAccount.map((ofAccount) => streamMeant(name, ofAccount)).filter((stream) => stream !== name);

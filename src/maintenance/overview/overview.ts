@@ -1,10 +1,11 @@
 import { type LossStatus, lossStatusFinder } from "../../repository/losses/loss-status.ts";
-import { usualLossMs, withoutUnnamedDuplicates } from "../../repository/losses/unreachable-accounts.ts";
-import { coverage, type StreamTarget, targetFinder } from "../../repository/reports/targets.ts";
+import { withoutUnnamedDuplicates } from "../../repository/losses/unreachable-accounts.ts";
+import { coverage, type StreamTarget } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isInFuture } from "../../repository/snapshots/times.ts";
 import { newestTime } from "../../time/newest-time.ts";
+import { effectiveTargetFinder } from "./effective-targets.ts";
 import type { RepositoryFacts, StreamDrills } from "./facts.ts";
 import { isOldBackup, type TestedBackup } from "./tested-backups.ts";
 
@@ -73,18 +74,14 @@ export interface OverviewTotal {
 export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOverview {
   const targets = facts.newest.targets?.content;
   const isCovered = targets && coverage(targets);
-  const accounts = new Set(targets?.accounts.map(({ name }) => name));
-  const targetOf = targets && targetFinder(targets);
+  const targetOf = targets && effectiveTargetFinder(targets);
   // Invariant: only an exclusion hides a backed-up stream. Which accounts the agent reaches today must not.
   const covered = withoutUnnamedDuplicates(facts.streams).filter((entry) => isCovered?.(entry));
   const statusOf = lossStatusFinder(facts.restores);
   const streams = covered
     .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
     .map((entry) => {
-      const promised = (targetOf as NonNullable<typeof targetOf>)(entry);
-      // An account that was never reached has no name, so it may be this one.
-      const isOfAgent = accounts.has(entry.account) || accounts.has(null);
-      const target = isOfAgent ? promised : { ...promised, loseAtMostMs: Math.max(promised.loseAtMostMs, usualLossMs) };
+      const target = (targetOf as NonNullable<typeof targetOf>)(entry);
       const followed = facts.followed?.streams.get(keyOf(entry));
       const stored = followed && followed.takenAt > entry.takenAt ? followed : entry;
       const confirmed = facts.confirmed?.get(keyOf(entry)) ?? "";

@@ -39,6 +39,7 @@ export interface Accident extends StreamName {
   readonly backupAt: string;
   /** Set if a consumer has skipped messages. */
   readonly consumer?: string | undefined;
+  readonly isWarning?: true | undefined;
   readonly seenAt: string;
   /** The newest snapshot in which it was still open. */
   readonly openAt: string;
@@ -65,9 +66,12 @@ export interface FollowedSpan extends StreamName {
   readonly until: number;
   /** The most that a disaster could have lost in that time. */
   readonly maxLagMs: number;
-  /** The follower was running since the end of the stream's previous span, so nothing is unrecorded in between. */
-  readonly isContinued?: true | undefined;
+  /** The follower saw it end. Otherwise it may have gone on for up to `followedRecordMs`. */
+  readonly isClosed?: true | undefined;
 }
+
+/** A follower stores its spans this often. */
+export const followedRecordMs = 15 * 60_000;
 
 export interface DatedTargets {
   /** From when they applied, in ms since 1970. */
@@ -109,7 +113,7 @@ const distinct = <Item>(items: readonly Item[], keyOfItem: (item: Item) => unkno
 /** A span is recorded again as it grows, so the longest version counts. Oldest first. Pure. */
 export const mergeSpans = (spans: readonly FollowedSpan[]): readonly FollowedSpan[] =>
   distinct(
-    spans.toSorted((a, b) => a.from - b.from || a.until - b.until),
+    spans.toSorted((a, b) => a.from - b.from || a.until - b.until || Number(a.isClosed ?? 0) - Number(b.isClosed ?? 0)),
     (span) => `${keyOf(span)} ${span.from}`,
   );
 

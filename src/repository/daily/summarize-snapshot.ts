@@ -38,7 +38,9 @@ function openAccidents(snapshot: Snapshot): readonly Accident[] {
     });
     const ofFindings = findings.flatMap((finding) =>
       streamNotices(entry, [finding]).flatMap(({ severity, since, text, consumer }) =>
-        severity === "warning" ? { ...common, backupAt: finding.backupAt ?? since, seenAt: since, consumer, text } : [],
+        severity === "warning"
+          ? { ...common, backupAt: finding.backupAt ?? since, seenAt: since, consumer, text, isWarning: true as const }
+          : [],
       ),
     );
     return [...ofLosses, ...ofFindings];

@@ -14,11 +14,16 @@ export const maxUnrecordedRuns = 16;
 /** Older days would be deleted again at once. */
 export const oldestKept = (now: Date): Date => new Date((dayOf(now) - historyDays) * dayMs);
 
+interface Addition {
+  readonly day: number;
+  readonly record: Partial<DailyRecord>;
+}
+
 async function storeDays(
   catalogue: Catalogue,
   snapshots: readonly SnapshotName[],
   choose: (reader: DayReader) => Iterable<number>,
-  addition?: { readonly day: number; readonly record: Partial<DailyRecord> },
+  addition?: Addition,
 ): Promise<void> {
   const now = await catalogue.store.now();
   const firstKept = oldestKept(now);
@@ -50,13 +55,13 @@ export async function recordBeforeRemoval(
   await storeDays(catalogue, all, (reader) => [...days, ...reader.outdatedDays]).catch(ignoring());
 }
 
-/** Adds to the record of the day of `time`, and records the new ones among `snapshots`. Returns whether it is stored. */
+/** Adds to the record of a day, and records the new ones among `snapshots`. Returns whether it is stored. */
 export async function addToDailyRecord(
   catalogue: Catalogue,
-  { time, record }: { readonly time: Date; readonly record: Partial<DailyRecord> },
+  addition: Addition,
   snapshots: readonly SnapshotName[] = [],
 ): Promise<boolean> {
-  const storing = storeDays(catalogue, snapshots, (reader) => reader.outdatedDays, { day: dayOf(time), record });
+  const storing = storeDays(catalogue, snapshots, (reader) => reader.outdatedDays, addition);
   return (await storing.then(() => true, ignoring())) ?? false;
 }
 

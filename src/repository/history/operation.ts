@@ -119,6 +119,11 @@ export class Operation {
     if (this.repository) this.#startWrite ??= this.#write({ result: "started" });
   }
 
+  /** Resolves when the record of `begin` is stored, or cannot be. */
+  async whenBegun(): Promise<void> {
+    await endsWithin(this.#startWrite ?? Promise.resolve(), maxWaitMs);
+  }
+
   add({ summary, streams = [], snapshots = [] }: OperationDetails): void {
     this.#changedAt ??= systemClock.monotonic();
     this.#summary = summary ?? this.#summary;

@@ -120,6 +120,12 @@ export function* concurrentEntries(snapshots: readonly Snapshot[], shard?: Shard
 
 export const keyOf = ({ account, stream }: Pick<StreamEntry, "account" | "stream">): string => `${account}/${stream}`;
 
+/** The reverse of {@link keyOf}. An account's name may have a slash, but a stream's cannot. */
+export function splitKey(key: string): Pick<StreamEntry, "account" | "stream"> {
+  const slash = key.lastIndexOf("/");
+  return { account: key.slice(0, slash), stream: key.slice(slash + 1) };
+}
+
 /** Whether the error means that an object is missing or corrupt. */
 export const isDamage = (error: unknown): error is RelightError =>
   isRelightError(error, "REPOSITORY_DAMAGED", "OBJECT_MISSING");

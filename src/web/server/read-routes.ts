@@ -2,10 +2,14 @@ import type { PageAgent } from "../../agent/agent-host.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { signatureOf } from "../../drill/restore/sign-report.ts";
 import { ignoring, RelightError } from "../../errors.ts";
+import { readPeriodReport } from "../../maintenance/report/read-report.ts";
+import { renderReportHtml } from "../../maintenance/report/report-html.ts";
+import { minuteText } from "../../maintenance/report/report-words.ts";
 import { readRecordedPolicy } from "../../maintenance/retention/recorded-policy.ts";
 import { LeaseObjects } from "../../repository/leases/lease-objects.ts";
 import { followedBelowMs, strictestLossMs } from "../../repository/reports/targets.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
+import { readAccountNames } from "../../repository/sites/site-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { formerPositionsInBackup } from "../../restore/choose/former-positions.ts";
 import { requireMoment } from "../../time/moment.ts";
@@ -35,7 +39,7 @@ import {
 import { startAgentHint, stoppedAgent } from "./documents/stopped-agent.ts";
 import { streamDocument } from "./documents/stream-document.ts";
 import { valueDownload, valuesDocument, type WantedValues } from "./documents/values-document.ts";
-import type { Download } from "./http/respond.ts";
+import { Download } from "./http/respond.ts";
 import type { Route } from "./http/routes.ts";
 import type { PageView } from "./page-view.ts";
 import type { Services } from "./services.ts";
@@ -66,6 +70,7 @@ export const readRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "GET", path: "/api/streams/:account/:stream/download", answer: download },
   { method: "GET", path: "/api/streams/:account/:stream/retention", answer: retention },
   { method: "GET", path: "/api/activity", answer: activity },
+  { method: "GET", path: "/api/report", answer: report },
   { method: "GET", path: "/api/settings", answer: effectiveSettings },
   { method: "GET", path: "/api/backups", answer: backups },
   { method: "GET", path: "/api/agent", answer: agentDocument },
@@ -107,6 +112,21 @@ async function activity({ query, view }: Ask): Promise<ActivityDocument> {
   }
   await view.repository.checkPlace();
   return await view.activity.list({ kind, before: query.get("before") ?? undefined }, view.failures);
+}
+
+/** The file of `relight report --html`. */
+async function report({ query, view }: Ask): Promise<Download> {
+  const { repository } = view;
+  await view.refresh();
+  const [since, until] = ["since", "until"].map((name) => {
+    const typed = query.get(name);
+    return typed ? requireMoment(typed).time : undefined;
+  });
+  if (since && since >= (until ?? view.now)) throw new RelightError("USAGE", "the period must start before it ends");
+  const result = await readPeriodReport(repository, { since, until, fileTargets: view.facts.fileTargets });
+  const content = renderReportHtml(result, { names: await readAccountNames(repository), tool: "the Relight web UI" });
+  const dates = [result.from, result.until].map((time) => minuteText(time).slice(0, 10));
+  return new Download(`relight-report-${dates.join("-to-")}.html`, [Buffer.from(content)]);
 }
 
 async function effectiveSettings({ settings, view }: Ask): Promise<SettingsDocument> {

@@ -3,6 +3,7 @@ import type { ActivityDocument, ActivityRow } from "../../server/activity/activi
 import type { PageState } from "../../server/api.ts";
 import { Badge, Time, TroubleNote } from "../parts/mark.tsx";
 import { choose, linkTo, place } from "../place.ts";
+import { apiUrl } from "../server.ts";
 import { inOwnZone, sentence } from "../texts.ts";
 import { useDocument } from "../use-document.ts";
 
@@ -26,6 +27,8 @@ const results: Readonly<Record<ActivityRow["result"], { readonly state: PageStat
   unknown: { state: "late", label: "Unknown" },
 };
 
+const reportDays = [7, 30, 90, 365];
+
 export function ActivityPage() {
   const { query } = place.value;
   const kind = query.get("kind") ?? "";
@@ -48,6 +51,16 @@ export function ActivityPage() {
           ))}
         </fieldset>
       </div>
+      <p class="soft">
+        Download a report for the last{" "}
+        {reportDays.map((days, index) => [
+          index > 0 && (index === reportDays.length - 1 ? " or " : ", "),
+          <a key={days} href={apiUrl(`report?since=${days}d`)} download>
+            {days} days
+          </a>,
+        ])}
+        .
+      </p>
       <TroubleNote trouble={trouble} />
       {document?.failing.map(({ kind: job, text, hint }) => (
         <TroubleNote key={job} trouble={{ message: `${kindNames[job]} failed on the last attempt: ${text}`, hint }} />

@@ -1,0 +1,47 @@
+import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
+import type { StreamName } from "../../repository/daily/daily-record.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { currentDate } from "../../system/context.ts";
+import { streamMeant } from "../../text/bucket-names.ts";
+import { didYouMean } from "../../text/nearest-name.ts";
+import { wildcardExpression } from "../../text/wildcard.ts";
+import { shownNames } from "../output/shown-names.ts";
+import type { RepositoryFlags } from "./repository-options.ts";
+
+export interface HistoryFlags extends RepositoryFlags {
+  readonly since?: Date;
+  readonly until?: Date;
+  readonly stream?: readonly string[];
+}
+
+export const streamFilterHelp = "only show this stream: NAME, ACCOUNT/NAME or a pattern (repeatable)";
+
+/** Throws USAGE. */
+export function checkPeriod({ since, until }: HistoryFlags): void {
+  if (!since || since < (until ?? currentDate())) return;
+  throw new RelightError("USAGE", `${Flag.since} must be before ${until ? Flag.until : "the current time"}`, {
+    hint: `For the last 30 days, pass ${Flag.since} 30d.`,
+  });
+}
+
+/**
+ * Selects the typed streams among the `known` ones. Throws STREAM_NOT_FOUND for a name that matches none: an empty
+ * answer to a typo would read as "nothing happened".
+ */
+export function streamFilter(typed: readonly string[], known: readonly StreamName[]): (stream: StreamName) => boolean {
+  const selected = new Set<string>();
+  for (const name of typed) {
+    const pattern = wildcardExpression(streamMeant(name, known));
+    const spellings = ({ account, stream }: StreamName): readonly string[] =>
+      name.includes("/") ? [account, shownNames().nameOf(account)].map((shown) => `${shown}/${stream}`) : [stream];
+    const matches = known.filter((stream) => spellings(stream).some((spelling) => pattern.test(spelling)));
+    if (matches.length === 0) {
+      throw new RelightError("STREAM_NOT_FOUND", `no record of stream ${name} found${didYouMean(name, known)}`, {
+        hint: `Check the name, or pass an earlier time to ${Flag.since}.`,
+      });
+    }
+    for (const match of matches) selected.add(keyOf(match));
+  }
+  return (stream) => selected.has(keyOf(stream));
+}

@@ -1,0 +1,136 @@
+import {
+  type Accident,
+  type DatedTargets,
+  dayOf,
+  type FollowedSpan,
+  RunState,
+  type StreamName,
+} from "../../repository/daily/daily-record.ts";
+import type { StreamTarget } from "../../repository/reports/targets.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
+import { accidentTime } from "../history/history-entries.ts";
+import { judgeChecks } from "./judge-checks.ts";
+import {
+  type Check,
+  type Interval,
+  type JudgedInterval,
+  type RecoveredAccident,
+  type StreamReport,
+  type Verdict,
+  worstVerdict,
+} from "./period-report.ts";
+import { recoveryOf, type StreamOperation } from "./recoveries.ts";
+import { type DatedRpo, RpoTimeline, type SweptRun } from "./rpo-timeline.ts";
+
+export interface DayOfRuns {
+  readonly positions: ReadonlyMap<string, number>;
+  readonly runs: readonly (SweptRun & { readonly states: string; readonly shard: Shard | undefined })[];
+}
+
+export interface TargetRules extends DatedTargets {
+  /** Undefined for an excluded stream. */
+  readonly targetOf: (stream: StreamName) => StreamTarget | undefined;
+}
+
+/** The evidence, indexed for one pass for each stream. */
+export interface Indexed {
+  readonly period: Interval;
+  /** The period, without the time after a copy's last update. */
+  readonly known: Interval;
+  readonly days: readonly DayOfRuns[];
+  readonly rules: readonly TargetRules[];
+  readonly spans: ReadonlyMap<string, readonly FollowedSpan[]>;
+  readonly accidents: ReadonlyMap<string, readonly Accident[]>;
+  readonly operations: ReadonlyMap<string, readonly StreamOperation[]>;
+  readonly drills: ReadonlyMap<string, readonly Check[]>;
+}
+
+/** The last interval for a kind of check, and from when checks were owed without a break. */
+export function dueBy(rules: readonly TargetRules[], key: "verifiedWithinMs" | "provenWithinMs", firstSeenAt: number) {
+  const promisedAt = rules[rules.findLastIndex(({ targets }) => !targets[key]) + 1]?.since ?? 0;
+  return { withinMs: rules.at(-1)?.targets[key], dueFrom: Math.max(promisedAt, firstSeenAt) };
+}
+
+/** Undefined if the stream did not exist in the period, or was excluded throughout. Pure. */
+export function reportStream(name: StreamName, indexed: Indexed): StreamReport | undefined {
+  const { period, known, rules } = indexed;
+  const targets = rules.map(({ since, targetOf }) => ({ since, target: targetOf(name) }));
+  const target = targets.findLast((dated) => dated.target)?.target;
+  if (!target) return undefined;
+  const rpos = targets.map((dated) => ({ since: dated.since, rpoMs: dated.target?.loseAtMostMs }));
+  const { timeline, lifetime } = sweepRuns(name, indexed, rpos);
+  const accidents = accidentsInPeriod(name, indexed, target.backWithinMs);
+  const existed = lifetime !== undefined && lifetime.until >= period.from && timeline.length > 0;
+  if (!existed && accidents.length === 0) return undefined;
+
+  const drilled = { from: period.from, until: Math.min(lifetime?.until ?? period.from, known.until) };
+  const due = dueBy(rules, "provenWithinMs", lifetime?.from ?? period.from);
+  const drills = judgeChecks(indexed.drills.get(keyOf(name)) ?? [], drilled, due);
+  const rpoVerdict = worstVerdict(timeline.map(({ verdict }) => verdict)) ?? "unknown";
+  return {
+    ...name,
+    verdict: worstVerdict([rpoVerdict, drills.verdict, ...accidents.map(({ verdict }) => verdict)]) as Verdict,
+    rpoMs: target.loseAtMostMs,
+    rtoMs: target.backWithinMs,
+    rpoVerdict,
+    timeline,
+    days: daysByVerdict(timeline),
+    accidents,
+    drills,
+  };
+}
+
+/** `lifetime`: from the first run that saw the stream to the last one, or to the end of the period. */
+function sweepRuns(name: StreamName, { period, known, days, spans }: Indexed, rpos: readonly DatedRpo[]) {
+  const sweep = new RpoTimeline(period, rpos, spans.get(keyOf(name)) ?? []);
+  let firstSeenAt: number | undefined;
+  let lastSeenAt = 0;
+  let exists = false;
+  for (const { positions, runs } of days) {
+    const position = positions.get(keyOf(name));
+    for (const run of runs) {
+      if (!isInShard(name, run.shard)) continue;
+      const state = ((position !== undefined && run.states[position]) || RunState.absent) as RunState;
+      sweep.addRun(run, state);
+      // A later run only tells that the stream existed, if no earlier one does.
+      if (run.finished > period.until && lastSeenAt > 0) continue;
+      exists = state !== RunState.absent;
+      if (!exists) continue;
+      firstSeenAt ??= run.finished;
+      lastSeenAt = run.finished;
+    }
+  }
+  const lifetime =
+    firstSeenAt === undefined ? undefined : { from: firstSeenAt, until: exists ? period.until : lastSeenAt };
+  return { timeline: sweep.end(known.until), lifetime };
+}
+
+/** Those that were open at some time in the period. */
+function accidentsInPeriod(name: StreamName, indexed: Indexed, rtoMs: number | null): readonly RecoveredAccident[] {
+  const { period, known, days } = indexed;
+  const operations = indexed.operations.get(keyOf(name)) ?? [];
+  return (indexed.accidents.get(keyOf(name)) ?? []).flatMap((accident) => {
+    const happenedAt = Date.parse(accidentTime(accident));
+    if (happenedAt > period.until) return [];
+    const openAt = Date.parse(accident.openAt);
+    const runs = days.values().flatMap((day) => day.runs);
+    const goneAt = runs.find(
+      ({ started, finished, shard }) => finished > openAt && started >= openAt && isInShard(name, shard),
+    )?.finished;
+    const recovery = recoveryOf(accident, { operations, goneAt, until: known.until, rtoMs });
+    const endedAt = Math.max(openAt, happenedAt + (recovery.recoveryMs ?? 0));
+    return recovery.outcome === "open" || endedAt >= period.from ? recovery : [];
+  });
+}
+
+function daysByVerdict(timeline: readonly JudgedInterval[]): StreamReport["days"] {
+  const verdicts = new Map<number, Verdict | undefined>();
+  for (const { from, until, verdict } of timeline) {
+    for (let day = dayOf(from); day <= dayOf(until - 1); day++)
+      verdicts.set(day, worstVerdict([verdict, verdicts.get(day)]));
+  }
+  const having = (wanted: Verdict): readonly number[] =>
+    [...verdicts.keys()].filter((day) => verdicts.get(day) === wanted);
+  return { met: having("met"), missed: having("missed"), unknown: having("unknown") };
+}
