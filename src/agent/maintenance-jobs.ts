@@ -7,7 +7,7 @@ import { withoutContradictions } from "../maintenance/retention/lasting-log-rest
 import { resolveAccountNames } from "../maintenance/retention/resolve-names.ts";
 import { deleteLeftLeases } from "../repository/leases/lease-objects.ts";
 import { shardLeaseStore } from "../repository/leases/shard-lease.ts";
-import { listReports } from "../repository/reports/reports.ts";
+import { listReports, reportsKeptMs } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
 import { type ForgetPolicy, forgetBackups } from "../repository/retention/forget.ts";
 import type { RetentionPlan } from "../repository/retention/plan-retention.ts";
@@ -26,8 +26,6 @@ import { dayMs } from "../time/duration.ts";
 import type { JobContext } from "./job-context.ts";
 import { elapsedMs } from "./log-details.ts";
 
-/** Older reports are deleted, except the newest one of each kind. */
-const reportsMs = 400 * dayMs;
 /** Some kinds may be written every few minutes, and only the newest report of them is ever read. */
 const supersededMs = dayMs;
 
@@ -144,7 +142,7 @@ async function deleteOldReports(repository: Repository): Promise<void> {
     const isSuperseded =
       /^(?:new-streams|backup-request|site-faults|uncovered|drill-attempts|copy-|replicas)/.test(report.kind) ||
       isShardKind(report.kind);
-    const keptMs = isSuperseded ? supersededMs : reportsMs;
+    const keptMs = isSuperseded ? supersededMs : reportsKeptMs;
     return now - report.time.getTime() >= keptMs && newest.get(report.kind) !== report;
   });
   await deleteSpare(

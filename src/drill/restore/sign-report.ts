@@ -2,6 +2,7 @@ import { timingSafeEqual } from "node:crypto";
 import { RelightError } from "../../errors.ts";
 import type { RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
 import { restoreDrill } from "../../maintenance/overview/restore-drill-report.ts";
+import { markOf, signatureOf } from "../../repository/reports/report-signature.ts";
 import { listReports, readReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 
@@ -12,14 +13,6 @@ export interface PastDrillReport {
   readonly at: string;
   readonly report: RestoreDrillReport;
 }
-
-/** Short enough to be typed from paper. Without the repository's key nobody can make one. */
-export function signatureOf({ hash }: Pick<Repository, "hash">, { id, report }: Omit<PastDrillReport, "at">): string {
-  return `${markOf(id)}-${hash.of(Buffer.from(`report ${id}\n${JSON.stringify(report)}`))}`;
-}
-
-/** The random part of a report's id. */
-const markOf = (id: string): string => id.split("-")[1] ?? "";
 
 /**
  * The report that has this signature. Throws OBJECT_MISSING, SIGNATURE_WRONG, and what reading the repository throws.

@@ -16,6 +16,8 @@ import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
 import type { Context } from "../../system/context.ts";
 import { chooseSnapshots } from "./choose-snapshots.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
+import { copyDrillReports } from "./copy-drill-reports.ts";
+import { copyHolds } from "./copy-holds.ts";
 import { copyLog } from "./copy-log.ts";
 import { copyReleases } from "./copy-releases.ts";
 import { damagedStreamsError, PartialCopies, toPartialCopy } from "./partial-copies.ts";
@@ -106,6 +108,8 @@ export async function copySnapshots(source: Repository, target: Repository, opti
       });
     return { results, there: there.length, leftOut };
   }
+  // If the copy fails, the target's retention still runs.
+  if (missing.length > 0) await copyHolds(source, target);
   const dropped = await copyReleases(source, target);
   const { signal, noteAfterBytes = defaultNoteAfterBytes } = options;
   const damagedSites = new Set<string>();
@@ -146,6 +150,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
       if (!published) copiedByOthers++;
       return published && { id, status: "copied", streams: copy.entries.length, bytes: published.addedBytes };
     });
+  await copyHolds(source, target);
   // An older version copies snapshots without their site records.
   await copySites([...missing, ...there]);
   await copyCorrections(source, target);
@@ -157,6 +162,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   if (options.snapshots?.includes("latest") ?? true) {
     const since = wanted?.logSince ?? 0;
     await copyLog(source, target, { since, signal, onDamaged: (id, error) => settle({ id, status: "failed", error }) });
+    await copyDrillReports({ signal }, source, target);
   }
   return { results, there: there.length + copiedByOthers, leftOut };
 }

@@ -48,7 +48,7 @@ it("RT-17: a copy takes no backup that has expired or that its policy removes, a
   }
 });
 
-it("RT-17: a copy wants what `forget` keeps, except for holds", async (context) => {
+it("RT-17: a copy wants what `forget` keeps, also for a hold", async (context) => {
   const scene = await RepositoryScene.start(context);
   const { repository } = scene;
   const ids = await Array.fromAsync([9, 8, 7, 6, 5], (age) =>
@@ -69,5 +69,5 @@ it("RT-17: a copy wants what `forget` keeps, except for holds", async (context) 
       : "",
   );
   const [orders, tenant] = ["APP/ORDERS", "APP/TENANT"];
-  assert.deepEqual(wantedStreams, [orders, "", tenant, orders, orders, "", orders]);
+  assert.deepEqual(wantedStreams, [orders, `${orders},${tenant}`, tenant, orders, orders, "", orders]);
 });

@@ -6,6 +6,7 @@ import { readRetentionState } from "../../repository/retention/retention-facts.t
 import { withExpired } from "../../repository/snapshots/expired-backups.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
+import { isCopiedHold } from "./copy-holds.ts";
 
 /** The backups that the policy of a copy would not remove at once. */
 export interface WantedBackups {
@@ -24,8 +25,7 @@ export async function findWantedBackups(
   histories?: BackupHistories,
 ): Promise<WantedBackups> {
   const state = await readRetentionState(source, policy, histories);
-  // The copy gets no holds, so its own retention would delete what only a hold keeps.
-  const plan = planRetention({ ...state, holds: [] }, policy);
+  const plan = planRetention({ ...state, holds: state.holds.filter(isCopiedHold) }, policy);
   const removed = new Map(plan.streams.map((decision) => [keyOf(decision), decision.removed]));
   const positions = new Map(state.snapshots.map(({ id }, index) => [id, index + 1]));
   const policies = new StreamPolicies(policy);

@@ -92,8 +92,7 @@ export type RestoreDrillEvent =
   | { readonly kind: "restarted"; readonly seconds: number }
   | { readonly kind: "compared"; readonly comparison: StreamComparison };
 
-/** The kind of its reports. */
-export const restoreDrill = "drill-restore";
+export { restoreDrill } from "../../repository/reports/reports.ts";
 
 export interface StreamComparison {
   readonly stream: string;

@@ -1,4 +1,5 @@
 import { ignoring } from "../../errors.ts";
+import { dayMs } from "../../time/duration.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable } from "../snapshots/latest-entries.ts";
 import { snapshotId, timeOf } from "../snapshots/snapshot.ts";
@@ -19,6 +20,12 @@ export interface ReportName {
 export interface TimedReport {
   readonly durationMs?: number | undefined;
 }
+
+/** The report kind for restore drills. */
+export const restoreDrill = "drill-restore";
+
+/** The agent deletes older reports, except the newest one of each kind. */
+export const reportsKeptMs = 400 * dayMs;
 
 export type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote">;
 

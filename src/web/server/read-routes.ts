@@ -1,12 +1,12 @@
 import type { PageAgent } from "../../agent/agent-host.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
-import { signatureOf } from "../../drill/restore/sign-report.ts";
 import { ignoring, RelightError } from "../../errors.ts";
 import { readPeriodReport } from "../../maintenance/report/read-report.ts";
 import { renderReportHtml } from "../../maintenance/report/report-html.ts";
 import { minuteText } from "../../maintenance/report/report-words.ts";
 import { readRecordedPolicy } from "../../maintenance/retention/recorded-policy.ts";
 import { LeaseObjects } from "../../repository/leases/lease-objects.ts";
+import { signatureOf } from "../../repository/reports/report-signature.ts";
 import { followedBelowMs, strictestLossMs } from "../../repository/reports/targets.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
 import { readAccountNames } from "../../repository/sites/site-records.ts";
