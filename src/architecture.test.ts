@@ -22,7 +22,7 @@ const order: Readonly<Record<string, string>> = {
   formats: "salvage edit directory archive natsarc filestore tar s2 subjects json kernels",
   hints: "flags",
   jetstream: "accounts copies capture connection wire",
-  maintenance: "report server-configs check retention overview sites release copy history verify inspect",
+  maintenance: "report keys server-configs check retention overview sites release copy history verify inspect",
   repository: "retention verify runs daily losses restores sites log history reports leases keys snapshots packs store",
   "repository/store": "azure gcs s3 disk remote",
   restore: "site target mqtt versions losses choose merge create job swap journal send plan",

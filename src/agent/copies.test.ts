@@ -3,15 +3,19 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { assertSameStream } from "../../test/support/compare-streams.ts";
+import { MemoryStore } from "../../test/support/memory-store.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
+import { SleeplessClock } from "../../test/support/test-clock.ts";
 import { isRelightError, RelightError } from "../errors.ts";
 import { copySite } from "../maintenance/copy/copy-sites.ts";
 import { readRecordedPolicy } from "../maintenance/retention/recorded-policy.ts";
+import { keyTrustMs } from "../repository/keys/key-ring.ts";
 import { newKeyPair } from "../repository/packs/keys.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
 import { changedStore } from "../repository/store/guarded-store.ts";
+import { systemClock } from "../system/clock.ts";
 import type { CopySettings } from "./configuration/settings.ts";
 import { Copies, openCopy } from "./copies.ts";
 import { RepositoryView } from "./repository-view.ts";
@@ -91,6 +95,25 @@ describe("copies to a further repository", () => {
       writeFileSync(join(packs, name), bytes);
     }
     assert.equal(await copyOnce(story, async () => target), "copied 0 snapshots to offsite; failed to copy 1 snapshot");
+  });
+
+  it("open the copy again after its key has changed", async (context) => {
+    const clock = new SleeplessClock();
+    context.mock.method(systemClock, "monotonic", clock.monotonic);
+    const repository = await Repository.init(new MemoryStore(), undefined);
+    const store = new MemoryStore();
+    let key = await newKeyPair();
+    const owner = await Repository.init(store, { recipients: [key.recipient] });
+    const view = new RepositoryView(repository);
+    await view.refresh();
+    const openRepository = () => Repository.open(store, { identities: [key.identity ?? ""] });
+    const { signal } = new AbortController();
+    const copies = new Copies({ repository, view, tool: "test", report: () => {}, openRepository, signal });
+    await copies.run(offsite);
+    key = await newKeyPair();
+    await owner.keyRing.rotate({ recipients: [key.recipient] });
+    await clock.sleep(keyTrustMs);
+    assert.equal(await copies.run(offsite), true);
   });
 
   it("need a key that reads messages", async () => {

@@ -1,5 +1,5 @@
-import { asRelightError, RelightError } from "../errors.ts";
-import { copySite, otherNameText } from "../maintenance/copy/copy-sites.ts";
+import { asRelightError, ignoring, RelightError } from "../errors.ts";
+import { otherNameText } from "../maintenance/copy/copy-sites.ts";
 import { copyReport, reportOf } from "../maintenance/overview/facts.ts";
 import { hasStreamRules, recordPolicy } from "../maintenance/retention/recorded-policy.ts";
 import { resolveAccountNames } from "../maintenance/retention/resolve-names.ts";
@@ -8,7 +8,6 @@ import { ifWritable } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
 import { BackupHistories } from "../repository/retention/backup-histories.ts";
 import { readSites } from "../repository/sites/site-list.ts";
-import { retryIfForgotten } from "../repository/snapshots/find-snapshot.ts";
 import { ageOf } from "../repository/snapshots/times.ts";
 import { hiddenRulesWords, type Lifecycle, readLifecycle } from "../repository/store/lifecycle.ts";
 import { stillDoing } from "../repository/store/refused-writes.ts";
@@ -19,6 +18,7 @@ import type { CopySettings, RepositorySettings } from "./configuration/settings.
 import type { JobContext } from "./job-context.ts";
 import { elapsedMs } from "./log-details.ts";
 import { thinOut } from "./maintenance-jobs.ts";
+import { reportAfterUpdate, updateCopy } from "./update-copy.ts";
 
 /** Copies may run every few minutes, but retention and a look at the lifecycle rules are needed only once a day. */
 const upkeepEveryMs = dayMs;
@@ -42,7 +42,7 @@ export class Copies {
   }
 
   /** Returns whether everything is there. Writes down what came of it. Throws what opening and copying throw. */
-  async run({ name, repository: settings, policy: configured, maxRewriteBytes }: CopySettings): Promise<boolean> {
+  async run({ name, repository: settings, policy, maxRewriteBytes }: CopySettings): Promise<boolean> {
     const { repository, view, tool, report, signal } = this.#context;
     const kind = `copy-${name}` as const;
     const place = settings.repository;
@@ -52,35 +52,27 @@ export class Copies {
     let { lifecycle } = last;
     try {
       const whole = await this.#open(name, settings);
-      const policy = configured && (await resolveAccountNames(repository, configured));
       lifecycle = await this.#lifecycleOf(name, whole.store, lifecycle);
       const isThin = ageOf(last.retainedAt ?? "", view.now) < upkeepEveryMs;
       const thin = async (target: Repository | undefined) =>
-        target && policy && !isThin ? await thinOut(target, { policy, maxRewriteBytes }, signal) : undefined;
-      // The repository's own retention goes on meanwhile.
+        target && policy && !isThin
+          ? await thinOut(target, { policy: await resolveAccountNames(repository, policy), maxRewriteBytes }, signal)
+          : undefined;
       const histories = this.#histories.get(name) ?? new BackupHistories();
       this.#histories.set(name, histories);
-      const copying = retryIfForgotten(() => copySite(repository, whole, { policy, histories, tool, signal }));
+      const copying = updateCopy(repository, whole, { name, policy, histories, tool, signal });
       // A full copy takes no snapshot, but still needs its deletions and its locks.
-      const { results, target } = await copying.catch(stillDoing(async () => thin(await this.#siteIn(whole))));
-      if (!this.#recorded.has(name)) await this.#record(name, target, configured);
+      const update = await copying.catch(stillDoing(async () => thin(await this.#siteIn(whole))));
+      const { results, target } = update;
+      if (!this.#recorded.has(name)) await this.#record(name, target, policy);
       const otherName = otherNameText(repository, target);
       if (otherName && results.length > 0) report("warning", otherName);
-      const damaged = results.flatMap(({ id, status }) => (status === "failed" ? [id] : []));
-      const copied = results.length - damaged.length;
       const thinned = await thin(target);
-      const there = new Set((await target.snapshots()).map(({ id }) => id));
-      const newest = (await repository.snapshots()).findLast(({ id }) => there.has(id));
-      const now = view.now.toISOString();
+      const done = await reportAfterUpdate(repository, update, last, view.now);
+      const { copied, damaged } = done;
       await reportOf(repository, kind, {
-        place,
-        copied,
-        damaged,
-        doneAt: now,
-        failure: null,
-        newestAt: newest?.time.toISOString() ?? last.newestAt,
-        retainedAt: thinned ? now : last.retainedAt,
-        lockFailure: thinned ? thinned.lockFailure : last.lockFailure,
+        ...done,
+        ...(thinned && { retainedAt: done.doneAt, lockFailure: thinned.lockFailure }),
         lifecycle,
         durationMs: elapsedMs(view.clock, startedAt),
       });
@@ -139,9 +131,12 @@ export class Copies {
 
   async #open(name: string, settings: RepositorySettings): Promise<Repository> {
     const { repository, openRepository } = this.#context;
-    const whole = this.#opened.get(name) ?? (await openCopy(repository, settings, openRepository));
+    const opened = this.#opened.get(name);
+    // After a password change, the key that opened it is gone, and the settings lead to the new password.
+    if (opened && (await opened.checkPlace().then(() => true, ignoring("WRONG_KEY")))) return opened;
+    const whole = await openCopy(repository, settings, openRepository);
     await whole.checkPlace();
-    if (!this.#opened.has(name)) await rememberLocation(whole.store);
+    await rememberLocation(whole.store);
     this.#opened.set(name, whole);
     return whole;
   }

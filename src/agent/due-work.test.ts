@@ -147,6 +147,8 @@ describe("the work that is due", () => {
     assert.deepEqual(copies({ "copy-near": copy("/a", 10), "copy-far": copy("/b", 600) }), []);
     assert.deepEqual(copies({ "copy-near": copy("/a", 10), "copy-far": copy("/other", 600) }), ["far"]);
     assert.deepEqual(copies({ "copy-near": copy("/a", 120), "copy-far": copy("/b", 600) }), ["near"]);
+    const byHand = copy("/a", 10, { agentDoneAt: before(120) });
+    assert.deepEqual(copies({ "copy-near": byHand, "copy-far": copy("/b", 600) }), ["near"]);
     const failed = copy("/b", 3_000, { failure: { text: "", hint: "" } });
     assert.deepEqual(copies({ "copy-near": copy("/a", 10), "copy-far": failed }), ["far"]);
   });

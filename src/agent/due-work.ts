@@ -89,8 +89,8 @@ export function dueWork(
     drills: usual.length === 0 && retried !== undefined ? [retried] : usual,
     copies: copies
       .filter(({ name, repository: { repository: place }, when }) => {
-        const { doneAt } = copyReport(facts.newest, { name, place });
-        return hasBackups && isDue(when, { last: since(doneAt ?? undefined), name }, now);
+        const { doneAt, agentDoneAt = doneAt } = copyReport(facts.newest, { name, place });
+        return hasBackups && isDue(when, { last: since(agentDoneAt ?? undefined), name }, now);
       })
       .map(({ name }) => name),
   };

@@ -30,7 +30,8 @@ import { registerExportDirectory } from "./commands/repository-export.ts";
 import { registerRepositoryFind } from "./commands/repository-find.ts";
 import { registerHold, registerRelease } from "./commands/repository-hold.ts";
 import { registerImport } from "./commands/repository-import.ts";
-import { registerInit, registerKey } from "./commands/repository-init.ts";
+import { registerInit } from "./commands/repository-init.ts";
+import { registerKey } from "./commands/repository-key.ts";
 import {
   registerRepositoryCat,
   registerRepositoryExport,

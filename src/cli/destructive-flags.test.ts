@@ -103,14 +103,14 @@ describe("key commands", () => {
   before(() => scene.run(`init ${encrypted}`));
   itPasses(`key remove 1a2b ${encrypted}`, "removeKey", { "args.1": "1a2b" }, dryRun);
   itPasses(
-    `key rotate ${encrypted}`,
+    `key rotate ${encrypted} --name me`,
     "rotateKeys",
-    { holder: { password: "the old password" } },
+    { holder: { password: "the old password", name: "me" } },
     {
       ...dryRun,
       "--remove-others": { removeOthers: true },
-      "--new-password-file new.txt": { holder: { password: "the new password" } },
-      "--recipient age1x": { holder: { recipients: ["age1x"] } },
+      "--new-password-file new.txt": { holder: { password: "the new password", name: "me" } },
+      "--recipient age1x": { holder: { recipients: ["age1x"], name: "me" } },
     },
   );
 

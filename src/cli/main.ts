@@ -1,4 +1,4 @@
-import { writeSync } from "node:fs";
+import { existsSync, writeSync } from "node:fs";
 import { type Command, CommanderError } from "commander";
 import { asRelightError, ExitCode, RelightError } from "../errors.ts";
 import { Flag } from "../hints/flag.ts";
@@ -10,6 +10,7 @@ import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath, subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
 import { isMovedFlag } from "./correction/habits.ts";
+import { namesCopy } from "./options/configured-options.ts";
 import { forgetMoments } from "./options/moments.ts";
 import { foundConfiguration, preferOwnToMissing } from "./options/own-configuration.ts";
 import { noteTypedSigns } from "./options/site-choice.ts";
@@ -108,8 +109,18 @@ async function useConfiguration(command: Command): Promise<void> {
     if (command.getOptionValue("config"))
       await (await import("./options/one-stream-options.ts")).refuseAgentFile(command);
     const path = named ?? foundConfiguration();
+    if (namesCopy(command) && (!path || !existsSync(path))) {
+      throw new RelightError(
+        "USAGE",
+        `cannot select a copy by name: no configuration file found${path ? ` at ${path}` : ""}`,
+        {
+          hint: `Pass ${Flag.agentConfig} <file>, or specify the copy's location with ${Flag.repository} or ${Flag.toRepository}.`,
+        },
+      );
+    }
     if (!path || /^(?:setup|agent)\b/.test(commandPath(command))) return;
     const { meansOwnFile, takeFromConfiguration } = await import("./options/take-from-configuration.ts");
+    await (await import("./options/named-copies.ts")).refuseNameAsPath(command, path);
     if (!named && !(await meansOwnFile(command, path))) return;
     const used = await takeFromConfiguration(command, path, { isNamed: Boolean(named) });
     if (used && !json) printMessage(`${settingsLine(path, used)}\n`);

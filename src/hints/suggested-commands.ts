@@ -78,7 +78,9 @@ const offline = [
   "hold",
   "key list",
   "key add",
+  "key remove",
   "drill restore",
+  "drill list",
   "thaw",
   "site ls",
   "site keep",
@@ -175,7 +177,7 @@ function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): S
     }
     // A hint that was completed before has these already.
     const lacksSome = repository.some((word) => word.startsWith("-") && lacks(word));
-    if (lacksSome && lacks("-r", Flag.repository)) typed.push(...repository);
+    if (lacksSome && lacks("-r", Flag.repository, Flag.copy)) typed.push(...repository);
   }
   // A move to a site that has backups asks no server.
   if (first === "site" && !lacks(Flag.toRepository)) return withFlags({ ...command, words }, typed);

@@ -37,10 +37,11 @@ export interface RepackJson extends Omit<Repack, "kept"> {
   readonly kept: readonly string[];
 }
 
-export type CopiedSnapshotJson = { readonly snapshot: string } & (
-  | Omit<Exclude<CopiedSnapshot, { readonly status: "failed" }>, "id">
-  | FailedJson
-);
+export type CopiedSnapshotJson = {
+  readonly snapshot: string;
+  /** The name of the configured copy, unless `--to` gave the destination. */
+  readonly copy?: string | undefined;
+} & (Omit<Exclude<CopiedSnapshot, { readonly status: "failed" }>, "id"> | FailedJson);
 
 /** What became of one snapshot in a copy. */
 export function copiedSnapshotJson(result: CopiedSnapshot): CopiedSnapshotJson {

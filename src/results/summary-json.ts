@@ -203,9 +203,11 @@ interface Summaries {
   "site keep": DryRun & KeptSite & { readonly site: string };
   "site rename": DryRun & { readonly site: string };
   "site remove": DryRun & Removal & { readonly site: string };
-  "key add": DryRun & { readonly id: string | null };
-  "key remove": DryRun & OldKeyVersions & { readonly id: string };
-  "key rotate": DryRun & OldKeyVersions & { readonly id: string | null; readonly removed: readonly string[] };
+  "key add": DryRun & KeyChangesJson & { readonly id: string | null };
+  "key remove": DryRun & KeyChangesJson & OldKeyVersions & { readonly id: string };
+  "key rotate": DryRun &
+    KeyChangesJson &
+    OldKeyVersions & { readonly id: string | null; readonly removed: readonly string[] };
   "key trust": DryRun & { readonly repository: string };
   "key list": {
     readonly keys: readonly {
@@ -224,6 +226,16 @@ interface Summaries {
     readonly there: number;
     /** How many older snapshots were not copied, because they have damage that a person has accepted. */
     readonly left_out?: number | undefined;
+    /** The configured copies, unless `--to` gave the destination. */
+    readonly copies?:
+      | readonly {
+          readonly name: string;
+          readonly repository: string;
+          readonly there: number;
+          /** Why this copy was not updated. */
+          readonly error?: ErrorJson | undefined;
+        }[]
+      | undefined;
   };
   hold: DryRun & {
     readonly snapshot: string;
@@ -409,6 +421,22 @@ export function failureJson(command: string, error: RelightError): FailureJson {
 interface OldKeyVersions {
   /** The removed keys whose files the bucket keeps as old versions. Null if this user may not list those. */
   readonly old_versions?: readonly string[] | null | undefined;
+}
+
+export interface KeyChangesJson {
+  /** Only if the configuration file has copies. The selected repository comes first, and the other fields describe it. */
+  readonly repositories?:
+    | readonly (OldKeyVersions & {
+        readonly repository: string;
+        /** Missing for the main repository. */
+        readonly copy?: string | undefined;
+        /** The new key. */
+        readonly id?: string | undefined;
+        readonly removed?: readonly string[] | undefined;
+        /** Why the change does not apply to it. */
+        readonly skipped?: string | undefined;
+      })[]
+    | undefined;
 }
 
 export interface QuestionsJson {

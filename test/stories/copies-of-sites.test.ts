@@ -24,9 +24,10 @@ describe("a copy of a site", () => {
     await writeFile(file, `server: ${east.url}\nrepository: ${local.address}\n`);
     const copy = `copy --to ${offsite.address}`;
     const said = await local.ends(0, undefined, `${copy} --agent-config ${file}`);
-    assert.match(said, /\(relight hold\) is not copied.*rerun the command with --site staging/s);
+    assert.match(said, /rerun the command with --site staging/);
     assert.doesNotMatch(await local.ends(0, undefined, `${copy} --site staging`), /relight hold|holds|rerun/);
     assert.deepEqual(await offsite.stored("staging"), later);
+    await offsite.ends(0, undefined, "release latest --site prod");
   });
 
   it("ST-17: an old host cannot copy over a site that has moved on in the target", async () => {

@@ -1,7 +1,8 @@
 import { isMap } from "yaml";
 import type { FilePolicy } from "../../maintenance/retention/resolve-policy.ts";
+import { namesKey } from "../../repository/not-encrypted.ts";
 import type { FileTargets } from "../../repository/reports/targets.ts";
-import type { ConfigurationText } from "./configuration-text.ts";
+import { type ConfigurationText, nameOf } from "./configuration-text.ts";
 import {
   accountKeys,
   type Configuration,
@@ -13,6 +14,7 @@ import {
   parallelKeys,
   placeKeys,
   promiseKeys,
+  repositoryKeys,
   siteKeys,
   siteNameKeys,
 } from "./keys.ts";
@@ -50,6 +52,21 @@ export function readCopies(text: ConfigurationText): readonly RepositorySettings
   return [...(given.copies?.values() ?? [])].map((copy) => copyRepositoryOf(copy, given));
 }
 
+export function readCopyNames(text: ConfigurationText): readonly string[] {
+  const copies = text.nodeAt(["copies"]);
+  return isMap(copies) ? copies.items.map(({ key }) => nameOf(key)) : [];
+}
+
+/** One of `readCopyNames`. A fault in another copy, or in the main repository's location, does not matter. */
+export function readCopy(text: ConfigurationText, name: string): RepositorySettings {
+  const copies = text.nodeAt(["copies"]);
+  const node = isMap(copies) ? copies.items.find(({ key }) => nameOf(key) === name)?.value : undefined;
+  const copy = section(copyPlaceKeys, { amongOthers: true }).read(node, text, name) as Values<typeof copyPlaceKeys>;
+  text.throwFaults();
+  const own = repositoryOf(copy);
+  return namesKey(own) ? own : copyRepositoryOf(copy, { ...readPart(text, repositoryKeys), repository: "" });
+}
+
 export function readConnections(text: ConfigurationText): Connections {
   const connections = connectionsOf(readPart(text, { ...accountKeys, ...siteKeys }), text);
   text.throwFaults();
@@ -80,10 +97,10 @@ export function readFileTargets(text: ConfigurationText): FileTargets {
 }
 
 /**
- * The policy of the copy whose address `isCopy` accepts, or else of the main repository. It refuses what the agent
+ * The policy of the copy that `isCopy` accepts, or else of the main repository. It refuses what the agent
  * refuses in `retention` and `targets`, and every unknown key that could be a misplaced rule. Throws CONFIGURATION_INVALID.
  */
-export function readRetention(text: ConfigurationText, isCopy: (address: string) => boolean): FilePolicy {
+export function readRetention(text: ConfigurationText, isCopy: (address: string, name: string) => boolean): FilePolicy {
   const keepNames = Object.keys(keepKeys) as (keyof typeof keepKeys)[];
   const copies = optional(named("offsite", section(copyKeys, { only: ["repository", ...keepNames] })), "", "");
   // The backup schedule decides whether a retention period is too short.
@@ -93,7 +110,7 @@ export function readRetention(text: ConfigurationText, isCopy: (address: string)
   const settings = checkedWork(values, text);
   text.throwFaults();
   const { path } = text;
-  const copy = settings.copies.find(({ repository }) => isCopy(repository.repository));
+  const copy = settings.copies.find(({ repository, name }) => isCopy(repository.repository, name));
   if (copy) return { path, policy: copy.policy ?? null, isScheduled: copy.policy !== undefined };
   const isScheduled = settings.targets.retainedWithinMs !== null;
   return {

@@ -46,7 +46,7 @@ function storeKeys(isCopy: boolean): object {
 }
 
 /** What opens a repository. */
-const repositoryKeys = {
+export const repositoryKeys = {
   password_file: optional(
     of.path,
     "password",

@@ -23,7 +23,7 @@ import { performCommand } from "../perform-command.ts";
 import type { DryRunFlags } from "../run-command.ts";
 import { tool } from "../version.ts";
 
-type Flags = RepositoryFlags & DryRunFlags;
+type Flags = RepositoryFlags & DryRunFlags & { readonly copyNames?: readonly string[] };
 
 export function registerHold(parent: Command): void {
   const command = addRepositoryOptions(
@@ -96,7 +96,9 @@ export function registerRelease(parent: Command): void {
             },
             renderer: {
               text: (released) =>
-                "ids" in released ? printReleasedSnapshots(released, dryRun) : printReleasedStream(released, dryRun),
+                "ids" in released
+                  ? printReleasedSnapshots(released, dryRun, flags.copyNames)
+                  : printReleasedStream(released, dryRun),
               json: (released, exitCode) => {
                 const what = "ids" in released ? { snapshot: released.ids.at(-1) ?? "" } : releaseJson(released);
                 printSummary("release", exitCode, { dry_run: dryRun, ...what });
@@ -164,11 +166,21 @@ function printClearedAlarms(streams: string, dryRun: boolean): void {
   printText(`${dryRun ? "Would clear" : "Cleared"} any data loss alarms for ${streams}.\n`);
 }
 
-function printReleasedSnapshots({ ids, isSetAside }: ReleasedSnapshots, dryRun: boolean): void {
+function printReleasedSnapshots(
+  { ids, isSetAside }: ReleasedSnapshots,
+  dryRun: boolean,
+  copyNames: readonly string[] = [],
+): void {
   const outcome = isSetAside
     ? `${dryRun ? "Would clear" : "Cleared"} the warning about the backups that were set aside with`
     : `${dryRun ? "Would release" : "Released"} the hold on`;
-  for (const id of ids) printText(`${outcome} snapshot ${id}.\n`);
+  for (const id of ids) {
+    printText(`${outcome} snapshot ${id}.\n`);
+    for (const name of isSetAside ? [] : copyNames) {
+      const release = suggested`relight release ${id} --copy ${name}`;
+      printText(suggest(hintWith`If the hold has reached copy ${name}, release it there too: ${release}\n`));
+    }
+  }
 }
 
 function printReleasedStream(plan: ReleasePlan, dryRun: boolean): void {

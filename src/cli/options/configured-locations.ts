@@ -2,10 +2,16 @@ import type { RepositorySettings } from "../../agent/configuration/settings.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { normalizeAddress, normalizeEndpoint } from "../../repository/store/locations.ts";
 import { respelled } from "../../repository/store/other-spellings.ts";
-import type { StoreSettings } from "../../repository/store/store-kinds.ts";
+import { type StoreSettings, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 
 /** A location as the operator gave it, with the flags that name its server. */
 export type NamedLocation = StoreSettings & { readonly repository: string };
+
+/** A repository of the configuration file. `isOwn`: it is the main one. */
+export interface ConfiguredLocation {
+  readonly settings: RepositorySettings;
+  readonly isOwn: boolean;
+}
 
 /** An address in a form that can be compared. It leaves out the server. */
 export const normalizeLocation = (address: string): string => normalizeAddress(expandHome(address));
@@ -32,3 +38,21 @@ export function findConfigured(
   if (onSameServer || respelled(named.repository)?.s3Endpoint) return onSameServer;
   return matches.find(({ repository }) => !respelled(repository)?.s3Endpoint) ?? matches[0];
 }
+
+type KeySettings = Pick<RepositorySettings, "passwordFile" | "passwordCommand" | "identity">;
+
+export const keyOf = ({
+  passwordFile,
+  passwordCommand,
+  identity,
+}: { readonly [Name in keyof KeySettings]: KeySettings[Name] | undefined }): KeySettings => ({
+  ...(passwordFile && { passwordFile }),
+  ...(passwordCommand && { passwordCommand }),
+  ...(identity && { identity }),
+});
+
+/** The configured address may include the server, and the typed one may lack it. */
+export const storeSettingsWithServer = (settings: RepositorySettings): StoreSettings =>
+  storeSettingsOf(
+    ({ name }) => (name === "s3Endpoint" && respelled(settings.repository)?.s3Endpoint) || settings[name],
+  );

@@ -25,3 +25,7 @@ export const isConfigured = (command: Command, name: string): boolean =>
 /** Leaves out the options that come from the agent's file. */
 export const withoutConfigured = <Flags extends object>(command: Command, flags: Flags): Partial<Flags> =>
   Object.fromEntries(Object.entries(flags).filter(([name]) => !isConfigured(command, name))) as Partial<Flags>;
+
+/** Whether `--copy` or `--to-copy` was typed. An empty name counts, or an unset variable would select the main repository. */
+export const namesCopy = (command: Command): boolean =>
+  ["copy", "toCopy"].some((name) => command.optsWithGlobals()[name] !== undefined);

@@ -30,7 +30,7 @@ export function whereaboutsOf(command: Command, supplied: Supplied = {}): Wherea
   return {
     repository: [
       ...(repository ? ["-r", repository] : []),
-      ...repositoryWords({ ...storeFlagsOf(typed), passwordFile, passwordCommand, identity }),
+      ...repositoryWords({ copy: typed.copy, ...storeFlagsOf(typed), passwordFile, passwordCommand, identity }),
     ],
     file: command.optsWithGlobals<{ agentConfig?: string }>().agentConfig,
     reliesOnFile: true,

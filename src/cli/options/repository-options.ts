@@ -34,6 +34,8 @@ import { typedOptions } from "./typed-options.ts";
 
 export interface RepositoryFlags extends StoreSettings, SiteChoiceFlags {
   readonly repository?: string | undefined;
+  /** The name of a configured copy. The other flags have its settings by the time a command runs. */
+  readonly copy?: string | undefined;
   /** Opens the repository as it was at this time. */
   readonly asOf?: Date | undefined;
   readonly passwordFile?: string | undefined;
@@ -53,6 +55,7 @@ const withoutSite = /^(?:init|show|key .*|site .*)$/;
 /** Adds the options that name a repository and open it. */
 export function addRepositoryOptions(command: Command): Command {
   command.addOption(flagOption("repository", `${addressForms} (default: $RELIGHT_REPOSITORY)`));
+  if (command.name() !== "setup") command.addOption(flagOption("copy").conflicts("repository"));
   if (!withoutSite.test(commandPath(command))) command.addOption(siteOption());
   if (!writingCommands.includes(commandPath(command))) {
     command.addOption(flagOption("asOf"));
@@ -110,6 +113,8 @@ export interface Opening extends Pick<Unlock, "meanwhile"> {
   readonly requiresEncryption?: boolean | undefined;
   /** The command can do without the repository, so it asks for no password. */
   readonly isOptional?: boolean | undefined;
+  /** Gets each password or set of age keys that is tried, also a typed one. */
+  readonly onUnlock?: ((unlock: Unlock) => void) | undefined;
   /** Intercepts all requests to the store. */
   readonly wrap?: ((store: Store) => Store) | undefined;
 }
@@ -170,7 +175,7 @@ export async function guardWrites(
 
 async function unlockWhole(
   flags: RepositoryFlags,
-  { source = ownPassword, wrap = (store) => store, meanwhile, isForBackups, isOptional }: Opening,
+  { source = ownPassword, wrap = (store) => store, meanwhile, isForBackups, isOptional, onUnlock }: Opening,
 ): Promise<Repository> {
   const { fateOf, Repository } = await import("../../repository/repository.ts");
   const store = wrap(await storeOf(flags));
@@ -193,6 +198,7 @@ async function unlockWhole(
   if (isOptional) return await Repository.open(store, (await givenUnlock(flags, source.variable)) ?? {});
   for (let attempt = 1; ; attempt++) {
     const { isTyped, ...unlock } = await unlockOf(store, flags, source, attempt);
+    onUnlock?.(unlock);
     try {
       return await Repository.open(store, { ...unlock, meanwhile });
     } catch (error) {

@@ -34,6 +34,17 @@ describe("the command that restores a safety backup", () => {
     assert.equal(made("account restore all --context=prod"), `${back} --context prod`);
   });
 
+  it("names a configured copy and its file, and no other repository", () => {
+    const command = buildProgram().commands.find((one) => one.name() === "restore") ?? assert.fail();
+    command.setOptionValue("copy", "offsite").setOptionValue("repository", "/offsite");
+    const typed = optionsOf("restore latest ORDERS --copy offsite --context prod");
+    const environment = { ...home, RELIGHT_CONFIG: "/etc/other.yaml", RELIGHT_REPOSITORY: "/main" };
+    assert.match(
+      restoreCommand(command, typed, environment, ["latest", "ORDERS"])("/safe", "skip", true),
+      /^relight restore latest ORDERS --if-exists skip --copy offsite --\S*config \/etc\/other.yaml --context prod$/,
+    );
+  });
+
   it("repeats a restore from a repository that made a new stream", () => {
     const fromRepository = buildProgram().commands.find((one) => one.name() === "restore");
     assert.ok(fromRepository);

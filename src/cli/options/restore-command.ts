@@ -6,6 +6,7 @@ import { type Environment, expandPath } from "../../jetstream/connection/file-re
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import { storeOptions } from "../../repository/store/store-kinds.ts";
 import { type RestoredFrom, restoreWords } from "../../restore/journal/pending/pending-restore.ts";
+import { commandPath } from "../command-path.ts";
 import { isConfigured } from "./configured-options.ts";
 import { connectionHeading, connectionVariables } from "./connection-options.ts";
 import { fixedTime } from "./moments.ts";
@@ -34,8 +35,9 @@ const files = new Set([
 const notRepeated = new Set(["ifExists", "updateStreams", "progress", "json", "dryRun"]);
 
 const opensRepository = ({ option }: TypedOption): boolean =>
-  /^(?:repository|passwordFile|identity|signingKeys|credentialsCommand|system[A-Z]\w+)$/.test(option.attributeName()) ||
-  storeOptions.some(({ name }) => name === option.attributeName());
+  /^(?:repository|copy|passwordFile|identity|signingKeys|credentialsCommand|system[A-Z]\w+)$/.test(
+    option.attributeName(),
+  ) || storeOptions.some(({ name }) => name === option.attributeName());
 
 /**
  * Builds a command that restores a directory into the same account later, from any directory and shell. It includes the
@@ -65,7 +67,8 @@ export function restoreCommand(
     );
     const repeated = allFlags ? source : undefined;
     const repository = repeated || isSnapshot ? repositoryOf(command, typed, environment) : [];
-    const flags = [...others, ...repository, ...connection].flatMap((one) => wordsOf(one, hidden, environment));
+    const unnamed = repository.filter(({ option }) => !connection.some((one) => one.option === option));
+    const flags = [...others, ...unnamed, ...connection].flatMap((one) => wordsOf(one, hidden, environment));
     const words = repeated ? ["restore", ...repeated.map(fixedTime)] : restoreWords(from, usesSite(command));
     // The restore of a directory cannot open an account by name.
     if (usesSite(command) && !repeated && !isSnapshot)
@@ -80,6 +83,12 @@ export function typedWords(except: readonly string[] = []): readonly string[] {
   return typedOptions()
     .filter(({ option }) => !except.includes(option.attributeName()))
     .flatMap((one) => wordsOf(one, hidden, process.env));
+}
+
+/** The running command with more flags, and without the options in `except`. */
+export function typedCommand(command: Command, added: readonly string[], except: readonly string[] = []): string {
+  const typed = [...added, ...typedWords(except)];
+  return shellCommand`relight ${commandPath(command).split(" ")} ${command.args} ${{ typed }}`;
 }
 
 function hiddenOptions(typed: readonly TypedOption[], environment: Environment): ReadonlySet<string> {
@@ -125,12 +134,13 @@ function configurationFile(
   return [{ option, value }];
 }
 
-/** The repository of the environment or the agent's file, unless one was typed. */
+/** The repository of the environment or the agent's file, unless one was typed. A named copy needs its file instead. */
 function repositoryOf(
   command: Command,
   typed: readonly TypedOption[],
   environment: Environment,
 ): readonly TypedOption[] {
+  if (command.getOptionValue("copy") !== undefined) return configurationFile(command, typed, environment);
   const option = command.options.find(({ long }) => long === Flag.repository);
   if (!option || typed.some((one) => one.option.long === option.long)) return [];
   return [{ option, value: environment.RELIGHT_REPOSITORY || command.getOptionValue("repository") }];

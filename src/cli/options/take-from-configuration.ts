@@ -10,6 +10,7 @@ import {
   readChoice,
   readConnections,
   readCopies,
+  readCopyNames,
   readFileTargets,
   readRepository,
   readRetention,
@@ -20,21 +21,29 @@ import { ignoring, isRelightError } from "../../errors.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import { namesKey } from "../../repository/not-encrypted.ts";
-import { respelled } from "../../repository/store/other-spellings.ts";
-import { type StoreSettings, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { commandPath } from "../command-path.ts";
 import { warnOnce } from "../output/print-text.ts";
 import type { UsedSettings } from "../output/settings-line.ts";
 import { meansServersOf, namesServer, takeConnection, takeDrillKeys } from "./configured-connection.ts";
-import { findConfigured, type NamedLocation, normalizeLocation } from "./configured-locations.ts";
-import { hasOption, setConfigured } from "./configured-options.ts";
+import {
+  type ConfiguredLocation,
+  findConfigured,
+  keyOf,
+  type NamedLocation,
+  normalizeLocation,
+  storeSettingsWithServer,
+} from "./configured-locations.ts";
+import { hasOption, namesCopy, setConfigured } from "./configured-options.ts";
 import { connectionFromVariables, systemFlags, typedConnection } from "./connection-options.ts";
+import { namedDestination, takeDestination, takeNamedDestinations } from "./copy-destinations.ts";
 import type { Supplied } from "./hint-args.ts";
+import { takeKeyLocations } from "./key-locations.ts";
+import { findCopy } from "./named-copies.ts";
 import { systemConfiguration } from "./own-configuration.ts";
-import { hasPasswordInEnvironment, targetPasswordVariable } from "./read-password.ts";
+import { hasPasswordInEnvironment } from "./read-password.ts";
 import { type BackupSourceFlags, isRepository } from "./recovery-options.ts";
 import { addSiteSigns } from "./site-choice.ts";
-import { storeSettingsIn, targetOptionName, targetStoreSettings } from "./store-options.ts";
+import { storeSettingsIn } from "./store-options.ts";
 
 /**
  * Gives a command the repository, the key and the connection of the agent's file, as far as flags and variables leave
@@ -58,11 +67,16 @@ export async function takeFromConfiguration(
 
   const isForCluster = isClusterCommand(command);
   const opens = hasOption(command, "repository");
+  const copy = flags.copy === undefined ? undefined : await takeCopy(command, file, flags.copy);
   const named = namedLocation(command);
   const takesRepository = named !== undefined || (opens && !isForCluster);
-  const source = takesRepository ? await takeRepository(command, file, named) : undefined;
+  const source = copy ?? (takesRepository ? await takeRepository(command, file, named) : undefined);
   const isOwnRepository = opens && source?.isOwn === true;
-  if (name === "copy") await takeDestination(command, file, source?.settings);
+  if (namedDestination(command)) takeDestination(command, await readLocations(file), source);
+  else if (name === "copy" && command.getOptionValue("to") === undefined)
+    takeNamedDestinations(command, await file(), source);
+  if (source && hasOption(command, "thisRepositoryOnly")) await takeKeyLocations(command, file, source);
+  if (name === "release" && isOwnRepository) setConfigured(command, { copyNames: readCopyNames(await file()) });
   const connects = hasOption(command, "server") && (name !== "verify" || flags.againstLive === true);
   const usesServers = connects && (isNamed || (await meansFileServers(command, path, isOwnRepository)));
   const connection = usesServers ? await takeConnection(command, file) : undefined;
@@ -97,7 +111,7 @@ export async function takeFromConfiguration(
     }
   }
   if (opens || connection?.isOwnServer) await takeSiteSigns(command, file, connection?.isOwnServer ?? !connects);
-  const repository = opens && !named ? command.getOptionValue("repository") : undefined;
+  const repository = opens && (copy || !named) ? command.getOptionValue("repository") : undefined;
   const connections = (connection?.labels ?? []).map(withoutUsers);
   if (!isNamed && connections.length > 0) setConfigured(command, { foundFile: path });
   if (isOwnRepository) setConfigured(command, { supplied: await findSupplied(command, file, path) });
@@ -129,6 +143,7 @@ async function findSupplied(command: Command, file: () => Promise<ConfigurationT
  * other, or it is given a location that the file describes. A command for clusters also means a file for its servers.
  */
 export async function meansOwnFile(command: Command, path: string): Promise<boolean> {
+  if (namesCopy(command)) return true;
   const named = namedLocation(command);
   const destination = namedDestination(command);
   if (named || destination) {
@@ -166,11 +181,6 @@ function namedLocation(command: Command): NamedLocation | undefined {
   const repository = flags.repository || fallback;
   return repository ? { ...storeSettingsIn(flags), repository } : undefined;
 }
-
-const namedDestination = (command: Command): NamedLocation | undefined =>
-  commandPath(command) === "copy"
-    ? { ...targetStoreSettings(command.opts()), repository: command.getOptionValue("to") }
-    : undefined;
 
 /**
  * The main repository, and then the copies. A file that is lost or broken must not keep anybody from a repository that
@@ -211,7 +221,8 @@ async function takeSiteSigns(
   if (!isOwnServer && !/^(?:restore|undo|web)$/.test(commandPath(command))) return;
   const address = command.getOptionValue("repository") ?? process.env.RELIGHT_REPOSITORY;
   try {
-    if (!findConfigured(await readLocations(file), namedLocation(command) ?? { repository: address ?? "" })) return;
+    const location = namedLocation(command) ?? { repository: address ?? "" };
+    if (command.optsWithGlobals().copy === undefined && !findConfigured(await readLocations(file), location)) return;
     addSiteSigns(command, { name: readSiteName(await file()) });
     addSiteSigns(command, { connections: readConnections(await file()) });
   } catch (error) {
@@ -232,9 +243,11 @@ async function takeRetention(
   const text = await file().catch(ignoring("FILE_SYSTEM"));
   if (!text) return;
   const place = normalizeLocation(command.getOptionValue("repository") ?? process.env.RELIGHT_REPOSITORY ?? "");
-  const isCopy = (address: string): boolean => !isOwnRepository && normalizeLocation(address) === place;
+  const { copy } = command.opts<BackupSourceFlags>();
+  const isCopy = (address: string, name?: string): boolean =>
+    copy === undefined ? !isOwnRepository && normalizeLocation(address) === place : name === copy;
   const copies = await file().then(readCopies).catch(ignoring());
-  const isDescribed = isOwnRepository || copies?.some(({ repository }) => isCopy(repository));
+  const isDescribed = isOwnRepository || copy !== undefined || copies?.some(({ repository }) => isCopy(repository));
   if (isDescribed === false) return;
   const fileRetention = readRetention(text.withoutFaults(), isCopy);
   if (!isDescribed || commandPath(command) !== "forget") return;
@@ -255,53 +268,40 @@ async function takeRepository(
   command: Command,
   file: () => Promise<ConfigurationText>,
   named: NamedLocation | undefined,
-): Promise<{ readonly settings: RepositorySettings; readonly isOwn: boolean } | undefined> {
+): Promise<ConfiguredLocation | undefined> {
   const configured = named ? await readLocations(file) : [readRepository(await file())];
   const settings = named ? findConfigured(configured, named) : configured[0];
   if (settings === undefined) return undefined;
   const isOwn = settings === configured[0];
+  setConfigured(command, { repository: named?.repository });
+  setLocation(command, settings, isOwn);
+  return { settings, isOwn };
+}
+
+/** It reads nothing from the main repository, which may be lost. Throws USAGE, CONFIGURATION_INVALID. */
+async function takeCopy(
+  command: Command,
+  file: () => Promise<ConfigurationText>,
+  name: string,
+): Promise<ConfiguredLocation> {
+  const settings = findCopy(await file(), name);
+  const main = await file().then(readRepository).catch(ignoring());
+  setLocation(command, settings, main !== undefined && isDeepStrictEqual(keyOf(main), keyOf(settings)));
+  return { settings, isOwn: false };
+}
+
+/** `hasMainKey`: RELIGHT_PASSWORD is meant for the main repository, and would not open a copy that has its own key. */
+function setLocation(command: Command, settings: RepositorySettings, hasMainKey: boolean): void {
   const key = keyOf(settings);
-  // RELIGHT_PASSWORD is meant for the agent's own repository, and would not open a copy that has its own key.
-  const hasOtherKey = namesKey(command.optsWithGlobals()) || (isOwn && Boolean(process.env.RELIGHT_PASSWORD));
+  const hasOtherKey = namesKey(command.optsWithGlobals()) || (hasMainKey && Boolean(process.env.RELIGHT_PASSWORD));
   // As for the agent, variables such as AWS_ENDPOINT_URL apply only to the settings that the file lacks.
   setConfigured(command, {
-    repository: named?.repository ?? settings.repository,
+    repository: settings.repository,
     ...storeSettingsWithServer(settings),
     ...(!hasOtherKey && key),
     hasConfiguredKey: namesKey(key) || undefined,
   });
-  return { settings, isOwn };
 }
-
-/** Gives the destination of `copy` its configured settings. `source` is excluded: a bucket elsewhere may have its name. */
-async function takeDestination(
-  command: Command,
-  file: () => Promise<ConfigurationText>,
-  source: RepositorySettings | undefined,
-): Promise<void> {
-  const named = namedDestination(command);
-  const others = (await readLocations(file)).filter((settings) => !isDeepStrictEqual(settings, source));
-  const settings = named && findConfigured(others, named);
-  if (!settings) return;
-  const { toPasswordFile, toPasswordCommand, toIdentity } = command.opts();
-  const hasOtherKey =
-    toPasswordFile || toPasswordCommand || toIdentity || hasPasswordInEnvironment(targetPasswordVariable);
-  const key = { ...keyOf(settings), usesMainPassword: !namesKey(settings) };
-  const values = Object.entries({ ...storeSettingsWithServer(settings), ...(!hasOtherKey && key) });
-  setConfigured(command, Object.fromEntries(values.map(([name, value]) => [targetOptionName(name), value])));
-}
-
-const keyOf = ({ passwordFile, passwordCommand, identity }: RepositorySettings) => ({
-  passwordFile,
-  passwordCommand,
-  identity,
-});
-
-/** The configured address may include the server, and the typed one may lack it. */
-const storeSettingsWithServer = (settings: RepositorySettings): StoreSettings =>
-  storeSettingsOf(
-    ({ name }) => (name === "s3Endpoint" && respelled(settings.repository)?.s3Endpoint) || settings[name],
-  );
 
 /** A backup by hand must not store what the agent leaves out, nor report the purges and deletions that it expects. */
 function takeChoice(command: Command, file: ConfigurationText, hasAllAccounts: boolean): void {

@@ -6,6 +6,7 @@ import { Flag } from "../../hints/flag.ts";
 import type { FlagDeclaration, ValueType } from "../../hints/flags/flag-declaration.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import type { DataSubset } from "../../repository/data-subset.ts";
+import { maxKeyNameLength } from "../../repository/keys/key-names.ts";
 import { maxShards, parseShard, type Shard } from "../../repository/snapshots/shard.ts";
 import { parseMessageTime, parseMoment, snapshotName } from "./moments.ts";
 import {
@@ -32,6 +33,7 @@ export const parsers: Readonly<Record<ValueType, Parser>> = {
   duration: (text, _previous, flag) => parseDurationFlag(text, flag.default),
   headers: header,
   incident: incidentId,
+  keyName: parseKeyName,
   list: collect,
   messageTime: parseMessageTime,
   nodes: parseNodes,
@@ -50,6 +52,11 @@ export const parsers: Readonly<Record<ValueType, Parser>> = {
   time: parseMoment,
   version: parseVersion,
 };
+
+function parseKeyName(text: string): string {
+  if (text.trim() !== "" && text.length <= maxKeyNameLength) return text;
+  throw new InvalidArgumentError(`Expected a name of 1 to ${maxKeyNameLength} characters.`);
+}
 
 /** An empty variable means no shard. */
 function shardOrNone(text: string): Shard | undefined {

@@ -1,4 +1,4 @@
-import type { OldVersions } from "../../maintenance/rotate-keys.ts";
+import type { OldVersions } from "../../maintenance/keys/key-member.ts";
 import { printWarning } from "./print-text.ts";
 
 /** `opened`: a sentence that says what the removed keys can read. */

@@ -1,5 +1,5 @@
 import { agentLogins, userOf } from "../../agent/agent-logins.ts";
-import type { AgentSettings, RepositorySettings } from "../../agent/configuration/settings.ts";
+import type { AgentSettings, CopySettings } from "../../agent/configuration/settings.ts";
 import { openCopy } from "../../agent/copies.ts";
 import { type Tried, tryAll } from "../../agent/try-receivers.ts";
 import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
@@ -51,8 +51,7 @@ export async function* firstRun(context: SetupContext, settings: AgentSettings):
     if (one.entries.length === 0)
       yield { what: "drill", text: "skipped, because there are no streams to back up yet", warning, error: undefined };
     else yield* await tryAll(context, [["drill", () => drill(context, one)]]);
-    for (const { repository } of settings.copies)
-      yield* await tryAll(context, [["copy", () => copy(context, one, repository)]]);
+    for (const offsite of settings.copies) yield* await tryAll(context, [["copy", () => copy(context, one, offsite)]]);
     yield* await expiries(settings);
     if (!settings.site && (await isCluster(context, settings).catch(ignoring()))) {
       const warning = `To detect and recover from server failures, set \`system_context\` in ${settings.file}`;
@@ -82,9 +81,13 @@ export async function expiries(settings: AgentSettings): Promise<readonly Tried[
   return found.flat();
 }
 
-async function copy({ signal }: SetupContext, { repository }: BackedUp, place: RepositorySettings): Promise<string> {
+async function copy(
+  { signal }: SetupContext,
+  { repository }: BackedUp,
+  { name, repository: place }: CopySettings,
+): Promise<string> {
   const whole = await openCopy(repository, place, agentHost.openRepository);
-  const { results } = await copySite(repository, whole, { tool, signal });
+  const { results } = await copySite(repository, whole, { name, tool, signal });
   const failed = results.filter(({ status }) => status === "failed").length;
   if (failed > 0) throw new RelightError("REPOSITORY_DAMAGED", `failed to copy ${countText(failed, "snapshot")}`);
   return `${countText(results.length, "snapshot")} copied to ${whole.store.address}`;

@@ -5,6 +5,7 @@ import type { Tried } from "../../agent/try-receivers.ts";
 import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
+import { defaultKeyName } from "../../repository/keys/key-names.ts";
 import { readTargets } from "../../repository/reports/targets.ts";
 import { Repository } from "../../repository/repository.ts";
 import { hasBackups, readSites } from "../../repository/sites/site-list.ts";
@@ -72,7 +73,7 @@ export async function makeConfiguration(
   for (const location of locations) {
     const store = await storeOf(location.settings);
     const opened = location.isEmpty
-      ? await Repository.init(store, await sameHolder(repository))
+      ? await Repository.init(store, { ...(await sameHolder(repository)), name: defaultKeyName() })
       : await Repository.open(store, (await givenUnlock(location.settings)) ?? {});
     // Naming a repository in a new setup confirms it.
     await (await trustOf(location.settings)).remember(opened);

@@ -6,6 +6,7 @@ export type ValueType =
   | "duration"
   | "headers"
   | "incident"
+  | "keyName"
   | "list"
   | "messageTime"
   | "nodes"

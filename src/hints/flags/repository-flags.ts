@@ -9,6 +9,11 @@ export const repositoryFlags = {
     otherNames: ["--repo"],
     help: "repository location (default: $RELIGHT_REPOSITORY)",
   },
+  copy: {
+    name: "--copy",
+    value: "<name>",
+    help: "use this off-site copy from the configuration file instead of the main repository",
+  },
   site: {
     name: "--site",
     value: "<name>",
@@ -143,12 +148,27 @@ export const repositoryFlags = {
     value: "<file>",
     help: "read the new password from this file (default: prompt)",
   },
+  keyName: {
+    name: "--name",
+    value: "<name>",
+    type: "keyName",
+    help: "name of the new key, stored unencrypted (default: user@host)",
+  },
+  thisRepositoryOnly: {
+    name: "--this-repository-only",
+    help: "do not change the other configured repositories that share the password",
+  },
   writeOnly: { name: "--write-only", help: "create a key that can write and list backups, but cannot read messages" },
   removeOthers: {
     name: "--remove-others",
     help: "remove all other keys (they cannot decrypt new backups)",
   },
   toRepository: { name: "--to", value: "<location>", help: "destination repository" },
+  toCopy: {
+    name: "--to-copy",
+    value: "<name>",
+    help: "update only this off-site copy from the configuration file",
+  },
   toPasswordFile: {
     name: "--to-password-file",
     value: "<file>",

@@ -126,6 +126,8 @@ export interface CopyReport extends TimedReport {
   readonly damaged: readonly string[];
   /** When a run last succeeded; RFC 3339; null: never. */
   readonly doneAt: string | null;
+  /** Set if `relight copy` has made that run: when the agent's last one succeeded. Only the agent applies retention. */
+  readonly agentDoneAt?: string | null | undefined;
   /** When the newest backup was made that is there. */
   readonly newestAt: string | null;
   /** When snapshots were last deleted there by a policy. */

@@ -105,10 +105,21 @@ const damagedKey = (name: string): RelightError =>
     hint: "Open the repository with another key, or restore the key file from a copy.",
   });
 
+export interface KeyWriting {
+  /** Gets the new key's id, for records that must exist whenever the key does. */
+  readonly beforeWrite?: ((id: string) => Promise<void>) | undefined;
+}
+
 /** Returns the file's id. */
-export async function writeKeyFile(store: Store, keys: RepositoryKeys, holder: KeyHolder | undefined): Promise<string> {
+export async function writeKeyFile(
+  store: Store,
+  keys: RepositoryKeys,
+  holder: KeyHolder | undefined,
+  { beforeWrite }: KeyWriting = {},
+): Promise<string> {
   const file = await lockKeys(keys, holder);
   const id = hashOf(file);
+  await beforeWrite?.(id);
   if (holder?.name !== undefined) await writeKeyName(store, id, holder.name);
   await store.put(prefix + id, file);
   return id;

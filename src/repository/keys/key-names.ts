@@ -1,10 +1,14 @@
+import { hostname } from "node:os";
 import { ignoring } from "../../errors.ts";
+import { hostUser } from "../../system/host-user.ts";
 import { isWithheld, type Store } from "../store/store.ts";
 
 /** Not in `keys/`, where other readers expect only key files. */
 const objectName = (keyId: string): string => `key-info/${keyId}-name`;
 
 export const maxKeyNameLength = 100;
+
+export const defaultKeyName = (): string => `${hostUser()}@${hostname()}`.slice(0, maxKeyNameLength);
 
 /** Stores a key's name unencrypted, because `key list` needs no password. Throws the store's errors. */
 export async function writeKeyName(store: Store, keyId: string, name: string): Promise<void> {

@@ -7,7 +7,8 @@ import { SleeplessClock } from "../../../test/support/test-clock.ts";
 import { UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import { watchedStore } from "../../../test/support/watched-store.ts";
 import { isRelightError } from "../../errors.ts";
-import { removeKey, rotateKeys } from "../../maintenance/rotate-keys.ts";
+import { removeKey } from "../../maintenance/keys/remove-key.ts";
+import { rotateKeys } from "../../maintenance/keys/rotate-keys.ts";
 import { systemClock } from "../../system/clock.ts";
 import { sealLog } from "../log/log-object.ts";
 import { newKeyPair } from "../packs/keys.ts";
@@ -39,7 +40,7 @@ describe("the keys of a repository that are rotated or removed", () => {
       const before = await Repository.init(place, owner);
       const old = await store(before.messageWriter(), "old");
       await before.keyRing.add(await holder());
-      await before.keyRing.rotate(next);
+      await (await Repository.open(place, owner.unlock)).keyRing.rotate(next);
       assert.equal((await place.list("keys/")).length, 1);
       await assert.rejects(Repository.open(place, owner.unlock), (error) => isRelightError(error, "WRONG_KEY"));
       const after = await Repository.open(place, next.unlock);
@@ -129,7 +130,11 @@ describe("the keys of a repository that are rotated or removed", () => {
     const other = await Repository.open(place, host.unlock);
     const writer = same.messageWriter();
     await store(writer, "old");
-    await rotateKeys({ clock }, made, { dryRun: false, removeOthers: true, holder: async () => owner });
+    await rotateKeys({ clock }, [{ repository: made }], {
+      dryRun: false,
+      removeOthers: true,
+      holder: async () => owner,
+    });
     const piece = await store(writer, "new");
     assert.equal(String(await same.readPiece(piece)), "new");
     await assert.rejects(other.readPiece(piece), { code: "WRONG_KEY" });
@@ -147,7 +152,9 @@ describe("the keys of a repository that are rotated or removed", () => {
     const made = await Repository.init(s3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }), await holder());
     const removed = async () => {
       const id = await made.keyRing.add(await holder());
-      return (await removeKey(made, id, { dryRun: false }))?.map((one) => one === id);
+      return (await removeKey({}, [{ repository: made }], id, { dryRun: false }))[0]?.oldVersions?.map(
+        (one) => one === id,
+      );
     };
     assert.deepEqual(await removed(), []);
     server.amazon.isVersioned = true;

@@ -8,6 +8,7 @@ import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable } from "../snapshots/latest-entries.ts";
 import type { Store, StoredObject } from "../store/store.ts";
 import {
+  type KeyWriting,
   keyIdOf,
   listKeyFiles,
   type OpenKey,
@@ -142,10 +143,13 @@ export class KeyRing {
   }
 
   /** Adds a key and returns its id. With `messages` false, the key can write and list backups but not read them. */
-  async add(holder: KeyHolder, { messages = true }: { readonly messages?: boolean } = {}): Promise<string> {
+  async add(
+    holder: KeyHolder,
+    { messages = true, ...writing }: KeyWriting & { readonly messages?: boolean } = {},
+  ): Promise<string> {
     const { keys } = this;
     const known = messages ? keys : { ...keys, messages: keys.messages.map(({ recipient }) => ({ recipient })) };
-    return await writeKeyFile(this.#store, known, holder);
+    return await writeKeyFile(this.#store, known, holder, writing);
   }
 
   /** Checks the file of another key. Throws REPOSITORY_DAMAGED, OBJECT_MISSING. */
@@ -168,16 +172,18 @@ export class KeyRing {
    *
    * Throws LOCKED, WRONG_KEY for a write-only key, and DELETION_REFUSED if the new keys are in use but old files stay.
    */
-  async rotate(holder: KeyHolder): Promise<string> {
+  async rotate(holder: KeyHolder, writing?: KeyWriting): Promise<string> {
     this.checkReads();
     const { catalogue, messages } = this.keys;
     const keys = { catalogue: [await newKeyPair(), ...catalogue], messages: [await newKeyPair(), ...messages] };
     const old = [this.id, ...(await this.others())];
-    const id = await writeKeyFile(this.#store, keys, holder);
+    const id = await writeKeyFile(this.#store, keys, holder, writing);
     if ((await this.others()).some((one) => one !== id && !old.includes(one))) {
       await removeKeyFiles(this.#store, [id], "another process changed the keys at the same time, and the new key");
       throw new RelightError("LOCKED", "another process added or rotated keys at the same time; no changes were made");
     }
+    // The ring takes the new key, so that the rotation can still be recorded if the password has changed.
+    this.#open = { id, keys: { ...keys, ...(holder.name !== undefined && { name: holder.name }) } };
     this.#look = undefined;
     await removeKeyFiles(this.#store, old, `new backups use the new key ${id}, but the old key`);
     return id;

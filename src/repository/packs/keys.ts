@@ -185,6 +185,12 @@ export function keyKind(file: Uint8Array): "password" | "age key" | "nothing: no
   return begin.includes("\n-> scrypt ") ? "password" : "age key";
 }
 
+/** How many passwords or age keys open a key file. This requires no secret. */
+export function holderCount(file: Uint8Array): number {
+  const [header = ""] = Buffer.from(file).toString("latin1").split("\n--- ");
+  return header.split("\n-> ").length - 1;
+}
+
 /** A higher scrypt cost would take unreasonably long. */
 const maxRounds = 22;
 

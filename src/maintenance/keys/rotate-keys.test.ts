@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
-import { hoursAgo } from "../../test/support/plain-catalogue.ts";
-import { RepositoryScene } from "../../test/support/repository-scene.ts";
-import { SleeplessClock } from "../../test/support/test-clock.ts";
-import { newKeyPair } from "../repository/packs/keys.ts";
-import { Repository } from "../repository/repository.ts";
-import { siteFolder } from "../repository/store/site-folder.ts";
-import { type RotateRequest, removeKey, rotateKeys } from "./rotate-keys.ts";
+import { hoursAgo } from "../../../test/support/plain-catalogue.ts";
+import { RepositoryScene } from "../../../test/support/repository-scene.ts";
+import { SleeplessClock } from "../../../test/support/test-clock.ts";
+import { newKeyPair } from "../../repository/packs/keys.ts";
+import { Repository } from "../../repository/repository.ts";
+import { siteFolder } from "../../repository/store/site-folder.ts";
+import { removeKey } from "./remove-key.ts";
+import { type RotateRequest, rotateKeys } from "./rotate-keys.ts";
 
 async function withTwoKeys(context: TestContext) {
   const owner = { recipients: [(await newKeyPair()).recipient] };
@@ -15,13 +16,13 @@ async function withTwoKeys(context: TestContext) {
   const { recipient, identity = "" } = await newKeyPair();
   const otherId = await repository.keyRing.add({ recipients: [recipient] }, { messages: false });
   const rotate = (request: Partial<RotateRequest> = {}) =>
-    rotateKeys({ clock: new SleeplessClock() }, repository, {
+    rotateKeys({ clock: new SleeplessClock() }, [{ repository }], {
       dryRun: false,
       removeOthers: true,
       holder: async () => owner,
       ...request,
     });
-  const remove = (id = otherId, dryRun = false) => removeKey(repository, id, { dryRun });
+  const remove = (id = otherId, dryRun = false) => removeKey({}, [{ repository }], id, { dryRun });
   return {
     scene,
     owner,
@@ -36,13 +37,13 @@ describe("no key is deleted", () => {
   it("in a dry run, without consent, by a partial id, or while it is in use", async (context) => {
     const { scene, otherId, rotate, remove } = await withTwoKeys(context);
     await remove(otherId, true);
-    assert.deepEqual((await rotate({ dryRun: true, removeOthers: false })).removed, [otherId]);
+    assert.deepEqual((await rotate({ dryRun: true, removeOthers: false }))[0]?.removed, [otherId]);
     await assert.rejects(rotate({ removeOthers: false }), /1 other key would lose access/);
     await assert.rejects(remove(otherId.slice(0, -1)), /not found/);
     await assert.rejects(remove(scene.repository.keyRing.id), /currently in use/);
     assert.deepEqual(scene.deleted(), []);
     await remove();
-    assert.deepEqual(scene.deleted(), [`keys/${otherId}`]);
+    assert.deepEqual(scene.deleted("keys/"), [`keys/${otherId}`]);
   });
 
   it("with a write-only key, or in a repository without encryption", async (context) => {
@@ -53,7 +54,7 @@ describe("no key is deleted", () => {
     assert.deepEqual(scene.deleted(), []);
     const { repository } = await RepositoryScene.start(context);
     await assert.rejects(
-      rotateKeys({}, repository, { dryRun: false, removeOthers: true, holder: async () => owner }),
+      rotateKeys({}, [{ repository }], { dryRun: false, removeOthers: true, holder: async () => owner }),
       /not encrypted/,
     );
   });
