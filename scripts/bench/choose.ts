@@ -7,6 +7,7 @@ await runNamed("bench", import.meta.url, {
   directory: ["directory.ts", "backups into directories and their restores, beside the nats CLI"],
   follow: ["follow.ts", "what a follower promises"],
   growth: ["growth.ts", "what a backup costs after thousands of others"],
+  history: ["history.ts", "log and report after a year with 1,000 streams"],
   impact: ["impact.ts", "what backups cost a publisher and the server, beside the nats CLI"],
   kernels: ["kernels.ts", "each WebAssembly kernel on one core"],
   page: ["page.ts", "the web page with 10,000 streams"],
