@@ -57,6 +57,25 @@ it("a quiet agent reads another host's backup within a minute, and looks for a f
   assert.deepEqual([byKind.has("LIST confirmations/"), byKind.has("PUT snapshots/")], [true, false]);
 });
 
+it(
+  "RP-131: a quiet agent notices a rollback within a minute, and its next backups keep the alarm",
+  widens,
+  async () => {
+    await using agent = await IdleAgent.start();
+    await becomeQuiet(agent);
+    const repository = await agent.open();
+    const { id } = (await repository.snapshots()).at(-1) ?? assert.fail();
+    for (const folder of ["snapshots", "receipts"]) await repository.deleting.delete(`${folder}/${id}`);
+    for (const waitMs of [noticedWithinMs, 10 * minuteMs]) {
+      await agent.run(waitMs);
+      assert.deepEqual(
+        agent.view.facts.newest.alarms?.content.lasting.map((alarm) => alarm.id),
+        ["missing-snapshots"],
+      );
+    }
+  },
+);
+
 it("a quiet agent notices within a minute that the bucket was emptied", async () => {
   await using agent = await IdleAgent.start();
   await becomeQuiet(agent);

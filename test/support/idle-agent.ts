@@ -89,7 +89,8 @@ export class IdleAgent implements AsyncDisposable {
     const host: AgentHost = {
       tool: "relight test",
       openStore: async () => store,
-      openRepository: (_settings, wrap) => this.open(wrap?.(store) ?? store),
+      openRepository: async (_settings, wrap) =>
+        Object.assign(await this.open(wrap?.(store) ?? store), { location: s3.endpoint }),
       preparePage: async () => ({
         address: (port) => `http://127.0.0.1:${port}/`,
         loadToken: async () => {},

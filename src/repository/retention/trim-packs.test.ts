@@ -15,6 +15,7 @@ import { encodeTrimmedPack, nextGenerationName, packBytesOf } from "../packs/tri
 import type { Repository } from "../repository.ts";
 import { Run } from "../runs/run.ts";
 import { KeyedHash } from "../snapshots/keyed-hash.ts";
+import { deleteSnapshots } from "../snapshots/receipts.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { changedStore } from "../store/guarded-store.ts";
 import type { Store } from "../store/store.ts";
@@ -80,10 +81,20 @@ describe("removing one stream's backups from shared packs", () => {
       await using run = await Run.begin(repository);
       await run.commit({ tool: "", server: "", unexpected: [], streams: [run.find("$G", "LOGS") ?? assert.fail()] });
     }
-    for (const { name } of (await repository.snapshots()).slice(0, -1)) await store.delete(name);
+    const older = (await repository.snapshots()).slice(0, -1).map(({ id }) => id);
+    await deleteSnapshots(repository, older, repository);
     await pruneTwice(repository);
     assert.ok((await packBytes(store)) < 1.1 * 100 * 2048);
     await assertIntact(repository.through(store));
+  });
+
+  it("RP-130: nothing is trimmed while a snapshot is missing", async () => {
+    const { store, repository } = await story.clone();
+    await forgetBackups(repository, lastLogOnly);
+    await store.delete((await repository.snapshots())[0]?.name ?? "");
+    const bytesBefore = await packBytes(store);
+    await pruneTwice(repository);
+    assert.equal(await packBytes(store), bytesBefore);
   });
 
   it("RT-12: one prune rewrites no more than its limit, and later ones do the rest", async () => {

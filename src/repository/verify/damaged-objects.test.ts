@@ -40,7 +40,8 @@ describe("a damaged repository", () => {
       good.set(name, await readFile((await readBackup(story.path(`good-${entry.stream}`)))[0]?.archive ?? ""));
     }
     const objects = (await readdir(place, { recursive: true, withFileTypes: true }))
-      .filter((entry) => entry.isFile())
+      // Only the name of a receipt counts.
+      .filter((entry) => entry.isFile() && !entry.parentPath.endsWith("receipts"))
       .map((entry) => join(entry.parentPath, entry.name));
     let planted = 0;
     let unnoticeable = 0;
@@ -73,9 +74,8 @@ describe("a damaged repository", () => {
         });
         if (repository) {
           const named = (await verifyRepository(repository, { share: 1 })).damages.map((one) => one.object);
-          // Nothing refers to these objects, so a removal looks the same as `forget` or `key remove`.
-          const isForgotten =
-            damage === undefined && (/^(snapshots|reports)/.test(object) || object.endsWith(spareKey));
+          // Nothing refers to these objects, so a removal looks the same as retention or `key remove`.
+          const isForgotten = damage === undefined && (object.startsWith("reports/") || object.endsWith(spareKey));
           if (isForgotten) unnoticeable++;
           assert.deepEqual(named, isForgotten ? [] : [object]);
           // It needs no message to find these.
