@@ -33,6 +33,7 @@ it("a command uses the settings of the configured location that it is given", ()
       "relight key rotate --dry-run -r s3://backups/copy",
       "RELIGHT_REPOSITORY=s3://backups/copy/ relight snapshots",
       `relight snapshots -r s3:${copy.endpoint}/backups/copy`,
+      "relight snapshots --copy offsite && relight copy",
       "relight copy --to s3://backups/copy/",
       "relight copy -r s3://backups/copy --to s3://backups/main",
       "relight init -r local --no-encryption && relight copy -r local --to s3://backups/copy",

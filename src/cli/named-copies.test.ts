@@ -76,6 +76,7 @@ describe("configured copies", () => {
         (await run("relight copy --copy vault --to-copy offsite")).text,
         /Copied 1 snapshot to copy offsite/,
       );
+      assert.match((await run("relight forget --copy offsite --dry-run")).text, /--keep-last 1 .*--copy offsite/);
       const hinted = await run("relight snapshots -r vault", 10);
       assert.match((await run(commandsIn(hinted.stderr).join())).text, new RegExp(newest));
     }));
@@ -102,6 +103,9 @@ describe("configured copies", () => {
       assert.match((await run(add)).stdout, /to copy offsite\n.* to the main repository\nSkipped copy vault/);
       const { stdout } = await run("relight key list; relight key list --copy offsite; relight key list --copy vault");
       assert.deepEqual([stdout.match(/a\\x1bb/g)?.length, stdout.match(/@/g)?.length], [2, 3]);
+      // The same key in a file of its own is shared too.
+      await run("rm -r b && cp main.key own.key && relight init --copy vault");
+      assert.match((await run(`${add} --dry-run`)).stdout, /Would add a key to copy vault/);
     }));
 
   it("open with the new password after it was changed as the manual says", () =>
@@ -124,5 +128,8 @@ describe("configured copies", () => {
       await run(`rm saved; relight key remove ${id} --password-file new.txt`, 1);
       await run(`cp new.txt saved; relight key remove ${id} && relight snapshots --copy offsite`);
       await run("relight snapshots --copy offsite --password-file old.txt", 12);
+      // A rotation that is repeated finds the repositories that already have the new password.
+      const repeated = await run("relight key rotate --dry-run --password-file old.txt --new-password-file new.txt");
+      assert.match(repeated.stdout, /for the main repository.*for copy offsite/s);
     }));
 });

@@ -65,10 +65,10 @@ async function checkRemoval(member: KeyMember, ids: readonly string[]): Promise<
 
 function unclearMatch(id: string, member: KeyMember, candidates: readonly string[]): RelightError {
   const label = memberLabel(member);
-  const location = { typed: member.location?.words ?? [] };
+  const words = member.location?.words ?? [];
   const choice = candidates.length === 1 ? candidates[0] : "<id>";
-  const list = suggested`relight key list ${location}`;
-  const removeOther = suggested`relight key remove ${choice} --this-repository-only ${location}`;
+  const list = suggested`relight key list ${{ typed: words }}`;
+  const removeOther = suggested`relight key remove ${choice} --this-repository-only ${{ typed: words }}`;
   const removeOwn = suggested`relight key remove ${id} --this-repository-only`;
   return new RelightError("USAGE", `cannot tell whether key ${id} is the same as its key ${candidates.join(" or ")}`, {
     context: { keys: candidates },
