@@ -31,6 +31,8 @@ export interface EntryJson {
   readonly seconds?: number | undefined;
   /** Null for an accident, a verification, and a restore of a release up to 1.4.0. */
   readonly by: Actor | null;
+  /** Where it happened. A copy has the entries of its source beside its own. */
+  readonly repository?: { readonly id: string; readonly address: string } | undefined;
   /** The NATS client that caused an accident, if the server's audit event was recorded. */
   readonly client?: AuditClient | undefined;
   /** For people. It may change between releases. */
@@ -44,7 +46,20 @@ export function entryJson(
   entry: HistoryEntry & { readonly site?: string | undefined },
   names: AccountNames,
 ): EntryJson {
-  const { id, at, kind, site, result = null, error, durationMs, by = null, client, streams, snapshots } = entry;
+  const {
+    id,
+    at,
+    kind,
+    site,
+    result = null,
+    error,
+    durationMs,
+    by = null,
+    repository,
+    client,
+    streams,
+    snapshots,
+  } = entry;
   return {
     id,
     time: at,
@@ -54,6 +69,7 @@ export function entryJson(
     error,
     seconds: durationMs === undefined ? undefined : durationMs / 1_000,
     by,
+    repository,
     client,
     text: names.inText(entryText(entry)),
     streams: streams.map((change) => ({ ...namedStreamJson(change, names), text: change.text })),

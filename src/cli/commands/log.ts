@@ -46,7 +46,7 @@ export function registerLog(parent: Command): void {
       call: () => readLog(flags),
       exitCode: ({ unreadable }) => (unreadable.length > 0 ? ExitCode.incomplete : ExitCode.ok),
       renderer: {
-        text: ({ entries }) => printText(renderLog(entries)),
+        text: ({ entries, repositoryId }) => printText(renderLog(entries, { repositoryId, foldsRoutine: !flags.kind })),
         json: ({ entries, unreadable }, exitCode) =>
           printSummary("log", exitCode, {
             entries: entries.map((entry) => entryJson(entry, shownNames())),
@@ -73,7 +73,7 @@ function wantedKinds({ kind }: Flags): readonly EntryKind[] {
 async function readLog(flags: Flags) {
   const kinds = wantedKinds(flags);
   const { HistoryReader } = await import("../../maintenance/history/read-history.ts");
-  const { sites, areMany } = await openSites(flags, { wrap: readOnlyStore });
+  const { whole, sites, areMany } = await openSites(flags, { wrap: readOnlyStore });
   const all: (HistoryEntry & { readonly site: string | undefined })[] = [];
   const unreadable: string[] = [];
   for (const repository of sites) {
@@ -82,11 +82,12 @@ async function readLog(flags: Flags) {
     unreadable.push(...history.unreadable);
   }
   const entries = all.filter(({ kind }) => kinds.includes(kind)).sort((a, b) => a.at.localeCompare(b.at));
-  if (!flags.stream) return { entries, unreadable };
+  const repositoryId = whole.config.id;
+  if (!flags.stream) return { entries, unreadable, repositoryId };
   const known = [...all.flatMap(({ streams }) => streams), ...(await backedUpStreams(sites))];
   const isWanted = streamFilter(flags.stream, known);
   const narrowed = entries.map((entry) => ({ ...entry, streams: entry.streams.filter(isWanted) }));
-  return { entries: narrowed.filter(({ streams }) => streams.length > 0), unreadable };
+  return { entries: narrowed.filter(({ streams }) => streams.length > 0), unreadable, repositoryId };
 }
 
 async function backedUpStreams(sites: readonly OfSite[]): Promise<readonly StreamName[]> {

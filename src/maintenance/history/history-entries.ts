@@ -16,13 +16,16 @@ import { countText, shortNameList } from "../../text/text.ts";
 export type EntryKind = "accident" | OperationKind | "verification";
 export const entryKinds: readonly EntryKind[] = ["accident", ...operationKinds, "verification"];
 
+export const restoreKinds: readonly EntryKind[] = ["restore", "undo", "recovery"];
+
 export interface ChangedStream extends StreamChange {
   /** When that change was recorded; RFC 3339. */
   readonly at: string;
 }
 
 /** One operation or accident. */
-export interface HistoryEntry extends Pick<HistoryRecord, "by" | "summary" | "error" | "durationMs" | "web"> {
+export interface HistoryEntry
+  extends Pick<HistoryRecord, "by" | "repository" | "summary" | "error" | "durationMs" | "web"> {
   readonly id: string;
   readonly kind: EntryKind;
   /** When it began; RFC 3339. For an accident without an audit event: when a backup detected it. */
@@ -40,7 +43,7 @@ export function operationEntries(records: readonly HistoryRecord[]): readonly Hi
   return [...Map.groupBy(records, ({ operation }) => operation)].map(([id, parts]) => {
     const [first] = parts as [HistoryRecord];
     const end = parts.findLast(({ result }) => result !== "started");
-    const { kind, by, result, summary, error, web } =
+    const { kind, by, repository, result, summary, error, web } =
       end ?? parts.findLast((part) => part.web ?? part.summary) ?? first;
     // A restore's reports know more about a stream than its start and its end.
     const reports = parts.filter(({ streams }) => streams?.some(({ closes }) => closes));
@@ -62,6 +65,7 @@ export function operationEntries(records: readonly HistoryRecord[]): readonly Hi
       kind,
       at: first.at,
       by,
+      repository,
       result,
       summary,
       error,
@@ -102,7 +106,7 @@ export function entryText({ kind, summary, web, streams, snapshots }: HistoryEnt
   if (first && streams.length === 1) objects.push(first.text ? `${keyOf(first)}: ${first.text}` : keyOf(first));
   else if (first)
     objects.push(`${countText(streams.length, "stream")}: ${shortNameList(streams.map(keyOf), maxNamed)}`);
-  const isRestore = ["restore", "undo", "recovery"].includes(kind);
+  const isRestore = restoreKinds.includes(kind);
   if (snapshots.length > 0) {
     const noun = `${isRestore ? "Safety snapshot" : "Snapshot"}${snapshots.length > 1 ? "s" : ""}`;
     objects.push(`${noun} ${shortNameList(snapshots, maxNamed)}`);

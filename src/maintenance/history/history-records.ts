@@ -63,11 +63,15 @@ function findConverter(kind: string): ((content: never, report: ReportName) => H
 
 type RestoreReport = TimedReport & Partial<OperationStamp> & { readonly streams: readonly RestoreRecord[] };
 
-function fromRestore({ streams, durationMs, operation, kind, by }: RestoreReport, report: ReportName): HistoryRecord {
+function fromRestore(
+  { streams, durationMs, operation, kind, by, repository }: RestoreReport,
+  report: ReportName,
+): HistoryRecord {
   return {
     operation: operation ?? report.id,
     kind: kind ?? "restore",
     by,
+    repository,
     at: report.time.toISOString(),
     // The operation stores its end itself.
     result: operation === undefined ? "ok" : "started",

@@ -12,6 +12,7 @@ import { writeReport } from "../../repository/reports/reports.ts";
 import { Repository } from "../../repository/repository.ts";
 import { forgetBackups } from "../../repository/retention/forget.ts";
 import { pruneRepository } from "../../repository/retention/prune.ts";
+import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { copyHistory } from "../copy/copy-history.ts";
 import { holdSnapshots, releaseSnapshots } from "../release/hold-snapshots.ts";
 import { entryText } from "./history-entries.ts";
@@ -110,6 +111,10 @@ describe("the audit log", () => {
     const names = await scene.names("history/");
     await scene.damage(names[0] ?? "");
     assert.deepEqual(await new HistoryReader(scene.repository).read({}), { entries: [], unreadable: names });
+    assert.deepEqual(
+      (await verifyRepository(scene.repository)).damages.map(({ object }) => object),
+      names,
+    );
   });
 
   it("reaches a copy once, without changing the copy's reports, and expires after 400 days", async (context) => {

@@ -159,12 +159,15 @@ interface Releaser {
 const concurrency = 16;
 
 /** The same for several streams, with one snapshot. */
-export const releaseStreams = (
+export function releaseStreams(
   repository: Repository,
   wanted: readonly string[],
   { tool }: Releaser,
-): Promise<readonly ReleasePlan[]> =>
-  recordOperation({ repository, kind: "release" }, (operation) => release(repository, wanted, { tool, operation }));
+): Promise<readonly ReleasePlan[]> {
+  return recordOperation({ repository, kind: "release" }, (operation) =>
+    release(repository, wanted, { tool, operation }),
+  );
+}
 
 async function release(
   repository: Repository,

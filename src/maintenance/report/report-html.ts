@@ -177,11 +177,18 @@ function streamMarkup(stream: StreamReport, name: string, period: Interval, axis
     days[kind].length > 0 ? `, ${kind} on ${days[kind].length}` : [],
   );
   const rpoText = `RPO ${lengthText(rpoMs)}: met on ${daysMetText(stream)} days${notMet.join("")}.`;
-  const lastDrill = drills.checks.at(-1);
+  const tested = drills.checks
+    .slice(-maxListedChecks)
+    .map(({ at, backupAt = at, hasPassed }, index) => [
+      index > 0 && ", ",
+      timeMarkup(backupAt),
+      !hasPassed && " (failed)",
+    ]);
   return html`<section><header><h3>${name}</h3>${verdictMarkup(verdict)}</header>
 <div class="marks" aria-hidden="true">${marks}</div><div class="timeline" role="img" aria-label="${rpoText}">${bars}</div>${axis}
 <p>${rpoText}${rtoMs !== null && ` RTO ${lengthText(rtoMs)}.`}${accidents.length > 0 && ` Accidents: ${accidents.length}.`}
-Restore tests: ${checksText(drills)}.${lastDrill && ` The last one, on ${drillText(lastDrill)}.`}</p></section>\n`;
+Restore tests: ${checksText(drills)}.</p>
+${tested.length > 0 && html`<p class="soft">Tested backups: ${tested}</p>`}</section>\n`;
 }
 
 const drillText = ({ at, hasPassed, backupAt }: Check): string =>

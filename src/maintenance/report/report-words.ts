@@ -10,6 +10,7 @@ import type {
   PeriodReport,
   RecoveredAccident,
   StreamReport,
+  Verdict,
 } from "./period-report.ts";
 
 /** "2027-01-09 14:02", in UTC. */
@@ -35,15 +36,31 @@ export function lengthText(ms: number): string {
   return parts.flat().join(" ");
 }
 
-export function headline({ verdict, streams }: PeriodReport): string {
+/** "Missed: RPO of 2 streams, verifications. Unknown: copy offsite." */
+export function headline(report: PeriodReport): string {
+  const { verdict, streams } = report;
   if (verdict === "met") return `All targets were met for ${countText(streams.length, "stream")}.`;
-  if (streams.length === 0) return "Unknown: no backups are recorded for this period.";
-  const count = (wanted: string): number => streams.filter((stream) => stream.verdict === wanted).length;
-  const counts = ["missed", "unknown", "met"].flatMap((wanted) =>
-    count(wanted) > 0 ? `${groupDigits(count(wanted))} ${wanted}` : [],
-  );
-  const summary = verdict === "missed" ? "Targets were missed." : "Part of the period has no evidence.";
-  return `${summary} Streams: ${counts.join(", ")}.`;
+  const [missed, unknown] = [targetsWith("missed", report), targetsWith("unknown", report)];
+  if (streams.length === 0) unknown.unshift("no backup is recorded");
+  if (copyNotice(report)) unknown.push("the time after the last copy");
+  if (report.unreadable.length > 0) unknown.push(countText(report.unreadable.length, "unreadable record"));
+  const sentence = (title: string, parts: readonly string[]) =>
+    parts.length > 0 ? `${title}: ${parts.join(", ")}.` : [];
+  return [sentence("Missed", missed), sentence("Unknown", unknown)].flat().join(" ");
+}
+
+function targetsWith(wanted: Verdict, { streams, verifications, copies }: PeriodReport): string[] {
+  const ofStreams = (target: string, verdictsOf: (stream: StreamReport) => readonly (Verdict | undefined)[]) => {
+    const count = streams.filter((stream) => verdictsOf(stream).includes(wanted)).length;
+    return count > 0 ? `${target} of ${countText(count, "stream")}` : [];
+  };
+  return [
+    ofStreams("RPO", ({ rpoVerdict, timeline }) => [rpoVerdict, ...timeline.map(({ verdict }) => verdict)]),
+    ofStreams("RTO", ({ accidents }) => accidents.map(({ verdict }) => verdict)),
+    ofStreams("drills", ({ drills }) => [drills.verdict]),
+    verifications.verdict === wanted ? "verifications" : [],
+    copies.filter(({ verdict }) => verdict === wanted).map(({ name }) => `copy ${name}`),
+  ].flat();
 }
 
 export const copyNotice = ({ copiedAt, until }: PeriodReport): string | undefined =>
@@ -71,7 +88,7 @@ export function sharedGaps(streams: readonly StreamReport[]): readonly SharedGap
 }
 
 export const affectedText = ({ streams }: SharedGap, all: number): string =>
-  streams.length === all && all > 1 ? `all ${groupDigits(all)}` : shortNameList(streams, 2);
+  streams.length === all && all > 1 ? "all" : shortNameList(streams, 2);
 
 /** "Recovered after 12 min by alice@ops1 (undo)". */
 export function outcomeText({ outcome, recoveryMs = 0, closedBy, verdict }: RecoveredAccident): string {

@@ -63,6 +63,8 @@ export interface OperationStamp {
   readonly kind: OperationKind | "verification";
   /** Earlier releases did not record it. */
   readonly by?: Actor | undefined;
+  /** Where it happened. A copy has the entries of its source beside its own. */
+  readonly repository?: { readonly id: string; readonly address: string } | undefined;
 }
 
 /** The start, a part or the end of an operation. Times are RFC 3339, by the store's clock. */

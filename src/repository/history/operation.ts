@@ -21,7 +21,11 @@ import {
   writeHistoryRecord,
 } from "./history-record.ts";
 
-export type HistoryStore = Reports & { readonly keyRing?: NonNullable<Actor["key"]> };
+export type HistoryStore = Reports & {
+  readonly keyRing?: NonNullable<Actor["key"]>;
+  readonly config?: { readonly id: string };
+  readonly store: { readonly address?: string };
+};
 
 export interface Caller {
   readonly via: Actor["via"];
@@ -108,9 +112,10 @@ export class Operation {
   /** For a report that describes a part of this operation. */
   get stamp(): OperationStamp {
     const { via = "library", user = hostUser() } = this.#caller ?? {};
-    const ring = this.repository?.keyRing;
-    const key = ring && { id: ring.id, name: ring.name };
-    return { operation: this.#id, kind: this.kind, by: { via, user, host: hostname(), key } };
+    const { keyRing, config, store } = this.repository ?? {};
+    const key = keyRing && { id: keyRing.id, name: keyRing.name };
+    const repository = config && { id: config.id, address: store?.address ?? "" };
+    return { operation: this.#id, kind: this.kind, by: { via, user, host: hostname(), key }, repository };
   }
 
   /** Call it before the first change, so that a killed operation has an entry too. The caller need not wait. */

@@ -1,4 +1,10 @@
-import { actorText, entryText, errorMeaning, type HistoryEntry } from "../../../maintenance/history/history-entries.ts";
+import {
+  actorText,
+  entryText,
+  errorMeaning,
+  type HistoryEntry,
+  restoreKinds,
+} from "../../../maintenance/history/history-entries.ts";
 import { verificationText } from "../../../maintenance/history/history-records.ts";
 import type { AgentReports, CopyReport } from "../../../maintenance/overview/facts.ts";
 import { partialText } from "../../../maintenance/overview/partial-drills.ts";
@@ -114,7 +120,7 @@ export function findReportType(reportKind: string): ReportType | undefined {
 export function activityKindsOf({ kind, by }: HistoryEntry): readonly ActivityKind[] {
   if (kind === "accident") return [kind];
   const ofActor = by && by.via !== "agent" ? (["action"] as const) : [];
-  return ["restore", "undo", "recovery"].includes(kind) ? ["restore", ...ofActor] : ofActor;
+  return restoreKinds.includes(kind) ? ["restore", ...ofActor] : ofActor;
 }
 
 const entryResults = { started: "unfinished", ok: "ok", incomplete: "warning", failed: "failed" } as const;
