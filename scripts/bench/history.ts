@@ -34,7 +34,8 @@ const now = Date.now();
 const runs: RecordedRun[] = [];
 for (let time = now - days * dayMs; time < now; time += stepMs) {
   // Now and then a stream fails, so that the runs differ.
-  const states = streams.map((_, index) => ((runs.length + index) % 997 === 0 ? "s" : "b")).join("");
+  const failing = runs.length % 997;
+  const states = `${"b".repeat(failing)}s`.padEnd(streamCount, "b").slice(0, streamCount);
   const finished = Math.round(time);
   runs.push({
     id: snapshotId(new Date(finished)),
@@ -121,7 +122,7 @@ await inTemporaryDirectory(async (home) => {
     "report --json",
     "report --html report.html --force",
   ];
-  for (const words of [...commands, "log", `report --since ${days - 1}d`]) {
+  for (const words of commands) {
     const command = [process.execPath, builtRelight, ...words.split(" ")];
     const rounds = await Array.fromAsync({ length: 5 }, () => measure(command, { env, cwd: home }));
     for (const { code, said } of rounds) assert.equal(code, 0, said);

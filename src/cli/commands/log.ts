@@ -77,11 +77,11 @@ async function readLog(flags: Flags) {
   const all: (HistoryEntry & { readonly site: string | undefined })[] = [];
   const unreadable: string[] = [];
   for (const repository of sites) {
-    const history = await new HistoryReader(repository).read(flags, { withAccidents: kinds.includes("accident") });
+    const history = await new HistoryReader(repository).read(flags, kinds);
     for (const entry of history.entries) all.push({ ...entry, site: areMany ? repository.site.name : undefined });
     unreadable.push(...history.unreadable);
   }
-  const entries = all.filter(({ kind }) => kinds.includes(kind)).sort((a, b) => a.at.localeCompare(b.at));
+  const entries = all.sort((a, b) => a.at.localeCompare(b.at));
   const repositoryId = whole.config.id;
   if (!flags.stream) return { entries, unreadable, repositoryId };
   const known = [...all.flatMap(({ streams }) => streams), ...(await backedUpStreams(sites))];

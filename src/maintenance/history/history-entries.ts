@@ -52,9 +52,9 @@ export function operationEntries(records: readonly HistoryRecord[]): readonly Hi
     for (const { at, streams: changes = [] } of relevant) {
       for (const change of changes) {
         const earlier = streams.get(keyOf(change));
-        const text = [...new Set([change.text, earlier?.text].filter(Boolean))].join(", ") || undefined;
+        const text = earlier?.text && earlier.text !== change.text ? `${change.text}, ${earlier.text}` : change.text;
         const closes = change.closes && [...(earlier?.closes ?? []), ...change.closes];
-        streams.set(keyOf(change), { ...change, text, closes, at });
+        streams.set(keyOf(change), { account: change.account, stream: change.stream, text, closes, at });
       }
     }
     const snapshots = [...new Set(relevant.flatMap((part) => part.snapshots ?? []))];

@@ -1,5 +1,6 @@
 // The audit log has two sources: its own objects, and the reports that other code already stores. A copy gets both as
 // objects of the log, because a report would change what the copy's status says.
+
 import {
   type DatedName,
   type HistoryRecord,
@@ -16,6 +17,7 @@ import { snapshotId } from "../../repository/snapshots/snapshot.ts";
 import { findingsText } from "../../repository/verify/findings.ts";
 import type { VerifiedRepository } from "../../repository/verify/verification-reports.ts";
 import { countText, groupDigits } from "../../text/text.ts";
+import { type EntryKind, restoreKinds } from "./history-entries.ts";
 
 /** A record that has not been read yet. */
 export interface ListedRecord extends DatedName {
@@ -25,10 +27,18 @@ export interface ListedRecord extends DatedName {
   readonly read: () => Promise<HistoryRecord | undefined>;
 }
 
-/** Oldest first. `reports`: an existing listing. Throws the store's errors. */
+export interface HistorySearch {
+  readonly since?: Date | undefined;
+  /** An existing listing. */
+  readonly reports?: readonly ReportName[] | undefined;
+  /** Records of other kinds may be left out. */
+  readonly kinds?: readonly EntryKind[] | undefined;
+}
+
+/** Oldest first. Throws the store's errors. */
 export async function listHistory(
   repository: Repository,
-  { since, reports }: { readonly since?: Date | undefined; readonly reports?: readonly ReportName[] | undefined } = {},
+  { since, reports, kinds }: HistorySearch = {},
 ): Promise<readonly ListedRecord[]> {
   const read = (name: string): Promise<unknown> =>
     repository.readNote(name).catch((error: unknown) => {
@@ -52,7 +62,16 @@ export async function listHistory(
     const id = name.slice(historyPrefix.length);
     records.set(id, { id, name, time, read: () => read(name) as Promise<HistoryRecord | undefined> });
   }
-  return [...records.values()].sort((a, b) => Number(a.time) - Number(b.time));
+  const wanted = [...records.values()].filter(({ id }) => !kinds || mayBeOfKind(id, kinds));
+  return wanted.sort((a, b) => Number(a.time) - Number(b.time));
+}
+
+/** Goes by the name. The reports of an undo and a recovery are named "restore", and "page-change" may be any kind. */
+function mayBeOfKind(id: string, kinds: readonly EntryKind[]): boolean {
+  const [, , named] = id.split("-");
+  return (
+    named === "page" || kinds.some((kind) => named === kind || (named === restoreKind && restoreKinds.includes(kind)))
+  );
 }
 
 function findConverter(kind: string): ((content: never, report: ReportName) => HistoryRecord) | undefined {

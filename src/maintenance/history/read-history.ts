@@ -1,12 +1,11 @@
 import { type Accident, dayOf, mergeAccidents } from "../../repository/daily/daily-record.ts";
 import { DayReader, type RecordedDay, readDays } from "../../repository/daily/day-reader.ts";
 import type { HistoryRecord } from "../../repository/history/history-record.ts";
-import type { ReportName } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { dayMs } from "../../time/duration.ts";
-import { accidentEntry, type HistoryEntry, operationEntries } from "./history-entries.ts";
-import { listHistory } from "./history-records.ts";
+import { accidentEntry, entryKinds, type HistoryEntry, operationEntries } from "./history-entries.ts";
+import { type HistorySearch, listHistory } from "./history-records.ts";
 
 export interface Period {
   readonly since?: Date | undefined;
@@ -34,16 +33,18 @@ export class HistoryReader {
     this.#repository = repository;
   }
 
-  /** The operations and the accidents that began in the period. Throws the store's errors. */
-  async read(period: Period, { withAccidents = true } = {}): Promise<History> {
+  /** The entries of those kinds that began in the period. Throws the store's errors. */
+  async read(period: Period, kinds = entryKinds): Promise<History> {
     const { since, until } = period;
     const [operations, days] = await Promise.all([
-      this.readOperations(period),
-      withAccidents ? this.#readDays(period) : [],
+      this.readOperations(period, { kinds }),
+      kinds.includes("accident") ? this.#readDays(period) : [],
     ]);
     const isInPeriod = ({ at }: HistoryEntry): boolean =>
       !(since && Date.parse(at) < Number(since)) && !(until && Date.parse(at) > Number(until));
-    const entries = [...accidentsOf(days).map(accidentEntry), ...operations.entries].filter(isInPeriod);
+    const entries = [...accidentsOf(days).map(accidentEntry), ...operations.entries].filter(
+      (entry) => kinds.includes(entry.kind) && isInPeriod(entry),
+    );
     return {
       entries: entries.sort((a, b) => a.at.localeCompare(b.at)),
       unreadable: [...operations.unreadable, ...days.flatMap(({ unreadable }) => unreadable)],
@@ -51,8 +52,11 @@ export class HistoryReader {
   }
 
   /** It also has the operations near the period. Throws the store's errors. */
-  async readOperations({ since, until }: Period, reports?: readonly ReportName[]): Promise<History> {
-    const listed = await listHistory(this.#repository, { since: since && new Date(Number(since) - marginMs), reports });
+  async readOperations({ since, until }: Period, search: Omit<HistorySearch, "since">): Promise<History> {
+    const listed = await listHistory(this.#repository, {
+      since: since && new Date(Number(since) - marginMs),
+      ...search,
+    });
     const wanted = listed.filter(({ time }) => !until || Number(time) <= Number(until) + marginMs);
     const unreadable: string[] = [];
     const records = readAhead(wanted, concurrency, async ({ id, name, read }) => {

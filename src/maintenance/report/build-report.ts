@@ -8,14 +8,14 @@ import {
 } from "../../repository/daily/daily-record.ts";
 import { coverage, type Targets } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { shardOfId } from "../../repository/snapshots/shard.ts";
 import type { HistoryEntry } from "../history/history-entries.ts";
 import { effectiveTargetFinder } from "../overview/effective-targets.ts";
 import { copyLags } from "./copy-lags.ts";
+import { DayOfRuns } from "./day-of-runs.ts";
 import { judgeChecks } from "./judge-checks.ts";
 import { type Check, type PeriodReport, type Verdict, worstVerdict } from "./period-report.ts";
 import { operationsByStream } from "./recoveries.ts";
-import { type DayOfRuns, dueBy, type Indexed, reportStream, type TargetRules } from "./report-stream.ts";
+import { dueBy, type Indexed, reportStream, type TargetRules } from "./report-stream.ts";
 
 /** What a repository knows about a period, and about enough time around it. */
 export interface Evidence extends Pick<PeriodReport, "address" | "site" | "unreadable"> {
@@ -54,10 +54,11 @@ export function buildReport(
   const period = { from, until };
   const known = { from, until: Math.min(until, copiedAt ?? until) };
   const rules = targetRules(evidence, until);
+  const recordedRuns = new Set(days.flatMap(({ runs }) => runs.map(({ id }) => id)));
   const indexed: Indexed = {
     period,
     known,
-    days: indexRuns(days),
+    days: days.map((day) => new DayOfRuns(day, recordedRuns)),
     rules,
     spans: Map.groupBy(spans, keyOf),
     accidents: Map.groupBy(mergeAccidents(days.flatMap(({ accidents }) => accidents)), keyOf),
@@ -86,16 +87,6 @@ function defaultEnd(spans: readonly FollowedSpan[], now: number): number {
   return running.reduce((end, { until }) => Math.min(end, until), now);
 }
 
-function indexRuns(days: readonly DailyRecord[]): readonly DayOfRuns[] {
-  const ids = new Set(days.flatMap(({ runs }) => runs.map(({ id }) => id)));
-  return days.map(({ streams, runs }) => ({
-    positions: new Map(streams.map((name, position) => [keyOf(name), position])),
-    runs: runs.map(({ id, started, finished, previous, states }) => {
-      return { started, finished, states, shard: shardOfId(id), isChained: ids.has(previous ?? "") };
-    }),
-  }));
-}
-
 /** Oldest first. The first is the fallback. */
 function targetRules({ days, fallbackTargets }: Evidence, until: number): readonly TargetRules[] {
   const stored = new Map(days.flatMap(({ targets }) => targets.map((dated) => [dated.since, dated] as const)));
@@ -109,6 +100,7 @@ function targetRules({ days, fallbackTargets }: Evidence, until: number): readon
 
 /** By account and name. Pure. */
 export function recordedStreams(days: readonly DailyRecord[]): readonly StreamName[] {
-  const names = new Map(days.flatMap(({ streams }) => streams.map((name) => [keyOf(name), name] as const)));
+  const names = new Map<string, StreamName>();
+  for (const { streams } of days) for (const name of streams) names.set(keyOf(name), name);
   return [...names].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, name]) => name);
 }

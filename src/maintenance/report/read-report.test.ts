@@ -5,7 +5,7 @@ import { MemoryStore } from "../../../test/support/memory-store.ts";
 import { entryOf, hourMs, hoursAgo, start } from "../../../test/support/plain-catalogue.ts";
 import { RepositoryScene } from "../../../test/support/repository-scene.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
-import { dayOf, type FollowedSpan, RunState } from "../../repository/daily/daily-record.ts";
+import { dayOf, type FollowedSpan, mergeRecords, RunState } from "../../repository/daily/daily-record.ts";
 import { addToDailyRecord } from "../../repository/daily/update-daily-records.ts";
 import { noteOperation } from "../../repository/history/operation.ts";
 import { writeReport } from "../../repository/reports/reports.ts";
@@ -15,10 +15,10 @@ import { forgetBackups } from "../../repository/retention/forget.ts";
 import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { copyHistory } from "../copy/copy-history.ts";
 import { targetsWithoutAgent } from "../overview/judged-facts.ts";
+import { buildReport } from "./build-report.ts";
 import type { PeriodReport } from "./period-report.ts";
 import { readPeriodReport } from "./read-report.ts";
 import { renderReportHtml } from "./report-html.ts";
-import { RpoTimeline } from "./rpo-timeline.ts";
 
 const at = (age: number): number => start - age * hourMs;
 const ageOf = (time: number): number => Math.round((100 * (start - time)) / hourMs) / 100;
@@ -155,38 +155,52 @@ describe("the RPO in a report", () => {
     const run = fc.record({
       pause: fc.integer({ min: 1, max: 9 }),
       length: fc.nat(3),
-      isBackedUp: fc.boolean(),
+      isBackedUp: fc.nat(4).map(Boolean),
       isRecorded: fc.boolean(),
     });
-    const property = fc.property(fc.array(run, { maxLength: 12 }), fc.integer({ min: 1, max: 12 }), (steps, rpo) => {
-      const minute = 60_000;
-      let time = 0;
-      const runs = steps.map((step, index) => {
-        const started = time + step.pause * minute;
-        time = started + step.length * minute;
-        // The newest snapshot is always kept.
-        return { ...step, started, finished: time, isRecorded: step.isRecorded || index === steps.length - 1 };
-      });
-      const period = { from: 0, until: time + 20 * minute };
-      const sweep = new RpoTimeline(period, [{ since: 0, rpoMs: rpo * minute }], []);
-      for (const [index, { isRecorded, isBackedUp, ...times }] of runs.entries())
-        if (isRecorded)
-          sweep.addRun(
-            { ...times, isChained: runs[index - 1]?.isRecorded ?? false },
-            isBackedUp ? RunState.backedUp : RunState.skipped,
+    const property = fc.property(
+      fc.array(run, { minLength: 1, maxLength: 12 }),
+      fc.integer({ min: 1, max: 20 }),
+      (steps, rpo) => {
+        const minute = 60_000;
+        let time = 0;
+        const runs = steps.map((step, index) => {
+          const started = time + step.pause * minute;
+          time = started + step.length * minute;
+          // The newest snapshot is always kept.
+          return { ...step, started, finished: time, isRecorded: step.isRecorded || index === steps.length - 1 };
+        });
+        const period = { from: 0, until: time + 20 * minute };
+        const recorded = runs.flatMap(({ started, finished, isBackedUp, isRecorded }, index) => {
+          const states = isBackedUp ? RunState.backedUp : RunState.skipped;
+          return isRecorded
+            ? { id: `r${index}`, previous: index > 0 ? `r${index - 1}` : null, started, finished, states }
+            : [];
+        });
+        const streams = [{ account: "APP", stream: "ORDERS" }];
+        const evidence = {
+          address: "",
+          repositoryId: "",
+          now: period.until,
+          unreadable: [],
+          operations: [],
+          drills: new Map(),
+          days: [mergeRecords([{ streams, runs: recorded }])],
+          fallbackTargets: targetsWithoutAgent(streams, { loseAtMostMs: rpo * minute }),
+        };
+        const timeline = buildReport(evidence, period).streams[0]?.timeline ?? [];
+        const firstBackup = runs.find(({ isBackedUp }) => isBackedUp)?.finished ?? period.until;
+        for (let now = minute / 2; now < period.until; now += minute) {
+          const isWithin = runs.some(
+            ({ isBackedUp, started, finished }) => isBackedUp && finished <= now && now - started <= rpo * minute,
           );
-      const timeline = sweep.end(period.until);
-      const firstBackup = runs.find(({ isBackedUp }) => isBackedUp)?.finished ?? period.until;
-      for (let now = minute / 2; now < period.until; now += minute) {
-        const isWithin = runs.some(
-          ({ isBackedUp, started, finished }) => isBackedUp && finished <= now && now - started <= rpo * minute,
-        );
-        const { verdict } =
-          timeline.find(({ from, until }) => from <= now && now < until) ?? assert.fail(`no verdict at ${now}`);
-        assert.notEqual(verdict, isWithin ? "missed" : "met");
-        if (now > firstBackup && runs.every(({ isRecorded }) => isRecorded)) assert.notEqual(verdict, "unknown");
-      }
-    });
+          const { verdict } =
+            timeline.find(({ from, until }) => from <= now && now < until) ?? assert.fail(`no verdict at ${now}`);
+          assert.notEqual(verdict, isWithin ? "missed" : "met");
+          if (now > firstBackup && runs.every(({ isRecorded }) => isRecorded)) assert.notEqual(verdict, "unknown");
+        }
+      },
+    );
     fc.assert(property, { seed: 1, numRuns: 500 });
   });
 });

@@ -6,6 +6,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { dayMs } from "../../time/duration.ts";
+import { restoreKinds } from "../history/history-entries.ts";
 import { HistoryReader } from "../history/read-history.ts";
 import { targetsWithoutAgent } from "../overview/judged-facts.ts";
 import { type RestoreDrillReport, restoreDrill } from "../overview/restore-drill-report.ts";
@@ -37,7 +38,10 @@ export async function readPeriodReport(repository: Repository, options: ReadRepo
   const before = (key: "verifiedWithinMs" | "provenWithinMs"): Date =>
     new Date(from - longest(allTargets.map((targets) => targets[key])));
   const [operations, drills] = await Promise.all([
-    new HistoryReader(repository).readOperations({ since: before("verifiedWithinMs"), until: options.until }, reports),
+    new HistoryReader(repository).readOperations(
+      { since: before("verifiedWithinMs"), until: options.until },
+      { reports, kinds: [...restoreKinds, "release", "verification"] },
+    ),
     readDrills(repository, reports, { from: Number(before("provenWithinMs")), until: until ?? now }),
   ]);
   const evidence = {

@@ -53,7 +53,7 @@ export function renderReportHtml(
 ): string {
   const { address, site, from, until, createdAt, verdict, streams, unreadable } = report;
   const notice = copyNotice(report);
-  const axis = axisMarkup(report);
+  const shared = { period: report, axis: axisMarkup(report), drillsByKey: new Map() };
   const named = (text: string): string => names.inText(text);
   return html`<!doctype html>
 <html lang="en">
@@ -76,7 +76,7 @@ ${copiesMarkup(report)}
 <p class="legend"><span><i class="met"></i> within RPO</span> <span><i class="missed"></i> RPO missed</span>
 <span><i class="unknown"></i> unknown</span> <span><i></i> did not exist, or excluded</span> <span><b class="bad">▼</b> accident</span>
 <span><b>●</b> restore test passed</span> <span><b class="bad">✕</b> restore test failed</span></p>
-${streams.map((stream) => streamMarkup(stream, named(keyOf(stream)), report, axis))}
+${streams.map((stream) => streamMarkup(stream, named(keyOf(stream)), shared))}
 ${verificationsMarkup(report)}
 <h2>Method</h2>
 <p>The recovery point objective (RPO) is the maximum age of a stream's last backup. It is <b>met</b> while a recorded backup is young
@@ -161,34 +161,53 @@ function axisMarkup(period: Interval): Markup {
   return html`<div class="axis" aria-hidden="true">${ticks}</div>`;
 }
 
-function streamMarkup(stream: StreamReport, name: string, period: Interval, axis: Markup): Markup {
+/** What the sections of all streams have in common. */
+interface Shared {
+  readonly period: Interval;
+  readonly axis: Markup;
+  /** Many streams have the same drills. */
+  readonly drillsByKey: Map<string, { readonly marks: Markup; readonly list: Content }>;
+}
+
+const markMarkup = (time: number, period: Interval, sign: string, title: string): Markup =>
+  html`<b class="${sign === "●" ? "" : "bad"}" style="left:${positionOf(time, period)}" title="${title}">${sign}</b>`;
+
+function drillsMarkup(checks: readonly Check[], { period, drillsByKey }: Shared) {
+  const key = checks.map(({ at, backupAt, hasPassed }) => `${at} ${backupAt} ${hasPassed}`).join();
+  return drillsByKey.getOrInsertComputed(key, () => {
+    const marks = checks.map((check) => markMarkup(check.at, period, check.hasPassed ? "●" : "✕", drillText(check)));
+    const tested = checks
+      .slice(-maxListedChecks)
+      .map(({ at, backupAt = at, hasPassed }, index) => [
+        index > 0 && ", ",
+        timeMarkup(backupAt),
+        !hasPassed && " (failed)",
+      ]);
+    return { marks: html`${marks}`, list: tested.length > 0 && html`<p class="soft">Tested backups: ${tested}</p>` };
+  });
+}
+
+function streamMarkup(stream: StreamReport, name: string, shared: Shared): Markup {
+  const { period, axis } = shared;
   const { verdict, rpoMs, rtoMs, days, timeline, accidents, drills } = stream;
   const bars = timeline.map(({ from, until, verdict: ofInterval }) => {
     const title = `${minuteText(from)} to ${minuteText(until)}: ${ofInterval}`;
     return html`<i class="${ofInterval}" style="left:${positionOf(from, period)};width:${percent(until - from, period)}" title="${title}"></i>`;
   });
-  const mark = (time: number, sign: string, title: string): Markup =>
-    html`<b class="${sign === "●" ? "" : "bad"}" style="left:${positionOf(time, period)}" title="${title}">${sign}</b>`;
+  const tested = drillsMarkup(drills.checks, shared);
   const marks = [
-    drills.checks.map((check) => mark(check.at, check.hasPassed ? "●" : "✕", drillText(check))),
-    accidents.map((accident) => mark(Date.parse(accident.entry.at), "▼", outcomeText(accident))),
+    tested.marks,
+    accidents.map((accident) => markMarkup(Date.parse(accident.entry.at), period, "▼", outcomeText(accident))),
   ];
   const notMet = (["missed", "unknown"] as const).flatMap((kind) =>
     days[kind].length > 0 ? `, ${kind} on ${days[kind].length}` : [],
   );
   const rpoText = `RPO ${lengthText(rpoMs)}: met on ${daysMetText(stream)} days${notMet.join("")}.`;
-  const tested = drills.checks
-    .slice(-maxListedChecks)
-    .map(({ at, backupAt = at, hasPassed }, index) => [
-      index > 0 && ", ",
-      timeMarkup(backupAt),
-      !hasPassed && " (failed)",
-    ]);
   return html`<section><header><h3>${name}</h3>${verdictMarkup(verdict)}</header>
 <div class="marks" aria-hidden="true">${marks}</div><div class="timeline" role="img" aria-label="${rpoText}">${bars}</div>${axis}
 <p>${rpoText}${rtoMs !== null && ` RTO ${lengthText(rtoMs)}.`}${accidents.length > 0 && ` Accidents: ${accidents.length}.`}
 Restore tests: ${checksText(drills)}.</p>
-${tested.length > 0 && html`<p class="soft">Tested backups: ${tested}</p>`}</section>\n`;
+${tested.list}</section>\n`;
 }
 
 const drillText = ({ at, hasPassed, backupAt }: Check): string =>

@@ -8,8 +8,8 @@ import {
 } from "../../repository/daily/daily-record.ts";
 import type { StreamTarget } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import { accidentTime } from "../history/history-entries.ts";
+import type { DayOfRuns } from "./day-of-runs.ts";
 import { judgeChecks } from "./judge-checks.ts";
 import {
   type Check,
@@ -22,11 +22,6 @@ import {
 } from "./period-report.ts";
 import { recoveryOf, type StreamOperation } from "./recoveries.ts";
 import { type DatedRpo, RpoTimeline, type SweptRun } from "./rpo-timeline.ts";
-
-export interface DayOfRuns {
-  readonly positions: ReadonlyMap<string, number>;
-  readonly runs: readonly (SweptRun & { readonly states: string; readonly shard: Shard | undefined })[];
-}
 
 export interface TargetRules extends DatedTargets {
   /** Undefined for an excluded stream. */
@@ -81,24 +76,36 @@ export function reportStream(name: StreamName, indexed: Indexed): StreamReport |
   };
 }
 
+const sameStates = new RegExp(
+  Object.values(RunState)
+    .map((state) => `${state}+`)
+    .join("|"),
+  "g",
+);
+
 /** `lifetime`: from the first run that saw the stream to the last one, or to the end of the period. */
 function sweepRuns(name: StreamName, { period, known, days, spans }: Indexed, rpos: readonly DatedRpo[]) {
   const sweep = new RpoTimeline(period, rpos, spans.get(keyOf(name)) ?? []);
   let firstSeenAt: number | undefined;
   let lastSeenAt = 0;
   let exists = false;
-  for (const { positions, runs } of days) {
-    const position = positions.get(keyOf(name));
-    for (const run of runs) {
-      if (!isInShard(name, run.shard)) continue;
-      const state = ((position !== undefined && run.states[position]) || RunState.absent) as RunState;
-      sweep.addRun(run, state);
-      // A later run only tells that the stream existed, if no earlier one does.
-      if (run.finished > period.until && lastSeenAt > 0) continue;
-      exists = state !== RunState.absent;
-      if (!exists) continue;
-      firstSeenAt ??= run.finished;
-      lastSeenAt = run.finished;
+  for (const day of days) {
+    const { runs, states, maxAgeMs } = day.ofStream(name);
+    for (const { 0: series, index: first } of states.matchAll(sameStates)) {
+      const state = series[0] as RunState;
+      const last = first + series.length - 1;
+      for (let index = first; index <= last; index++) {
+        const run = runs[index] as SweptRun;
+        sweep.addRun(run, state);
+        const maySkip = state === RunState.backedUp && index === first && last > first + 1;
+        if (maySkip && sweep.skipTo(runs[last - 1] as SweptRun, maxAgeMs)) index = last - 1;
+        // A later run only tells that the stream existed, if no earlier one does.
+        if (run.finished > period.until && lastSeenAt > 0) continue;
+        exists = state !== RunState.absent;
+        if (!exists) continue;
+        firstSeenAt ??= run.finished;
+        lastSeenAt = run.finished;
+      }
     }
   }
   const lifetime =
@@ -114,10 +121,8 @@ function accidentsInPeriod(name: StreamName, indexed: Indexed, rtoMs: number | n
     const happenedAt = Date.parse(accidentTime(accident));
     if (happenedAt > period.until) return [];
     const openAt = Date.parse(accident.openAt);
-    const runs = days.values().flatMap((day) => day.runs);
-    const goneAt = runs.find(
-      ({ started, finished, shard }) => finished > openAt && started >= openAt && isInShard(name, shard),
-    )?.finished;
+    const runs = days.values().flatMap((day) => day.ofStream(name).runs);
+    const goneAt = runs.find(({ started, finished }) => finished > openAt && started >= openAt)?.finished;
     const recovery = recoveryOf(accident, { operations, goneAt, until: known.until, rtoMs });
     const endedAt = Math.max(openAt, happenedAt + (recovery.recoveryMs ?? 0));
     return recovery.outcome === "open" || endedAt >= period.from ? recovery : [];

@@ -62,6 +62,19 @@ export class RpoTimeline {
     this.#possiblePoint = never;
   }
 
+  /**
+   * Call it after a run that has backed the stream up, if all runs up to `last` have too, and none of them came more than
+   * `maxAgeMs` after the start of the one before. Returns false if they must be added one by one. A month has millions.
+   */
+  skipTo(last: SweptRun, maxAgeMs: number): boolean {
+    const rpoMs = this.#rpoMs ?? Number.POSITIVE_INFINITY;
+    const isWithinRpo = maxAgeMs <= rpoMs || last.finished <= this.#point + rpoMs;
+    if (!isWithinRpo || last.finished >= this.#nextRpoAt) return false;
+    // As with a span, the last point stands for all of them.
+    this.#point = Math.max(this.#point, last.started);
+    return true;
+  }
+
   /** `knownUntil`: no backup is unrecorded between the last run and this time. */
   end(knownUntil: number): readonly JudgedInterval[] {
     if (this.#state === RunState.absent) return this.#intervals;
@@ -71,10 +84,14 @@ export class RpoTimeline {
     return this.#intervals;
   }
 
+  get #nextRpoAt(): number {
+    return this.#rpoChanges.at(-1)?.since ?? Number.POSITIVE_INFINITY;
+  }
+
   /** The stream did not exist at the last run. If it does now, it was created at some time since. */
   #skipUntil(time: number, exists: boolean): void {
     const from = this.#time;
-    while ((this.#rpoChanges.at(-1)?.since ?? time) < time) this.#rpoMs = this.#rpoChanges.pop()?.rpoMs;
+    while (this.#nextRpoAt < time) this.#rpoMs = this.#rpoChanges.pop()?.rpoMs;
     this.#time = Math.max(from, time);
     if (!exists || this.#rpoMs === undefined) return;
     // A follower backs up a new stream at once, however long ago its last snapshot was.
@@ -84,11 +101,10 @@ export class RpoTimeline {
 
   #judgeUntil(end: number): void {
     while (this.#time < end) {
-      const change = this.#rpoChanges.at(-1);
       const span = this.#spans.at(-1);
-      if (change && change.since <= this.#time) this.#rpoMs = this.#rpoChanges.pop()?.rpoMs;
+      if (this.#nextRpoAt <= this.#time) this.#rpoMs = this.#rpoChanges.pop()?.rpoMs;
       else if (span && span.from <= this.#time) this.#takeSpan(this.#spans.pop() as FollowedSpan);
-      else this.#judge(Math.min(end, change?.since ?? end, span?.from ?? end));
+      else this.#judge(Math.min(end, this.#nextRpoAt, span?.from ?? end));
     }
   }
 

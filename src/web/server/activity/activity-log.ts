@@ -9,6 +9,7 @@ import {
   type ActivityKind,
   activityKindsOf,
   backupOutcome,
+  entryKindsOf,
   entryOutcome,
   findReportType,
   type Outcome,
@@ -120,9 +121,8 @@ export class ActivityLog {
   }
 
   async #historyEntries(kind: ActivityKind | undefined, since: string | undefined): Promise<readonly Entry[]> {
-    if (agentJobs.some((job) => job === kind)) return [];
     const period = { since: since === undefined ? undefined : new Date(since) };
-    const { entries } = await this.#history.read(period, { withAccidents: (kind ?? "accident") === "accident" });
+    const { entries } = await this.#history.read(period, entryKindsOf(kind));
     return entries.flatMap((entry) => {
       const kinds = activityKindsOf(entry);
       const [shownAs] = kinds;

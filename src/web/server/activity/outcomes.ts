@@ -1,5 +1,6 @@
 import {
   actorText,
+  type EntryKind,
   entryText,
   errorMeaning,
   type HistoryEntry,
@@ -13,6 +14,7 @@ import {
   restoreDrill,
   storedVerdict,
 } from "../../../maintenance/overview/restore-drill-report.ts";
+import { operationKinds } from "../../../repository/history/history-record.ts";
 import type { TimedReport } from "../../../repository/reports/reports.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import { isSafetySnapshot, type Snapshot } from "../../../repository/snapshots/snapshot.ts";
@@ -121,6 +123,17 @@ export function activityKindsOf({ kind, by }: HistoryEntry): readonly ActivityKi
   if (kind === "accident") return [kind];
   const ofActor = by && by.via !== "agent" ? (["action"] as const) : [];
   return restoreKinds.includes(kind) ? ["restore", ...ofActor] : ofActor;
+}
+
+/** The entries that a filter may show. */
+export function entryKindsOf(filter: ActivityKind | undefined): readonly EntryKind[] {
+  if (filter === undefined) return ["accident", ...operationKinds];
+  const kinds: Partial<Record<ActivityKind, readonly EntryKind[]>> = {
+    accident: ["accident"],
+    restore: restoreKinds,
+    action: operationKinds,
+  };
+  return kinds[filter] ?? [];
 }
 
 const entryResults = { started: "unfinished", ok: "ok", incomplete: "warning", failed: "failed" } as const;

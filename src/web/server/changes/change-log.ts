@@ -1,3 +1,4 @@
+import { restoreKinds } from "../../../maintenance/history/history-entries.ts";
 import { listHistory } from "../../../maintenance/history/history-records.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { readAhead } from "../../../system/in-parallel.ts";
@@ -22,7 +23,7 @@ const states = { started: "begun", ok: "done", incomplete: "done", failed: "fail
 
 /** The web UI's part of the audit log, oldest first. Throws the store's errors. */
 export async function listChanges(repository: Repository): Promise<readonly NotedChange[]> {
-  const listed = (await listHistory(repository)).filter(({ id }) => !/-(?:verification|forget|prune)/.test(id));
+  const listed = await listHistory(repository, { kinds: [...restoreKinds, "release"] });
   const changes = (await Array.fromAsync(readAhead(listed, 8, ({ read }) => read()))).flatMap((record) => {
     if (!record?.web) return [];
     const { at, operation: id, by, web, result } = record;
