@@ -202,7 +202,7 @@ for (const version of isLong ? ["2.10", "2.14", "2.15"] : ["2.10"]) {
       assert.match(warnings.join("\n"), /^failed to record the restore[^\n]*$/);
       let reports = 0;
       const counting = watchedStore(story.store, ({ kind, name }, work) => {
-        if (kind === "put" && name.endsWith("-restore")) reports++;
+        if (kind === "put" && /^reports\/.*-restore$/.test(name)) reports++;
         return work();
       });
       const began = performance.now();

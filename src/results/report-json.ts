@@ -48,8 +48,10 @@ export interface StreamReportJson extends NamedStreamJson {
 export interface AccidentJson extends Pick<EntryJson, "time" | "text" | "client"> {
   /** `accepted`: released. `ended`: a later backup no longer shows it, and the audit log does not say why. */
   readonly outcome: RecoveredAccident["outcome"];
-  /** From the accident to its restore or release. */
+  /** From `time` to the restore or release. */
   readonly recovery_seconds: number | null;
+  /** Larger if only the time of the detection is known: from the last backup before the accident. */
+  readonly max_recovery_seconds: number | null;
   readonly closed_by: Pick<EntryJson, "id" | "kind" | "time" | "by"> | null;
   /** Against the RTO. Null without one. */
   readonly verdict: Verdict | null;
@@ -121,7 +123,7 @@ function streamJson(report: StreamReport, names: AccountNames): StreamReportJson
 }
 
 function accidentJson(
-  { entry, outcome, recoveryMs, closedBy, verdict }: RecoveredAccident,
+  { entry, outcome, recoveryMs, undetectedMs = 0, closedBy, verdict }: RecoveredAccident,
   names: AccountNames,
 ): AccidentJson {
   const { time, text, client } = entryJson(entry, names);
@@ -131,6 +133,7 @@ function accidentJson(
     client,
     outcome,
     recovery_seconds: secondsJson(recoveryMs),
+    max_recovery_seconds: secondsJson(recoveryMs === undefined ? null : recoveryMs + undetectedMs),
     closed_by: closedBy ? { id: closedBy.id, kind: closedBy.kind, time: closedBy.at, by: closedBy.by ?? null } : null,
     verdict: verdict ?? null,
   };

@@ -72,7 +72,6 @@ const helpFooter =
   "  relight restore latest -r /backups/nats\n" +
   "  relight restore latest --if-exists merge\n" +
   "  relight restore latest --tail\n" +
-  "  relight restore latest --exclude 'TMP_*'\n" +
   "  relight restore latest --all-accounts --system-context sys --signing-keys keys\n" +
   "  relight restore '10m ago' ORDERS --as ORDERS_BEFORE\n" +
   "  relight restore latest ORDERS --at 2026-12-18T03:10:00Z --as ORDERS_CHECK\n" +

@@ -35,6 +35,7 @@ export async function recordKeyChange<Result>(
 /** The entry names the key that authorised a rotation, although the ring has the new key by its end. */
 const asOpened = (repository: Repository): HistoryStore => ({
   store: repository.store,
+  config: repository.config,
   readNote: (name) => repository.readNote(name),
   writeNote: (name, content) => repository.writeNote(name, content),
   keyRing: { id: repository.keyRing.id, name: repository.keyRing.name },

@@ -23,6 +23,8 @@ export interface Evidence extends Pick<PeriodReport, "address" | "site" | "unrea
   readonly now: number;
   /** Oldest first. */
   readonly days: readonly DailyRecord[];
+  /** Of all days, by account and name. */
+  readonly streams: readonly StreamName[];
   readonly operations: readonly HistoryEntry[];
   /** By "ACCOUNT/STREAM", oldest first. */
   readonly drills: ReadonlyMap<string, readonly Check[]>;
@@ -65,7 +67,7 @@ export function buildReport(
     operations: operationsByStream(evidence.operations),
     drills: evidence.drills,
   };
-  const streams = select(recordedStreams(days)).flatMap((name) => reportStream(name, indexed) ?? []);
+  const streams = select(evidence.streams).flatMap((name) => reportStream(name, indexed) ?? []);
 
   const verified = evidence.operations.filter(({ kind }) => kind === "verification");
   const verifications = judgeChecks(
@@ -96,11 +98,4 @@ function targetRules({ days, fallbackTargets }: Evidence, until: number): readon
     const targetOf = effectiveTargetFinder(targets);
     return { since, targets, targetOf: (stream) => (isCovered(stream) ? targetOf(stream) : undefined) };
   });
-}
-
-/** By account and name. Pure. */
-export function recordedStreams(days: readonly DailyRecord[]): readonly StreamName[] {
-  const names = new Map<string, StreamName>();
-  for (const { streams } of days) for (const name of streams) names.set(keyOf(name), name);
-  return [...names].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, name]) => name);
 }

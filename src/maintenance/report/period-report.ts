@@ -24,8 +24,10 @@ export interface RecoveredAccident {
   readonly outcome: "recovered" | "accepted" | "ended" | "open";
   /** The restore or release. */
   readonly closedBy?: HistoryEntry | undefined;
-  /** From the accident until then. */
+  /** From the accident until then, or from its detection if no audit event tells its time. */
   readonly recoveryMs?: number | undefined;
+  /** How much earlier it may have happened. */
+  readonly undetectedMs?: number | undefined;
   /** Against the RTO. */
   readonly verdict?: Verdict | undefined;
 }

@@ -185,6 +185,7 @@ describe("the RPO in a report", () => {
           unreadable: [],
           operations: [],
           drills: new Map(),
+          streams,
           days: [mergeRecords([{ streams, runs: recorded }])],
           fallbackTargets: targetsWithoutAgent(streams, { loseAtMostMs: rpo * minute }),
         };
@@ -255,6 +256,18 @@ describe("the other targets in a report", () => {
       assert.deepEqual(outcomesOf(await report(10)), []);
     });
   }
+
+  it("an RTO is unknown if the accident may have happened long before its detection", async (context) => {
+    const { scene, backUp, promise, report } = await setUp(context);
+    await promise(21, { backWithinMs: 3 * hourMs });
+    await backUp(20);
+    await backUp(
+      18,
+      lost(18).map((entry) => ({ ...entry, losses: entry.losses?.map(({ audit: _audit, ...loss }) => loss) })),
+    );
+    await scene.at(16, () => writeReport(scene.repository, "restore", { streams: [restored] }));
+    assert.deepEqual(outcomesOf(await report(20)), [[undefined, "recovered", 2, "unknown"]]);
+  });
 
   it("an accident that is released is accepted, and not recovered", async (context) => {
     const { scene, backUp, report } = await setUp(context);

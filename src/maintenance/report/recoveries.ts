@@ -41,13 +41,16 @@ export function recoveryOf(accident: Accident, { operations, goneAt, until, rtoM
   const closing = later.find(namesIt) ?? later.findLast((operation) => timeOf(operation) <= (goneAt ?? 0));
   const endedAt = closing ? timeOf(closing) : goneAt;
   const elapsedMs = Math.max(0, Math.min(endedAt ?? until, until) - Date.parse(entry.at));
+  // Without an audit event, it may have happened right after the last backup.
+  const undetectedMs = entry.at === accident.audit?.at ? 0 : Date.parse(entry.at) - Date.parse(accident.backupAt);
   const rtoVerdict = (inTime: Verdict): Verdict | undefined => {
     if (rtoMs === null || accident.isWarning) return undefined;
-    return elapsedMs > rtoMs ? "missed" : inTime;
+    if (elapsedMs > rtoMs) return "missed";
+    return elapsedMs + undetectedMs > rtoMs ? "unknown" : inTime;
   };
   if (endedAt === undefined || endedAt > until) return { entry, outcome: "open", verdict: rtoVerdict("unknown") };
   if (!closing) return { entry, outcome: "ended", verdict: rtoVerdict("unknown") && "unknown" };
-  const closed = { entry, closedBy: closing.entry, recoveryMs: elapsedMs };
+  const closed = { entry, closedBy: closing.entry, recoveryMs: elapsedMs, undetectedMs };
   if (closing.entry.kind === "release") return { ...closed, outcome: "accepted" };
   return { ...closed, outcome: "recovered", verdict: rtoVerdict("met") };
 }

@@ -91,11 +91,19 @@ export const affectedText = ({ streams }: SharedGap, all: number): string =>
   streams.length === all && all > 1 ? "all" : shortNameList(streams, 2);
 
 /** "Recovered after 12 min by alice@ops1 (undo)". */
-export function outcomeText({ outcome, recoveryMs = 0, closedBy, verdict }: RecoveredAccident): string {
+export function outcomeText({
+  outcome,
+  recoveryMs = 0,
+  undetectedMs = 0,
+  closedBy,
+  verdict,
+}: RecoveredAccident): string {
   const who = closedBy?.by ? ` by ${actorText(closedBy.by)}` : "";
+  const [min, max] = [lengthText(recoveryMs), lengthText(recoveryMs + undetectedMs)];
+  const length = min === max ? min : `${min} to ${max}`;
   const text = {
-    recovered: `Recovered after ${lengthText(recoveryMs)}${who} (${closedBy?.kind})`,
-    accepted: `Accepted after ${lengthText(recoveryMs)}${who}`,
+    recovered: `Recovered after ${length}${who} (${closedBy?.kind})`,
+    accepted: `Accepted after ${length}${who}`,
     ended: "No longer open, and no recovery is recorded",
     open: "Not recovered",
   }[outcome];

@@ -9,7 +9,7 @@ import { DayReader } from "./day-reader.ts";
 import { deleteDated, deleteReplaced, listDailyRecords, readStoredDay } from "./stored-days.ts";
 
 /** A report reads the snapshots that no daily record has yet, so this bounds its work. */
-export const maxUnrecordedRuns = 16;
+export const maxUnrecordedRuns = 12;
 
 /** Older days would be deleted again at once. */
 export const oldestKept = (now: Date): Date => new Date((dayOf(now) - historyDays) * dayMs);

@@ -54,7 +54,9 @@ export async function listReports(
   after?: string,
   isKnown?: (name: string) => boolean,
 ): Promise<readonly ReportName[]> {
-  const objects = await repository.store.list(reportPrefix, after || undefined, isKnown).catch((error: unknown) => {
+  // A directory then need not look at the files of other kinds.
+  const isUnwanted = kind === undefined ? isKnown : (name: string) => !name.endsWith(kind) || Boolean(isKnown?.(name));
+  const objects = await repository.store.list(reportPrefix, after || undefined, isUnwanted).catch((error: unknown) => {
     if (isWithheld(error) && error.code === "FILE_SYSTEM") return [];
     throw error;
   });
