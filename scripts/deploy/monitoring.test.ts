@@ -31,7 +31,7 @@ function namedIn(expression: string): Named {
       labels.push(...[...matchers.matchAll(/(\w+)\s*(?:=|!)/g)].map(([, label = ""]) => label));
       return "";
     })
-    .replace(/\b(?:by|on)\s*\(([^)]*)\)/g, (_, list: string) => {
+    .replace(/\b(?:by|on|group_left)\s*\(([^)]*)\)/g, (_, list: string) => {
       labels.push(...(list.match(/\w+/g) ?? []));
       return "";
     })

@@ -15,6 +15,7 @@ import { type SiteChoiceFlags, siteNameOf } from "./options/site-choice.ts";
 import { otherSiteHint } from "./other-site-hint.ts";
 import { printWarning } from "./output/print-text.ts";
 import { printClaims, printRoute, type SiteNotices } from "./output/site-notices.ts";
+import { suggestResolvedTarget } from "./output/suggest.ts";
 
 type Flags = SiteChoiceFlags & { readonly dryRun?: boolean | undefined; readonly json?: boolean | undefined };
 
@@ -58,6 +59,8 @@ export async function sitesOfRestore(
     if (route.newer) printWarning(`${newerText(route.from, route.newer)}\n`);
     printClaims(route.questions);
   }
+  const { site: target } = chosen.repository.target;
+  if (target) suggestResolvedTarget(target.name);
   await enterSite(chosen.repository, false);
   return chosen;
 }

@@ -31,6 +31,8 @@ describe("sites whose names do not tell them apart", () => {
       const prod = await shared.place("nats-0");
       const staging = await shared.place("nats-0");
       await write(staging.url, test, stream);
+      // A message counts as older than a backup only beyond the uncertainty of the clocks, which can be a second.
+      await sleep(1_500);
       await write(prod.url, real);
       assert.equal(await shared.backUp(prod), "nats-0");
       const printed = await shared.ends(0, staging, "backup");

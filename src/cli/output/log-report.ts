@@ -1,11 +1,8 @@
 import { Flag } from "../../hints/flag.ts";
-import { hintWith } from "../../hints/hint.ts";
-import { suggested } from "../../hints/shell-command.ts";
 import { actorText, entryText, errorMeaning, type HistoryEntry } from "../../maintenance/history/history-entries.ts";
 import { countText, shortNameList, timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { printWarning } from "./print-text.ts";
-import { suggest } from "./suggest.ts";
 
 const interfaces = { cli: "command line", agent: "agent", web: "web UI", library: "library" } as const;
 const results = { started: "NOT FINISHED", ok: "ok", incomplete: "INCOMPLETE", failed: "FAILED" } as const;
@@ -62,5 +59,5 @@ function routineLines(entries: readonly Entry[]): readonly string[] {
 export function warnOfUnreadable(names: readonly string[]): void {
   if (names.length === 0) return;
   const problem = `the result is incomplete, because ${countText(names.length, "record")} cannot be read: ${shortNameList(names, 3)}`;
-  printWarning(suggest(hintWith`${problem}. For the cause, run: ${suggested`relight verify`}\n`));
+  printWarning(`${problem}. No backup is affected. An off-site copy may have intact records.\n`);
 }

@@ -14,6 +14,11 @@ export function suggestSite(siteName: string | undefined): void {
   typed = { ...typed, siteName };
 }
 
+/** A typed `--to-site` may name a site that has moved into another one. Only a restore follows that move. */
+export function suggestResolvedTarget(toSiteName: string): void {
+  if (typed.toSiteName !== undefined) typed = { ...typed, toSiteName };
+}
+
 /** From now on, suggested undos and restores name this account. */
 export function suggestAccount(account: string): void {
   typed = { ...typed, account };

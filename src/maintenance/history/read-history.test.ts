@@ -112,8 +112,9 @@ describe("the audit log", () => {
     await scene.damage(names[0] ?? "");
     assert.deepEqual(await new HistoryReader(scene.repository).read({}), { entries: [], unreadable: names });
     assert.deepEqual(
-      (await verifyRepository(scene.repository)).damages.map(({ object }) => object),
-      names,
+      (await verifyRepository(scene.repository)).damages,
+      [],
+      "a crash may truncate one, which must page nobody",
     );
   });
 

@@ -35,7 +35,7 @@ export function findingAlarms(facts: RepositoryFacts): readonly Alarm[] {
 }
 
 const harmless = (objects: readonly string[]): string =>
-  objects.every((object) => /^(?:reports|history|daily)\//.test(object)) ? ", but no backup is affected" : "";
+  objects.every((object) => object.startsWith("reports/")) ? ", but no backup is affected" : "";
 
 function damageAlarms(damages: readonly Damage[], last: readonly StreamEntry[]): readonly Told[] {
   const [first] = damages;

@@ -4,9 +4,7 @@ import { systemClock } from "../../system/clock.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { groupDigits, timeText } from "../../text/text.ts";
-import { dailyPrefix } from "../daily/stored-days.ts";
 import { type DataSubset, isInSubset } from "../data-subset.ts";
-import { historyPrefix } from "../history/history-record.ts";
 import { logChecks } from "../log/verify-log.ts";
 import { groupPacks, type PackObject, readAvailableBytes } from "../packs/pack-objects.ts";
 import { type PiecePlace, packPrefix } from "../packs/pack-writer.ts";
@@ -72,8 +70,6 @@ export async function verifyRepository(
       ...(await listOwn(repository.store, correctionPrefix)),
       ...repository.timeline.expiry.notes.map((name) => ({ name })),
       ...(await listOwn(repository.store, siteListPrefix)),
-      ...(await listOwn(repository.store, historyPrefix)),
-      ...(await listOwn(repository.store, dailyPrefix)),
     ].map(({ name }) => [name, () => repository.readNote(name)] as const),
     ...(await repository.keyRing.others()).map((id) => [`keys/${id}`, () => repository.keyRing.verify(id)] as const),
   ];

@@ -3,6 +3,7 @@ import { cp, readdir, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { connect } from "@nats-io/transport-node";
 import { jsRequest } from "../js-request.ts";
+import { checkEvidence } from "./evidence-steps.ts";
 import {
   type ConsumerSpec,
   expiresQuickly,
@@ -188,6 +189,7 @@ export async function audit(installation: Installation, { pick, of, byTime = fal
   installation.report(
     missingSnapshotsIn(verified).map((text) => ({ invariant: 7, code: "false-missing-snapshot", text })),
   );
+  if (of === "repository") await checkEvidence(installation, clone);
   if (pick % 3 === 0) await hideSnapshot(installation, clone, pick);
   if (verified.code !== 0 && !mayBeDamaged)
     installation.report([
