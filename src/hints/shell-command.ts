@@ -45,7 +45,11 @@ export interface SuggestedCommand {
   readonly behind: readonly string[];
   /** The account of the streams that it acts on, if that is known. It decides which connection the command gets. */
   readonly account?: string | undefined;
+  /** It is about a safety snapshot. After a restore across sites, that is in the target site. */
+  readonly isInTarget?: true | undefined;
 }
+
+export const inTarget = (command: SuggestedCommand): SuggestedCommand => ({ ...command, isInTarget: true });
 
 export const commandText = ({ words, behind }: SuggestedCommand): string =>
   (behind.length > 0 ? [...words, "--", ...behind] : words).join(" ");

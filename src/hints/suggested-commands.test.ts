@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { action } from "./hint.ts";
-import { suggested } from "./shell-command.ts";
+import { inTarget, suggested } from "./shell-command.ts";
 import { forAccount, nowhere, withWhereabouts } from "./suggested-commands.ts";
 
 it("a command for a stream of one account never gets the connection of another", () => {
@@ -69,4 +69,12 @@ it("after a run in several accounts, no command gets or passes on the connection
 it("a release that follows a restore across sites names the target site", () => {
   const across = { ...nowhere, siteName: "prod", toSiteName: "staging" };
   assert.equal(withWhereabouts([suggested`relight release ORDERS`], across), "relight release ORDERS --site staging");
+});
+
+it("a command for a safety snapshot names only the target site", () => {
+  const across = { ...nowhere, siteName: "prod", toSiteName: "staging" };
+  assert.equal(
+    withWhereabouts([inTarget(suggested`relight restore 1a2b`)], across),
+    "relight restore 1a2b --site staging",
+  );
 });

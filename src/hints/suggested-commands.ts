@@ -169,11 +169,9 @@ function completeCommand(command: SuggestedCommand, whereabouts: Whereabouts): S
     // For a backup the name would say what the servers are, and after a restore they may be another site.
     if (siteName && !["key", "site", "backup", "check"].includes(first) && lacks(Flag.site)) {
       // After a restore into staging, a release must not accept a loss of production.
-      typed.push(
-        Flag.site,
-        (first === "release" && toSiteName) || siteName,
-        ...(toSiteName && ["restore", "undo"].includes(first) ? [Flag.toSite, toSiteName] : []),
-      );
+      const target = (command.isInTarget || first === "release") && toSiteName;
+      typed.push(Flag.site, target || siteName);
+      if (toSiteName && !target && ["restore", "undo"].includes(first)) typed.push(Flag.toSite, toSiteName);
     }
     // A hint that was completed before has these already.
     const lacksSome = repository.some((word) => word.startsWith("-") && lacks(word));

@@ -8,6 +8,7 @@ import { withStarts } from "./choose/choose-starts.ts";
 import { findLeftovers } from "./create/find-leftovers.ts";
 import { planRestores } from "./create/plan-restores.ts";
 import { refuseNotLoaded } from "./create/refuse-not-loaded.ts";
+import { auditFailedAttempt, auditResults } from "./job/audit-results.ts";
 import { type PlanInput, RestoreJob, type Work } from "./job/restore-job.ts";
 import type { StreamRestoreResult } from "./job/restore-result.ts";
 import type { RunOptions } from "./job/run-options.ts";
@@ -55,13 +56,20 @@ async function restoreStreams(session: Session, options: RestoreStreamsOptions):
   const names = namesOnServer(options);
   await job.lock?.take(names);
 
-  const planInput = await readPlanInput(job, options, resources);
-  const plannedWork = await planWork(job, planInput, names);
-  await requireConfirmation(plannedWork, options);
-  for (const work of plannedWork) {
-    await job.run(withDurabilityWatch(withMqttCheck(job, planInput.target.clustered, work)));
+  try {
+    const planInput = await readPlanInput(job, options, resources);
+    const plannedWork = await planWork(job, planInput, names);
+    await requireConfirmation(plannedWork, options);
+    for (const work of plannedWork) {
+      await job.run(withDurabilityWatch(withMqttCheck(job, planInput.target.clustered, work)));
+    }
+  } catch (error) {
+    await auditFailedAttempt(job, names, error);
+    throw error;
   }
-  return job.reportedResults;
+  const results = job.reportedResults;
+  await auditResults(job, results);
+  return results;
 }
 
 /** Reads the journals and the account, and drops the sources that must not be restored. The names must be locked. */
@@ -124,7 +132,12 @@ async function closeAll(sources: readonly BackupSource[]): Promise<void> {
 function inTargetSite(options: RestoreStreamsOptions): RestoreStreamsOptions {
   const { repository } = options;
   if (!repository || repository.target === repository) return options;
-  return { ...options, repository: repository.target, fromSite: repository.site?.id };
+  return {
+    ...options,
+    repository: repository.target,
+    fromSite: repository.site?.id,
+    fromSiteName: repository.site?.name,
+  };
 }
 
 /** The names of the restored streams. A side-by-side restore chooses its names later, in the plan. */

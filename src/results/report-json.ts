@@ -19,6 +19,8 @@ export interface ReportJson {
   readonly verdict: Verdict;
   /** Set if the repository is a copy: its last update. It knows nothing later. */
   readonly copied_at?: string | undefined;
+  /** Set while continuous backup runs: the RPO of its streams is judged only up to its last record, at this time. */
+  readonly followed_until?: string | undefined;
   readonly streams: readonly StreamReportJson[];
   readonly verifications: ChecksJson;
   readonly copies: readonly CopyLagJson[];
@@ -95,6 +97,7 @@ export function reportJson(report: PeriodReport, names: AccountNames): ReportJso
     until: timeJson(until),
     verdict,
     copied_at: copiedAt === undefined ? undefined : timeJson(copiedAt),
+    followed_until: report.followedUntil === undefined ? undefined : timeJson(report.followedUntil),
     streams: streams.map((stream) => streamJson(stream, names)),
     verifications: checksJson(verifications),
     copies: copies.map(copyJson),

@@ -55,8 +55,9 @@ it("from the copy alone, log and report tell of an outage, an undone purge, a fo
   assert.deepEqual([report.copies.map(({ name }) => name), report.verifications.runs.length], [["offsite"], 1]);
   assert.match(await readFile(join(story.home, "report.html"), "utf8"), /<i class="missed" style/);
   assert.match((await story.run(2, "report --copy offsite --html report.html")).stderr, /already exists/);
+  // In the short story the copy, which is configured from the start, gets its first update only yesterday.
   assert.match(
-    (await story.run(0, `report --copy offsite --since 47h --until ${report.copied_at}`)).stdout,
+    (await story.run(0, `report --copy offsite --since 23h --until ${report.copied_at}`)).stdout,
     /All targets were met/,
   );
 });

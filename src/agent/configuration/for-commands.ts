@@ -1,7 +1,7 @@
 import { isMap } from "yaml";
 import type { FilePolicy } from "../../maintenance/retention/resolve-policy.ts";
 import { namesKey } from "../../repository/not-encrypted.ts";
-import type { FileTargets } from "../../repository/reports/targets.ts";
+import type { CopyTarget, FileTargets } from "../../repository/reports/targets.ts";
 import { type ConfigurationText, nameOf } from "./configuration-text.ts";
 import {
   accountKeys,
@@ -24,6 +24,8 @@ import {
   type AgentSettings,
   checkedWork,
   copyRepositoryOf,
+  copyScheduleOf,
+  copyTargetOf,
   exceptionsOf,
   pageSettingsOf,
   type RepositorySettings,
@@ -94,6 +96,13 @@ export function readFileTargets(text: ConfigurationText): FileTargets {
   const loseAtMostMs = given.rpo;
   const choice = { streams: given.include ?? null, exclude: given.exclude ?? [] };
   return { ...choice, exceptions: exceptionsOf(given), ...(loseAtMostMs !== undefined && { loseAtMostMs }) };
+}
+
+/** How often the copies are due. */
+export function readCopyTargets(text: ConfigurationText): readonly CopyTarget[] {
+  const keysOfCopy = section(copyKeys, { only: ["repository", "every", "cron", "timezone"] });
+  const { copies = [] } = readPart(text, { copies: optional(named("", keysOfCopy), "", "") });
+  return [...copies].map(([name, copy]) => copyTargetOf(name, copy.repository, copyScheduleOf(name, copy, text)));
 }
 
 /**

@@ -222,7 +222,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): WorkSettings
     return {
       name,
       repository: copyRepositoryOf(copy, given),
-      when: scheduleOf(copy, ["copies", name], text) ?? { everyMs: dayMs },
+      when: copyScheduleOf(name, copy, text),
       policy: copyPolicy(given, copy, { isRetentionOn: gapOf(retained.when) < Infinity }),
       maxRewriteBytes: retained.maxRewriteBytes,
     };
@@ -245,9 +245,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): WorkSettings
       verifiesReplicas: replicas && true,
       provenWithinMs: twice(drilled),
       retainedWithinMs: twice(retained.when),
-      copies: copies.map(({ name, repository, when }) => {
-        return { name, place: repository.repository, withinMs: twice(when) };
-      }),
+      copies: copies.map(({ name, repository, when }) => copyTargetOf(name, repository.repository, when)),
     },
     auditEvents: given.audit_events,
     backup: stated ?? { everyMs },
@@ -306,6 +304,11 @@ function twice(schedule: Schedule): number | null {
   const ms = 2 * gapOf(schedule);
   return Number.isFinite(ms) ? ms : null;
 }
+
+export const copyScheduleOf = (name: string, copy: When, text: ConfigurationText): Schedule =>
+  scheduleOf(copy, ["copies", name], text) ?? { everyMs: dayMs };
+
+export const copyTargetOf = (name: string, place: string, when: Schedule) => ({ name, place, withinMs: twice(when) });
 
 /** Returns undefined if the file sets none of these keys. */
 function scheduleOf(when: When, at: readonly string[], text: ConfigurationText): Schedule | undefined {

@@ -11,6 +11,7 @@ import { readAuditEvents } from "../../repository/reports/audit-events.ts";
 import { readSuspects } from "../../repository/reports/differences.ts";
 import { reportRepack } from "../../repository/reports/repacks.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
+import type { FileTargets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -63,6 +64,8 @@ export interface RepositoryBackupOptions extends Context, BackupSelection, Progr
   /** Accounts that could not be connected to. The snapshot says so, and keeps the entries of their streams. */
   readonly unreachable?: readonly FailedAccount[] | undefined;
   readonly tool: string;
+  /** Stored in the snapshot, so that a later edit of the file does not change the verdicts of the past. */
+  readonly fileTargets?: FileTargets | undefined;
   /** Called before the snapshot is written, if the client has reconnected: its address may lead to another site then. */
   readonly confirmSite?: (() => Promise<void>) | undefined;
   /** Throw STREAM_NOT_FOUND and make no snapshot, if neither an account nor the repository has any of `streams`. */
@@ -212,6 +215,7 @@ async function storeAndCommit(
   const isRecordDue = unrecorded >= maxUnrecordedRuns && !isForRestore(options);
   const content = {
     unrecorded: isRecordDue ? 0 : unrecorded,
+    fileTargets: options.fileTargets,
     tool: options.tool,
     server: serverVersion,
     site,

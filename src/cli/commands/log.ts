@@ -27,12 +27,12 @@ export function registerLog(parent: Command): void {
       .summary("show who restored, deleted or changed what")
       .description(
         "Shows the audit log, oldest first: every restore, deletion, export and other change that Relight made, and every\n" +
-          "accident that a backup detected. Entries are kept for 400 days, and are included in copies.",
+          "accident that a backup detected. Verifications are shown only if they failed, or with --kind.\nEntries are kept for 400 days, and are included in copies.",
       ),
   );
   addFlags(command, ["since", "until"])
     .addOption(flagOption("stream", streamFilterHelp))
-    .addOption(flagOption("kind", `only show these kinds: ${entryKinds.join(", ")} (default: all but the last)`))
+    .addOption(flagOption("kind", `only show these kinds: ${entryKinds.join(", ")}`))
     .addOption(jsonOption())
     .addHelpText(
       "after",
@@ -60,7 +60,7 @@ export function registerLog(parent: Command): void {
 
 /** Throws USAGE. */
 function wantedKinds({ kind }: Flags): readonly EntryKind[] {
-  if (!kind) return entryKinds.filter((candidate) => candidate !== "verification");
+  if (!kind) return entryKinds;
   return kind.map((typed) => {
     const known = entryKinds.find((candidate) => candidate === typed);
     if (known) return known;
@@ -73,7 +73,8 @@ function wantedKinds({ kind }: Flags): readonly EntryKind[] {
 async function readLog(flags: Flags) {
   const kinds = wantedKinds(flags);
   const { HistoryReader } = await import("../../maintenance/history/read-history.ts");
-  const { whole, sites, areMany } = await openSites(flags, { wrap: readOnlyStore });
+  // The configuration file names one site, but a restore into another one must not go unseen.
+  const { whole, sites, areMany } = await openSites({ ...flags, siteSigns: undefined }, { wrap: readOnlyStore });
   const all: (HistoryEntry & { readonly site: string | undefined })[] = [];
   const unreadable: string[] = [];
   for (const repository of sites) {
@@ -81,7 +82,8 @@ async function readLog(flags: Flags) {
     for (const entry of history.entries) all.push({ ...entry, site: areMany ? repository.site.name : undefined });
     unreadable.push(...history.unreadable);
   }
-  const entries = all.sort((a, b) => a.at.localeCompare(b.at));
+  const isRoutine = ({ kind, result }: HistoryEntry): boolean => kind === "verification" && result === "ok";
+  const entries = all.filter((entry) => flags.kind || !isRoutine(entry)).sort((a, b) => a.at.localeCompare(b.at));
   const repositoryId = whole.config.id;
   if (!flags.stream) return { entries, unreadable, repositoryId };
   const known = [...all.flatMap(({ streams }) => streams), ...(await backedUpStreams(sites))];

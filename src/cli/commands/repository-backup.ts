@@ -1,7 +1,6 @@
 import type { Command } from "commander";
 import type { FollowEvent } from "../../backup/follow/follower-options.ts";
-import type { BackupSelection } from "../../backup/repository/account-streams.ts";
-import type { RepositoryBackup } from "../../backup/repository/backup-to-repository.ts";
+import type { RepositoryBackup, RepositoryBackupOptions } from "../../backup/repository/backup-to-repository.ts";
 import { keptText } from "../../backup/repository/checkpoint-text.ts";
 import type { KeptProgress } from "../../backup/repository/kept-progress.ts";
 import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
@@ -105,7 +104,7 @@ export function registerRepositoryBackup(parent: Command): void {
       if (!flags.follow) throw new RelightError("USAGE", `${Flag.snapshotEvery} requires ${Flag.follow}`);
       if (flags.snapshotEvery < 1_000) throw new RelightError("USAGE", `${Flag.snapshotEvery} must be at least 1s`);
     };
-    const { exclude, allowEmpty, expectPurges, expectDeletions, shard } = flags;
+    const { exclude, allowEmpty, expectPurges, expectDeletions, shard, fileTargets } = flags;
     const selection = {
       streams: streams.length > 0 ? streams : undefined,
       exclude,
@@ -113,6 +112,7 @@ export function registerRepositoryBackup(parent: Command): void {
       expectPurges,
       expectDeletions,
       shard,
+      fileTargets,
     };
     if (flags.follow) await performCommand(command, { validate, ...following(selection, flags) });
     else if (flags.dryRun) await performCommand(command, { validate, ...planning(selection, flags) });
@@ -121,8 +121,8 @@ export function registerRepositoryBackup(parent: Command): void {
 }
 
 type Selection = Pick<
-  BackupSelection,
-  "streams" | "exclude" | "allowEmpty" | "expectPurges" | "expectDeletions" | "shard"
+  RepositoryBackupOptions,
+  "streams" | "exclude" | "allowEmpty" | "expectPurges" | "expectDeletions" | "shard" | "fileTargets"
 >;
 
 const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownBackup, NamedResult> => ({

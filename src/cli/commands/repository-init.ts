@@ -66,7 +66,9 @@ export function registerInit(parent: Command): void {
           else
             printText(
               suggest(
-                hintWith`Created repository ${address}\nTo create the first backup, run: ${suggested`relight backup`}\n`,
+                flags.copy === undefined
+                  ? hintWith`Created repository ${address}\nTo create the first backup, run: ${suggested`relight backup`}\n`
+                  : hintWith`Created repository ${address}\nTo copy the backups to it, run: ${suggested`relight copy`}\n`,
               ),
             );
         },

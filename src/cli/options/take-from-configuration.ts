@@ -11,6 +11,7 @@ import {
   readConnections,
   readCopies,
   readCopyNames,
+  readCopyTargets,
   readFileTargets,
   readRepository,
   readRetention,
@@ -83,9 +84,11 @@ export async function takeFromConfiguration(
   if (name === "drill restore" && isOwnRepository && command.getOptionValue("allAccounts")) {
     takeDrillKeys(command, await file());
   }
-  if ((isOwnRepository && /^(?:status|web)$/.test(name)) || (source && name === "report")) {
-    // A fault in the file must not hide the status.
-    setConfigured(command, { fileTargets: await file().then(readFileTargets).catch(ignoring()) });
+  if ((isOwnRepository && /^(?:status|web|backup)$/.test(name)) || (source && name === "report")) {
+    // A fault in the file must not hide the status, or stop a backup.
+    const targets = await file().then(readFileTargets).catch(ignoring());
+    const copies = await file().then(readCopyTargets).catch(ignoring());
+    setConfigured(command, { fileTargets: targets && { ...targets, copies } });
   }
   if (/^(?:forget|prune|site remove)$/.test(name)) await takeRetention(command, file, isOwnRepository);
   if (connection?.isOwnServer) {

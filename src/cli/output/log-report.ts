@@ -1,11 +1,20 @@
 import { Flag } from "../../hints/flag.ts";
-import { actorText, entryText, errorMeaning, type HistoryEntry } from "../../maintenance/history/history-entries.ts";
+import {
+  actorText,
+  entryText,
+  errorMeaning,
+  type HistoryEntry,
+  restoreKinds,
+} from "../../maintenance/history/history-entries.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { countText, shortNameList, timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { printWarning } from "./print-text.ts";
 
 const interfaces = { cli: "command line", agent: "agent", web: "web UI", library: "library" } as const;
 const results = { started: "NOT FINISHED", ok: "ok", incomplete: "INCOMPLETE", failed: "FAILED" } as const;
+
+const maxChanges = 3;
 
 type Entry = HistoryEntry & { readonly site: string | undefined };
 
@@ -39,12 +48,16 @@ export function renderLog(entries: readonly Entry[], { repositoryId, foldsRoutin
 }
 
 function entryLines(entry: Entry, repositoryId: string): readonly string[] {
-  const { at, kind, result, by, repository, error, site } = entry;
+  const { at, kind, result, by, repository, streams, error, site } = entry;
   const heading = [timeText(at), kind, result && results[result], site && `site ${site}`].filter(Boolean).join("  ");
   const key = by?.key ? `, key ${by.key.name ? `"${by.key.name}"` : by.key.id}` : "";
   const where = repository && repository.id !== repositoryId ? ` in ${repository.address}` : "";
   const actor = by && `By ${actorText(by)} (${interfaces[by.via]}${key})${where}`;
-  return [heading, entryText(entry), error && `${error}: ${errorMeaning(error)}`, actor].flatMap((line) => line || []);
+  const changes = restoreKinds.includes(kind) && streams.length > 1 ? streams.slice(0, maxChanges) : [];
+  const ofStreams = changes.map((change) => change.text && `${keyOf(change)}: ${change.text}`);
+  return [heading, entryText(entry), ...ofStreams, error && `${error}: ${errorMeaning(error)}`, actor].flatMap(
+    (line) => line || [],
+  );
 }
 
 function routineLines(entries: readonly Entry[]): readonly string[] {

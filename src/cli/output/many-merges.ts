@@ -1,6 +1,6 @@
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
-import { suggested } from "../../hints/shell-command.ts";
+import { inTarget, suggested } from "../../hints/shell-command.ts";
 import { safetyHoldDays } from "../../repository/retention/holds.ts";
 import type { StreamRestoreResult } from "../../restore/job/restore-result.ts";
 import { orderResultLines } from "../../restore/merge/report/consumer-lines.ts";
@@ -10,7 +10,7 @@ import { faultLines } from "../../restore/plan/fault.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { printText } from "./print-text.ts";
-import { suggest, suggestInTarget } from "./suggest.ts";
+import { suggest } from "./suggest.ts";
 
 const maxStreamLines = 30;
 
@@ -58,8 +58,8 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
     if (safety) printText(`  Saved the previous state of ${plan.stream} in ${safety}\n`);
   if (done.some(({ safetySnapshot }) => safetySnapshot))
     printText(
-      suggestInTarget(
-        hintWith`  Saved the previous state of these streams in safety snapshots, which are kept for ${String(safetyHoldDays)} days. To list them: ${suggested`relight snapshots`}\n`,
+      suggest(
+        hintWith`  Saved the previous state of these streams in safety snapshots, which are kept for ${String(safetyHoldDays)} days. To list them: ${inTarget(suggested`relight snapshots`)}\n`,
       ),
     );
 }

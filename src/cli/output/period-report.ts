@@ -6,11 +6,11 @@ import {
   checkCounts,
   checksText,
   copyCells,
-  copyNotice,
   daysMetText,
   headline,
   lengthText,
   minuteText,
+  notices,
   outcomeText,
   sharedGaps,
 } from "../../maintenance/report/report-words.ts";
@@ -33,7 +33,7 @@ export function renderPeriodReport(report: PeriodReport): string {
     `Repository: ${address}${site ? ` (site ${site})` : ""}`,
     `Period:     ${minuteText(from)} to ${minuteText(until)} UTC`,
     `Result:     ${headline(report)}`,
-    copyNotice(report) ?? [],
+    notices(report),
   ];
   const sections = [
     `${head.flat().join("\n")}\n`,

@@ -2,7 +2,7 @@ import type { ConfigurationRestoreResult } from "../../account/restore-configura
 import type { UpdateResult } from "../../account/update-streams.ts";
 import { sequenceRangeText } from "../../formats/sequence-text.ts";
 import { hintWith } from "../../hints/hint.ts";
-import { suggested } from "../../hints/shell-command.ts";
+import { inTarget, suggested } from "../../hints/shell-command.ts";
 import { safetyHoldEnd } from "../../repository/retention/holds.ts";
 import { placeFields, placeText } from "../../restore/journal/safety/saved-stream.ts";
 import { keysPlanText, keysResultText } from "../../restore/merge/report/keys-report.ts";
@@ -90,7 +90,7 @@ function printWayBack(
 ): void {
   // A replacement asks for no confirmation, so the pasted command must not run it.
   const command = safetySnapshot
-    ? suggested`relight restore ${safetySnapshot} ${stream} --if-exists replace --dry-run`
+    ? inTarget(suggested`relight restore ${safetySnapshot} ${stream} --if-exists replace --dry-run`)
     : safety && suggested`relight stream restore ${safety} --if-exists replace --dry-run`;
   if (!command) return;
   const purpose = "To roll back to the previous state (deletes newer messages), preview first";
@@ -100,7 +100,7 @@ function printWayBack(
 function printRelease(snapshot: string | undefined): void {
   if (!snapshot) return;
   printText(`  The snapshot is protected from deletion until ${timeText(safetyHoldEnd(snapshot))}.\n`);
-  printText(suggest(hintWith`  To keep the snapshot longer: ${suggested`relight hold ${snapshot}`}\n`));
+  printText(suggest(hintWith`  To keep the snapshot longer: ${inTarget(suggested`relight hold ${snapshot}`)}\n`));
   printText(suggest(hintWith`  To remove the protection earlier: ${suggested`relight release ${snapshot}`}\n`));
 }
 

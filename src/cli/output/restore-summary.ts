@@ -1,6 +1,6 @@
 import { hintOf, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
-import { suggested } from "../../hints/shell-command.ts";
+import { inTarget, suggested } from "../../hints/shell-command.ts";
 import { safetyHoldDays } from "../../repository/retention/holds.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
 import { redeliveryRemarks } from "../../restore/plan/plan-redeliveries.ts";
@@ -13,7 +13,7 @@ import { countText, groupDigits, shortCommaList } from "../../text/text.ts";
 import { printMessage, printText } from "./print-text.ts";
 import { groupRemarks, remarksText } from "./restore-remarks.ts";
 import { planHeadline, printRestoreResult, restoredHeadline } from "./restore-report.ts";
-import { suggest, suggestInTarget } from "./suggest.ts";
+import { suggest } from "./suggest.ts";
 
 /** A merge has its own report, and shows its warnings before it asks. */
 export const hasMergePlan = ({ plan }: StreamRestoreResult): boolean =>
@@ -148,8 +148,8 @@ function printSnapshotHolds(results: readonly StreamRestoreResult[]): void {
   if (!results.some((result) => result.status === "restored" && result.done.safetySnapshot)) return;
   const days = String(safetyHoldDays);
   printText(
-    suggestInTarget(
-      hintWith`Safety snapshots are protected from deletion for ${days} days. To list them: ${suggested`relight snapshots`}\n`,
+    suggest(
+      hintWith`Safety snapshots are protected from deletion for ${days} days. To list them: ${inTarget(suggested`relight snapshots`)}\n`,
     ),
   );
 }

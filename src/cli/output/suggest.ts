@@ -43,10 +43,6 @@ export function suggestRestoreUser(): void {
 /** Gives the commands in a hint the flags of the command that runs. */
 export const suggest = (hint: Hint | string): string => withWhereabouts(hint, typed);
 
-/** The same for commands about what a restore has saved. After a restore across sites, that is in the target site. */
-export const suggestInTarget = (hint: Hint | string): string =>
-  withWhereabouts(hint, { ...typed, siteName: typed.toSiteName ?? typed.siteName });
-
 /** The same for a command that changes a stream of `account`. */
 export const suggestFor = (command: SuggestedCommand, account?: string): string => forAccount(command, typed, account);
 

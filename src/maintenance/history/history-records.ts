@@ -142,7 +142,7 @@ function fromVerification(verified: VerifiedRepository & TimedReport, { id, time
     at: time.toISOString(),
     result: findings ? "failed" : "ok",
     durationMs: verified.durationMs,
-    summary: `${verificationText(verified)}: ${findings || "no errors found"}`,
+    summary: `${verificationText(verified)}: ${[findings || (verified.accepted?.length ? "only accepted damage found" : "no errors found"), ...verified.damages.slice(0, 3).map(({ object }) => object)].join(", ")}`,
     streams: [...affected].map(splitKey),
   };
 }

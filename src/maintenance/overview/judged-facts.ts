@@ -11,7 +11,8 @@ export function judgedFacts(facts: RepositoryFacts): RepositoryFacts {
   const { streams, newest } = facts;
   if (newest.targets || streams.length === 0) return facts;
   const at = newestTime(streams.map(({ takenAt }) => takenAt));
-  const content = targetsWithoutAgent(withoutUnnamedDuplicates(streams), facts.fileTargets);
+  // A script that copies to a typed destination leaves no report, so its copy would look overdue.
+  const content = targetsWithoutAgent(withoutUnnamedDuplicates(streams), { ...facts.fileTargets, copies: [] });
   return { ...facts, newest: { ...newest, targets: { at, content } } };
 }
 

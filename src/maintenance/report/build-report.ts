@@ -1,4 +1,5 @@
 import {
+  changesOnly,
   type DailyRecord,
   type FollowedSpan,
   followedRecordMs,
@@ -6,10 +7,11 @@ import {
   mergeSpans,
   type StreamName,
 } from "../../repository/daily/daily-record.ts";
-import { coverage, type Targets } from "../../repository/reports/targets.ts";
+import { coverage, type FileTargets } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { HistoryEntry } from "../history/history-entries.ts";
 import { effectiveTargetFinder } from "../overview/effective-targets.ts";
+import { targetsWithoutAgent } from "../overview/judged-facts.ts";
 import { copyLags } from "./copy-lags.ts";
 import { DayOfRuns } from "./day-of-runs.ts";
 import { judgeChecks } from "./judge-checks.ts";
@@ -28,13 +30,13 @@ export interface Evidence extends Pick<PeriodReport, "address" | "site" | "unrea
   readonly operations: readonly HistoryEntry[];
   /** By "ACCOUNT/STREAM", oldest first. */
   readonly drills: ReadonlyMap<string, readonly Check[]>;
-  /** They apply until an agent has stored its own. */
-  readonly fallbackTargets: Targets;
+  /** Of today's configuration file. They apply where no targets are recorded. */
+  readonly fileTargets: FileTargets | undefined;
 }
 
 export interface ReportRequest {
   readonly from: number;
-  /** Default: now, or the last record of a running follower. */
+  /** Default: now. */
   readonly until?: number | undefined;
   /** Picks some of the recorded streams. Default: all. */
   readonly select?: ((streams: readonly StreamName[]) => readonly StreamName[]) | undefined;
@@ -52,12 +54,14 @@ export function buildReport(
   const lastUpdate = points.findLast(({ repository }) => repository === evidence.repositoryId)?.at;
   // A copy that has got backups of its own since has become the main repository.
   const copiedAt = lastUpdate !== undefined && lastUpdate >= (backups.at(-1) ?? 0) ? lastUpdate : undefined;
-  const until = Math.max(from, Math.min(typedUntil ?? defaultEnd(spans, now), now));
+  const until = Math.max(from, Math.min(typedUntil ?? now, now));
   const period = { from, until };
   const known = { from, until: Math.min(until, copiedAt ?? until) };
   const rules = targetRules(evidence, until);
   const recordedRuns = new Set(days.flatMap(({ runs }) => runs.map(({ id }) => id)));
+  const pending = pendingSince(spans, now, until);
   const indexed: Indexed = {
+    pending,
     period,
     known,
     days: days.map((day) => new DayOfRuns(day, recordedRuns)),
@@ -79,20 +83,40 @@ export function buildReport(
   const verdicts = [...streams, verifications, ...copies].map(({ verdict }) => verdict);
   if (streams.length === 0 || unreadable.length > 0 || known.until < until) verdicts.push("unknown");
   const verdict = worstVerdict(verdicts) as Verdict;
-  return { address, site, createdAt: now, ...period, verdict, copiedAt, streams, verifications, copies, unreadable };
+  const followedUntil = pending.size > 0 ? pending.values().reduce((first, time) => Math.min(first, time)) : undefined;
+  return {
+    address,
+    site,
+    followedUntil,
+    createdAt: now,
+    ...period,
+    verdict,
+    copiedAt,
+    streams,
+    verifications,
+    copies,
+    unreadable,
+  };
 }
 
-/** A running follower stores its evidence only every few minutes. Those minutes are not due yet, rather than unknown. */
-function defaultEnd(spans: readonly FollowedSpan[], now: number): number {
+/**
+ * By "ACCOUNT/STREAM": the end of the last span of a running follower. It stores its evidence only every few minutes, so
+ * the time since then is not due yet, rather than unknown.
+ */
+function pendingSince(spans: readonly FollowedSpan[], now: number, until: number): ReadonlyMap<string, number> {
   const lastSpans = new Map(spans.map((span) => [keyOf(span), span])).values();
-  const running = lastSpans.filter(({ until, isClosed }) => !isClosed && now - until < 1.1 * followedRecordMs);
-  return running.reduce((end, { until }) => Math.min(end, until), now);
+  const running = lastSpans.filter((span) => !span.isClosed && now - span.until < 1.1 * followedRecordMs);
+  return new Map(running.filter((span) => span.until < until).map((span) => [keyOf(span), span.until]));
 }
 
 /** Oldest first. The first is the fallback. */
-function targetRules({ days, fallbackTargets }: Evidence, until: number): readonly TargetRules[] {
-  const stored = new Map(days.flatMap(({ targets }) => targets.map((dated) => [dated.since, dated] as const)));
-  const inOrder = [...stored.values()].filter(({ since }) => since <= until).sort((a, b) => a.since - b.since);
+function targetRules({ days, streams, fileTargets }: Evidence, until: number): readonly TargetRules[] {
+  const ofAgent = changesOnly(days.flatMap(({ targets }) => targets));
+  const ofFiles = changesOnly(days.flatMap((day) => day.fileTargets ?? []))
+    .filter(({ since }) => since < (ofAgent[0]?.since ?? Number.POSITIVE_INFINITY))
+    .map(({ since, targets }) => ({ since, targets: targetsWithoutAgent(streams, targets) }));
+  const inOrder = [...ofFiles, ...ofAgent].filter(({ since }) => since <= until);
+  const fallbackTargets = ofFiles[0]?.targets ?? targetsWithoutAgent(streams, fileTargets);
   return [{ since: 0, targets: fallbackTargets }, ...inOrder].map(({ since, targets }) => {
     const isCovered = coverage(targets);
     const targetOf = effectiveTargetFinder(targets);

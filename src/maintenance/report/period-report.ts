@@ -83,6 +83,8 @@ export interface PeriodReport extends Interval {
   readonly verdict: Verdict;
   /** Set if the repository is a copy: its last update. It knows nothing later. */
   readonly copiedAt?: number | undefined;
+  /** Set while a follower runs: the RPO of its streams is judged only up to its last record. */
+  readonly followedUntil?: number | undefined;
   /** By account and name. */
   readonly streams: readonly StreamReport[];
   readonly verifications: Checks;

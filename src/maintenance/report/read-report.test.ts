@@ -119,6 +119,22 @@ describe("the RPO in a report", () => {
     assert.equal(gapsOf(await report(15), "TEMP"), undefined);
   });
 
+  it("keeps the verdicts of the past if the configuration file is edited, and misses no stalled copy", async (context) => {
+    const { scene, backUp } = await setUp(context);
+    const copies = [{ name: "offsite", place: "/offsite", withinMs: hourMs }];
+    const [strict, lax] = [10, 100].map((hours) => ({ loseAtMostMs: hours * hourMs, copies }));
+    for (const [age, fileTargets] of [
+      [60, strict],
+      [40, strict],
+      [35, lax],
+      [0, lax],
+    ] as const)
+      await backUp(age, undefined, { fileTargets });
+    await forgetBackups(scene.repository, { last: 1 });
+    const result = await readPeriodReport(scene.repository, { since: new Date(at(55)), fileTargets: lax });
+    assert.deepEqual([gapsOf(result), result.copies.map(({ verdict }) => verdict)], [["missed 50 to 40"], ["unknown"]]);
+  });
+
   it("takes no run of another shard for a backup or a deletion", async (context) => {
     const { scene, report } = await setUp(context);
     const previous = [null, null] as (string | null)[];
@@ -144,11 +160,12 @@ describe("the RPO in a report", () => {
     const span = (from: number, until: number, fields?: Partial<FollowedSpan>): FollowedSpan => {
       return { account: "APP", stream: "ORDERS", from: at(from), until: at(until), maxLagMs: 2_000, ...fields };
     };
-    const followed = [span(11, 8, { isClosed: true }), span(7, 5), span(3, 0.1)];
+    const followed = [span(11, 8, { isClosed: true }), span(7, 5), span(3, 0.05)];
     await addToDailyRecord(scene.repository, { day: dayOf(start), record: { followed } });
     const result = await report(10);
-    assert.deepEqual(gapsOf(result), ["missed 8 to 7", "unknown 5 to 4.75", "missed 4.75 to 3"]);
-    assert.equal(ageOf(result.until), 0.1, "the report ends with the running follower's last record");
+    assert.deepEqual(gapsOf(result), ["missed 8 to 7", "unknown 5 to 4.91", "missed 4.91 to 3"]);
+    assert.deepEqual([result.until, result.followedUntil], [start, at(0.05)], "accidents count up to now");
+    assert.equal((await report(0.04)).streams[0]?.verdict, "unknown");
   });
 
   it("never says met or missed unless that is true of all runs, whichever of them are recorded", () => {
@@ -187,7 +204,7 @@ describe("the RPO in a report", () => {
           drills: new Map(),
           streams,
           days: [mergeRecords([{ streams, runs: recorded }])],
-          fallbackTargets: targetsWithoutAgent(streams, { loseAtMostMs: rpo * minute }),
+          fileTargets: { loseAtMostMs: rpo * minute },
         };
         const timeline = buildReport(evidence, period).streams[0]?.timeline ?? [];
         const firstBackup = runs.find(({ isBackedUp }) => isBackedUp)?.finished ?? period.until;

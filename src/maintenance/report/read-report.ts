@@ -10,7 +10,6 @@ import { readAhead } from "../../system/in-parallel.ts";
 import { dayMs } from "../../time/duration.ts";
 import { restoreKinds } from "../history/history-entries.ts";
 import { HistoryReader } from "../history/read-history.ts";
-import { targetsWithoutAgent } from "../overview/judged-facts.ts";
 import { type RestoreDrillReport, restoreDrill } from "../overview/restore-drill-report.ts";
 import { testedBackup } from "../overview/tested-backups.ts";
 import { buildReport, type ReportRequest } from "./build-report.ts";
@@ -55,7 +54,7 @@ export async function readPeriodReport(repository: Repository, options: ReadRepo
     streams,
     operations: operations.entries,
     drills: drills.byStream,
-    fallbackTargets: targetsWithoutAgent(streams, options.fileTargets),
+    fileTargets: options.fileTargets,
     unreadable: [...recorded.flatMap(({ unreadable }) => unreadable), ...operations.unreadable, ...drills.unreadable],
   };
   return buildReport(evidence, { from, until, select: options.select });
@@ -85,7 +84,7 @@ async function readAround(
   const inner = await readDays(reader, days.slice(indexBefore(from), firstLater < 0 ? undefined : firstLater + 1));
   const targets: readonly Partial<Targets>[] = [
     fileTargets ?? {},
-    ...inner.flatMap(({ record }) => record.targets.map((dated) => dated.targets)),
+    ...inner.flatMap(({ record }) => [...record.targets, ...(record.fileTargets ?? [])].map((dated) => dated.targets)),
   ];
   const lookBackMs = longest(
     targets.flatMap(({ loseAtMostMs, exceptions = [], copies = [] }) => [

@@ -10,11 +10,11 @@ import {
   affectedText,
   checksText,
   copyCells,
-  copyNotice,
   daysMetText,
   headline,
   lengthText,
   minuteText,
+  notices,
   outcomeText,
   sharedGaps,
 } from "./report-words.ts";
@@ -52,7 +52,6 @@ export function renderReportHtml(
   { names, tool }: { readonly names: AccountNames; readonly tool: string },
 ): string {
   const { address, site, from, until, createdAt, verdict, streams, unreadable } = report;
-  const notice = copyNotice(report);
   const shared = { period: report, axis: axisMarkup(report), drillsByKey: new Map() };
   const named = (text: string): string => names.inText(text);
   return html`<!doctype html>
@@ -68,7 +67,7 @@ export function renderReportHtml(
 <dt>Repository<dd>${address}${site && ` (site ${site})`}
 <dt>Created<dd>${timeMarkup(createdAt)} by ${tool}</dl>
 <p class="result verdict ${verdict}">${headline(report)}</p>
-${notice && html`<p>${notice}</p>`}
+${notices(report).map((notice) => html`<p>${notice}</p>`)}
 ${unreadable.length > 0 && html`<p>These records cannot be read, so the report is incomplete: ${unreadable.join(", ")}</p>`}
 ${streams.length > 0 && [gapsMarkup(streams, named), accidentsMarkup(streams, named)]}
 ${copiesMarkup(report)}

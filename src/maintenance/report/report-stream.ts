@@ -36,6 +36,8 @@ export interface Indexed {
   readonly days: readonly DayOfRuns[];
   readonly rules: readonly TargetRules[];
   readonly spans: ReadonlyMap<string, readonly FollowedSpan[]>;
+  /** The RPO of these streams is not judged after these times. */
+  readonly pending: ReadonlyMap<string, number>;
   readonly accidents: ReadonlyMap<string, readonly Accident[]>;
   readonly operations: ReadonlyMap<string, readonly StreamOperation[]>;
   readonly drills: ReadonlyMap<string, readonly Check[]>;
@@ -56,12 +58,12 @@ export function reportStream(name: StreamName, indexed: Indexed): StreamReport |
   const rpos = targets.map((dated) => ({ since: dated.since, rpoMs: dated.target?.loseAtMostMs }));
   const { timeline, lifetime } = sweepRuns(name, indexed, rpos);
   const accidents = accidentsInPeriod(name, indexed, target.backWithinMs);
-  const existed = lifetime !== undefined && lifetime.until >= period.from && timeline.length > 0;
+  const isCovered = timeline.length > 0 || indexed.pending.has(keyOf(name));
+  const existed = lifetime !== undefined && lifetime.until >= period.from && isCovered;
   if (!existed && accidents.length === 0) return undefined;
 
-  const drilled = { from: period.from, until: Math.min(lifetime?.until ?? period.from, known.until) };
-  const due = dueBy(rules, "provenWithinMs", lifetime?.from ?? period.from);
-  const drills = judgeChecks(indexed.drills.get(keyOf(name)) ?? [], drilled, due);
+  const due = { ...dueBy(rules, "provenWithinMs", lifetime?.from ?? period.from), dueUntil: lifetime?.until };
+  const drills = judgeChecks(indexed.drills.get(keyOf(name)) ?? [], known, due);
   const rpoVerdict = worstVerdict(timeline.map(({ verdict }) => verdict)) ?? "unknown";
   return {
     ...name,
@@ -84,8 +86,12 @@ const sameStates = new RegExp(
 );
 
 /** `lifetime`: from the first run that saw the stream to the last one, or to the end of the period. */
-function sweepRuns(name: StreamName, { period, known, days, spans }: Indexed, rpos: readonly DatedRpo[]) {
-  const sweep = new RpoTimeline(period, rpos, spans.get(keyOf(name)) ?? []);
+function sweepRuns(name: StreamName, { period, known, days, spans, pending }: Indexed, rpos: readonly DatedRpo[]) {
+  const sweep = new RpoTimeline(
+    { from: period.from, until: pending.get(keyOf(name)) ?? period.until },
+    rpos,
+    spans.get(keyOf(name)) ?? [],
+  );
   let firstSeenAt: number | undefined;
   let lastSeenAt = 0;
   let exists = false;

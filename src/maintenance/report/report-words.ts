@@ -42,7 +42,7 @@ export function headline(report: PeriodReport): string {
   if (verdict === "met") return `All targets were met for ${countText(streams.length, "stream")}.`;
   const [missed, unknown] = [targetsWith("missed", report), targetsWith("unknown", report)];
   if (streams.length === 0) unknown.unshift("no backup is recorded");
-  if (copyNotice(report)) unknown.push("the time after the last copy");
+  if (isCopyBehind(report)) unknown.push("the time after the last copy");
   if (report.unreadable.length > 0) unknown.push(countText(report.unreadable.length, "unreadable record"));
   const sentence = (title: string, parts: readonly string[]) =>
     parts.length > 0 ? `${title}: ${parts.join(", ")}.` : [];
@@ -63,10 +63,20 @@ function targetsWith(wanted: Verdict, { streams, verifications, copies }: Period
   ].flat();
 }
 
-export const copyNotice = ({ copiedAt, until }: PeriodReport): string | undefined =>
-  copiedAt !== undefined && copiedAt < until
-    ? `This repository is a copy, and knows nothing after its last update at ${minuteText(copiedAt)} UTC.`
-    : undefined;
+const isCopyBehind = ({ copiedAt, until }: PeriodReport): boolean => copiedAt !== undefined && copiedAt < until;
+
+/** Sentences about the end of the period. */
+export function notices(report: PeriodReport): readonly string[] {
+  const { copiedAt = 0, followedUntil } = report;
+  return [
+    isCopyBehind(report)
+      ? `This repository is a copy, and knows nothing after its last update at ${minuteText(copiedAt)} UTC.`
+      : [],
+    followedUntil === undefined
+      ? []
+      : `The RPO of continuous backup is judged up to its last record at ${minuteText(followedUntil)} UTC.`,
+  ].flat();
+}
 
 /** "27 of 30". */
 export const daysMetText = ({ days: { met, missed, unknown } }: StreamReport): string =>

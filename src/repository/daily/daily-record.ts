@@ -2,8 +2,9 @@
 //
 // Records of the same day are merged by union, and the union is idempotent. So writers need no lock, a snapshot may be
 // added twice, and a copy may hold records of its source beside its own.
+import { isDeepStrictEqual } from "node:util";
 import { dayMs } from "../../time/duration.ts";
-import type { Targets } from "../reports/targets.ts";
+import type { FileTargets, Targets } from "../reports/targets.ts";
 import { keyOf } from "../snapshots/latest-entries.ts";
 import type { AuditEvidence } from "../snapshots/loss-record.ts";
 
@@ -71,12 +72,12 @@ export interface FollowedSpan extends StreamName {
 }
 
 /** A follower stores its spans this often. */
-export const followedRecordMs = 15 * 60_000;
+export const followedRecordMs = 5 * 60_000;
 
-export interface DatedTargets {
+export interface DatedTargets<Content = Targets> {
   /** From when they applied, in ms since 1970. */
   readonly since: number;
-  readonly targets: Targets;
+  readonly targets: Content;
 }
 
 export interface DailyRecord {
@@ -88,6 +89,8 @@ export interface DailyRecord {
   readonly followed: readonly FollowedSpan[];
   /** The agent's targets that applied on this day. */
   readonly targets: readonly DatedTargets[];
+  /** Those of the configuration file, from the day's first backup on the command line, and from each that had others. */
+  readonly fileTargets?: readonly DatedTargets<FileTargets>[] | undefined;
 }
 
 /** Counts days since 1970. */
@@ -117,6 +120,12 @@ export const mergeSpans = (spans: readonly FollowedSpan[]): readonly FollowedSpa
     (span) => `${keyOf(span)} ${span.from}`,
   );
 
+/** Oldest first, without those that repeat the one before. Pure. */
+export const changesOnly = <Content>(dated: readonly DatedTargets<Content>[]): readonly DatedTargets<Content>[] =>
+  dated
+    .toSorted((a, b) => a.since - b.since)
+    .filter(({ targets }, index, all) => !isDeepStrictEqual(targets, all[index - 1]?.targets));
+
 /** The union. Of two runs with the same id, the first counts. Pure. */
 export function mergeRecords(records: readonly Partial<DailyRecord>[]): DailyRecord {
   const streams: StreamName[] = [];
@@ -143,6 +152,7 @@ export function mergeRecords(records: readonly Partial<DailyRecord>[]): DailyRec
       records.flatMap(({ copies = [] }) => copies),
       ({ repository, at }) => `${repository} ${at}`,
     ),
+    fileTargets: changesOnly(records.flatMap(({ fileTargets = [] }) => fileTargets)),
     followed: mergeSpans(records.flatMap(({ followed = [] }) => followed)),
     targets: distinct(
       records.flatMap(({ targets = [] }) => targets),

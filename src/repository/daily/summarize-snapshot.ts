@@ -6,8 +6,8 @@ import { type ExpiredEntry, isRepeat, type Snapshot, wasMissing } from "../snaps
 import { type Accident, type DailyRecord, RunState } from "./daily-record.ts";
 
 /** What a daily record keeps of a snapshot. Pure. */
-export function summarizeSnapshot(snapshot: Snapshot): Pick<DailyRecord, "streams" | "runs" | "accidents"> {
-  const { id, started, finished, previous, unexpected } = snapshot;
+export function summarizeSnapshot(snapshot: Snapshot): Partial<DailyRecord> {
+  const { id, started, finished, previous, unexpected, fileTargets } = snapshot;
   const entries: readonly ExpiredEntry[] = [...snapshot.streams, ...(snapshot.expired ?? [])];
   const stateOf = (entry: ExpiredEntry): RunState => {
     if (wasMissing(entry)) return RunState.absent;
@@ -22,6 +22,7 @@ export function summarizeSnapshot(snapshot: Snapshot): Pick<DailyRecord, "stream
     streams: [...entries, ...unlisted].map(({ account, stream }) => ({ account, stream })),
     runs: [{ id, started: Date.parse(started), finished: Date.parse(finished), previous, states }],
     accidents: openAccidents(snapshot),
+    fileTargets: fileTargets ? [{ since: Date.parse(started), targets: fileTargets }] : [],
   };
 }
 

@@ -15,6 +15,7 @@ export const operationKinds = [
   "export",
   "key",
   "site",
+  "damage",
 ] as const;
 export type OperationKind = (typeof operationKinds)[number];
 

@@ -39,7 +39,7 @@ export interface Targets {
 }
 
 /** What the agent's file promises. It counts until an agent has stored its targets. */
-export type FileTargets = Partial<Pick<Targets, "streams" | "exclude" | "loseAtMostMs" | "exceptions">>;
+export type FileTargets = Partial<Pick<Targets, "streams" | "exclude" | "loseAtMostMs" | "exceptions" | "copies">>;
 
 export interface CopyTarget {
   readonly name: string;

@@ -97,6 +97,8 @@ export interface Snapshot {
   readonly finished: string;
   /** The id of the newest snapshot when its run began, or null for the first. Earlier releases did not record it. */
   readonly previous?: string | null | undefined;
+  /** The `FileTargets` of a backup on the command line. */
+  readonly fileTargets?: object | undefined;
   /** How many backups in a row, up to this one, have not updated the daily record. */
   readonly unrecorded?: number | undefined;
   readonly tool: string;

@@ -3,8 +3,9 @@ import { isRelightError } from "../../errors.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import { groupDigits, timeText } from "../../text/text.ts";
+import { groupDigits, shortNameList, timeText } from "../../text/text.ts";
 import { type DataSubset, isInSubset } from "../data-subset.ts";
+import { noteOperation } from "../history/operation.ts";
 import { logChecks } from "../log/verify-log.ts";
 import { groupPacks, type PackObject, readAvailableBytes } from "../packs/pack-objects.ts";
 import { type PiecePlace, packPrefix } from "../packs/pack-writer.ts";
@@ -15,7 +16,7 @@ import { ifWritable, listReports, readReport, reportPrefix, writeReport } from "
 import type { Repository } from "../repository.ts";
 import { verifySiteRecords } from "../sites/site-upkeep.ts";
 import type { SnapshotName } from "../snapshots/catalogue.ts";
-import { isUnreadable, readableSnapshots } from "../snapshots/latest-entries.ts";
+import { isUnreadable, readableSnapshots, splitKey } from "../snapshots/latest-entries.ts";
 import { NeededPieces } from "../snapshots/needed-pieces.ts";
 import { receiptPrefix } from "../snapshots/receipts.ts";
 import { SegmentReader } from "../snapshots/segment-reader.ts";
@@ -297,6 +298,12 @@ export async function verifyAndReport(
   await repository.witness.accept(missingSnapshotIds(accepted));
   await ifWritable(logMissingSnapshots(repository, missingSnapshotIds(damages)));
   const report = { ...found, damages: damages.slice(0, reportedDamages), accepted: withEachSnapshotOnce(accepted) };
+  const newlyAccepted = accepted.filter(({ since }) => since === now?.at).map(({ object }) => object);
+  if (newlyAccepted.length > 0) {
+    const summary = `Accepted the damage or loss of ${shortNameList(newlyAccepted)}`;
+    const streams = accepted.flatMap((damage) => (damage.since === now?.at ? damage.streams : [])).map(splitKey);
+    await noteOperation({ repository, kind: "damage" }, { summary, streams });
+  }
   const durationMs = Math.round(systemClock.monotonic() - startedAt);
   const writing = writeReport(repository, verificationKind(options.shard), { ...report, durationMs });
   await (mustReport ? writing : ifWritable(writing));

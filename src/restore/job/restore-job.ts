@@ -4,7 +4,6 @@ import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
-import { currentOperation } from "../../repository/history/operation.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { collectEvery } from "../../system/files/garbage-nudge.ts";
@@ -182,7 +181,6 @@ export class RestoreJob implements AsyncDisposable {
       await runTasks(tasks, { capacity, work: (task) => this.#runTask(task, streamsInJob) });
       const newResults = this.results.splice(earlierResultCount);
       for (const result of inTaskOrder(newResults, tasks)) this.results.push(result);
-      if (changing.length > 0) await this.#auditFailures(newResults);
     } finally {
       await work.end();
     }
@@ -190,14 +188,6 @@ export class RestoreJob implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.#opened.disposeAsync();
-  }
-
-  async #auditFailures(results: readonly StreamRestoreResult[]): Promise<void> {
-    const failures = results.flatMap((result) =>
-      "error" in result ? { stream: result.stream, text: `${result.status} (${result.error.code})` } : [],
-    );
-    if (failures.length > 0 && this.log.targetRepository) currentOperation()?.markIncomplete();
-    await this.log.audit(failures);
   }
 
   /** Each running task needs a connection, so the account's connection limit bounds the concurrency. */

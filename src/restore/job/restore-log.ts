@@ -22,6 +22,8 @@ export interface LogOptions extends Context {
   readonly recordIn?: Repository | undefined;
   /** The id of the source site, in a restore across sites. */
   readonly fromSite?: string | undefined;
+  /** Its name. */
+  readonly fromSiteName?: string | undefined;
   /** Gets one warning if the repository cannot be written. The restore continues. */
   readonly onUnrecorded?: ((warning: string) => void) | undefined;
   readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
@@ -73,17 +75,19 @@ export class RestoreLog implements AsyncDisposable {
     this.#mayBackUp = options.repository !== undefined;
     const isAcrossSites = repository?.target !== repository;
     const fromSite = isAcrossSites ? repository?.site?.id : options.fromSite;
-    this.#options = { ...options, repository: repository?.target, fromSite };
+    const fromSiteName = isAcrossSites ? repository?.site?.name : options.fromSiteName;
+    this.#options = { ...options, repository: repository?.target, fromSite, fromSiteName };
   }
 
   /** Starts the entry in the audit log, or adds to it. The restore does not wait for the write. Never throws. */
   async audit(changes: readonly Pick<StreamChange, "stream" | "text">[]): Promise<void> {
     const operation = currentOperation();
-    const { repository } = this.#options;
+    const { repository, fromSiteName } = this.#options;
     if (!operation || !repository || changes.length === 0) return;
     operation.repository ??= repository;
     const account = await this.account().catch(() => "");
-    operation.begin({ streams: changes.map((change) => ({ account, ...change })) });
+    const summary = fromSiteName && `From the backups of site ${fromSiteName}`;
+    operation.begin({ summary, streams: changes.map((change) => ({ account, ...change })) });
   }
 
   /** Call it before streams are changed. Until the log is disposed, backups do not take their changes for losses. */

@@ -1,5 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
-import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
+import { inTarget, type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { MqttStream } from "../../jetstream/mqtt-streams.ts";
@@ -356,7 +356,7 @@ function replaced({ plan: { leaving }, done, typedName }: StreamFacts): Part[] {
   if (leaving?.messages === 0 || (safety ?? safetySnapshot) === undefined) return [];
   const command = safety
     ? suggested`relight stream restore ${safety} --if-exists side-by-side`
-    : suggested`relight restore ${safetySnapshot} ${typedName} --if-exists side-by-side`;
+    : inTarget(suggested`relight restore ${safetySnapshot} ${typedName} --if-exists side-by-side`);
   return [{ reason: "replaced", count: leaving?.messages ?? null, command }];
 }
 

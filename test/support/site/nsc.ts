@@ -5,7 +5,7 @@ import { goInstall } from "../../../src/drill/servers/fetch-from-go.ts";
 import { runProgram } from "../../../src/drill/servers/run-program.ts";
 import { serverCache } from "../../../src/drill/servers/server-cache.ts";
 
-const version = "2.15.0";
+const version = "2.16.0";
 
 /** The real `nsc`, with a store of its own. */
 export class Nsc {
