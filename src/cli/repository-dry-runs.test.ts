@@ -13,7 +13,7 @@ import { commandPath } from "./command-path.ts";
  * These commands change no backups or streams. A drill only records its result, and the page asks before each change.
  */
 const readers =
-  /^(?:snapshots|show|verify|key list|site ls|ls|find|cat|export|diff|stats|status|drill (?:list|restore|verify-report)|check|web|web changes)$/;
+  /^(?:snapshots|show|verify|key list|site ls|ls|find|cat|export|diff|stats|status|drill (?:list|restore|verify-report)|check|log|report|web|web changes)$/;
 
 /** These only read the repository. */
 const ofClusters = /^(?:cluster|server) /;

@@ -35,5 +35,6 @@ it("RP-131: after a repository is rolled back, an undo and a restore continue, b
     [`snapshots/${newest}`],
   );
   assert.match(await shared.ends(0, undefined, "verify --accept-damage"), /ACCEPTED snapshots/);
+  assert.match(await shared.ends(0, undefined, "log"), new RegExp(`verification.*\\bdamage\\b.*${newest}`, "s"));
   await shared.ends(0, undefined, "status");
 });
