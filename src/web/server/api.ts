@@ -21,7 +21,7 @@
  * POST /api/restore         RestoreOrder             JobDocument       carries out either plan
  * POST /api/recover         RecoverOrder             JobDocument
  * GET  /api/jobs/:id                                 JobDocument
- * GET  /api/events                                   server-sent events: "overview", "job" (JobDocument)
+ * GET  /api/events                                   server-sent events: "heartbeat", "overview", "job" (JobDocument)
  * GET  /api/session                                  SessionDocument
  * POST /api/session         { user, password }       SessionDocument; DELETE ends it
  * POST /api/session         { token }                TokenSessionDocument, if there are no users

@@ -7,11 +7,14 @@ import { BackupList } from "./backups/backup-list.tsx";
 import { IncidentPage } from "./backups/incident-page.tsx";
 import { RestorePage } from "./backups/restore-page.tsx";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
+import { hasContact } from "./contact.ts";
 import { DrillList } from "./drills/drill-list.tsx";
 import { DrillReport } from "./drills/drill-report.tsx";
+import { isStale, maxAgeMs, useFreshness, useIsOlderThan } from "./freshness.ts";
 import { backgroundTicks, changes, subscribeToChanges } from "./live.ts";
 import { Overview } from "./overview/overview.tsx";
 import { PageHeader, type SiteStatus } from "./page-header.tsx";
+import { StaleNotice } from "./parts/data-age.tsx";
 import { Pending, stateNames } from "./parts/mark.tsx";
 import { Problems } from "./parts/problem-table.tsx";
 import { place, scrollBack } from "./place.ts";
@@ -25,13 +28,17 @@ export function App() {
   const { path } = place.value;
   const [view, first = "", second = ""] = path;
   // Other views need it for alarms, and for what this person may do.
-  const { document: overview, trouble } = useDocument<OverviewDocument>(
-    "overview",
-    changes.value + backgroundTicks.value,
-  );
+  const {
+    document: overview,
+    trouble,
+    loadedAt,
+  } = useDocument<OverviewDocument>("overview", changes.value + backgroundTicks.value);
+  useFreshness(loadedAt, trouble !== undefined);
+  // A hidden tab refreshes only the overview, so the status in its title must not depend on other documents.
+  const isUnknown = useIsOlderThan(loadedAt, maxAgeMs) || trouble !== undefined || !hasContact.value;
   useEffect(subscribeToChanges, []);
   usePlace(path, overview !== undefined);
-  const siteStatus = mustSignIn.value ? undefined : describeStatus(overview, trouble !== undefined);
+  const siteStatus = mustSignIn.value ? undefined : describeStatus(overview, isUnknown);
   useTabTitle(path, overview?.site, siteStatus);
   if (mustSignIn.value?.needsToken) return <TokenSignIn refusal={mustSignIn.value} />;
   if (mustSignIn.value) return <SignIn />;
@@ -39,14 +46,10 @@ export function App() {
   return (
     <>
       <PageHeader view={view} overview={overview} siteStatus={siteStatus} />
-      <main id="main" tabIndex={-1} aria-labelledby="title">
-        {/* An old overview would go on saying "safe" after the agent has died. */}
+      <StaleNotice trouble={overview && trouble} />
+      <main id="main" class={isStale.value ? "stale" : undefined} tabIndex={-1} aria-labelledby="title">
         {view === undefined &&
-          (overview && !trouble ? (
-            <Overview overview={overview} />
-          ) : (
-            <Pending trouble={trouble} title={unreadableTitle} />
-          ))}
+          (overview ? <Overview overview={overview} /> : <Pending trouble={trouble} title={unreadableTitle} />)}
         {/* These views go on with what was read last. */}
         {(view === "streams" || view === "restore") && overview?.trouble && !trouble && (
           <Problems problems={problemsOf([], overview.trouble)} />
@@ -64,7 +67,7 @@ export function App() {
         {view === "settings" && <SettingsPage />}
         {view === "backups" && <BackupList />}
         {view === "restore" &&
-          (overview && !trouble ? (
+          (overview ? (
             <RestorePage
               key={place.value.query.get("at")}
               streams={overview.streams}
@@ -82,8 +85,8 @@ export function App() {
   );
 }
 
-function describeStatus(overview: OverviewDocument | undefined, isStale: boolean): SiteStatus | undefined {
-  if (isStale) return { state: "wrong", label: "Unknown" };
+function describeStatus(overview: OverviewDocument | undefined, isUnknown: boolean): SiteStatus | undefined {
+  if (isUnknown) return { state: "wrong", label: "Unknown" };
   if (!overview) return undefined;
   const state = overview.state === "safe" && overview.notices.length > 0 ? "late" : overview.state;
   return { state, label: stateNames[state] };

@@ -1,27 +1,34 @@
 import { signal } from "@preact/signals";
 import type { JobDocument } from "../server/api.ts";
-import { apiUrl } from "./server.ts";
+import { hasContact, watchContact } from "./contact.ts";
+import { apiUrl, lastAnswer } from "./server.ts";
 
 /** Grows whenever documents may have changed. */
 export const changes = signal(0);
 /** Grows while the tab is hidden, so that the state in its title stays current. */
 export const backgroundTicks = signal(0);
-/** Whether the server tells what changes. */
-export const isConnected = signal(true);
+/** Grows when contact returns. Requests from before that may never be answered. */
+export const reconnects = signal(0);
 /** What the server told of jobs, by their ids. */
 export const jobs = signal<ReadonlyMap<string, JobDocument>>(new Map());
 
 /** Times on the page grow old without any event. */
-const refreshMs = 60_000;
-const retryMs = 5_000;
-/** Proxies end connections now and then, and the browser makes new ones. */
-const timeoutMs = 8_000;
+const refreshMs = 30_000;
+/** After this long without a heartbeat, the event stream is replaced. A proxy may keep a dead one open. */
+const silenceMs = 12_000;
 
 let events: EventSource | undefined;
-let losing = 0;
+let silence = 0;
+
+function expectHeartbeat(): void {
+  clearTimeout(silence);
+  silence = window.setTimeout(connect, silenceMs);
+}
 
 function connect(): void {
+  const isReconnect = events !== undefined;
   events?.close();
+  clearTimeout(silence);
   // A browser has few connections to a server, and a hidden page needs none.
   if (document.hidden) return;
   events = new EventSource(apiUrl("events"));
@@ -30,24 +37,30 @@ function connect(): void {
     const job = JSON.parse(data) as JobDocument;
     jobs.value = new Map(jobs.value).set(job.id, job);
   });
+  events.addEventListener("heartbeat", () => {
+    lastAnswer.value = performance.now();
+    expectHeartbeat();
+  });
+  // Events are not replayed, so changes may have been missed before any connection but the first.
+  let hasGap = isReconnect;
   events.addEventListener("open", () => {
-    const wasLost = losing !== 0;
-    clearTimeout(losing);
-    losing = 0;
-    if (wasLost) changes.value++;
-    isConnected.value = true;
+    if (hasGap) changes.value++;
+    hasGap = true;
   });
-  events.addEventListener("error", () => {
-    losing ||= window.setTimeout(() => {
-      isConnected.value = false;
-      changes.value++;
-    }, timeoutMs);
-    if (events?.readyState === EventSource.CLOSED) setTimeout(connect, retryMs);
-  });
+  expectHeartbeat();
 }
 
 export function subscribeToChanges(): void {
   connect();
+  void watchContact();
+  let hadContact = true;
+  hasContact.subscribe((isBack) => {
+    if (isBack && !hadContact) {
+      reconnects.value = reconnects.peek() + 1;
+      connect();
+    }
+    hadContact = isBack;
+  });
   document.addEventListener("visibilitychange", () => {
     connect();
     if (!document.hidden) changes.value++;

@@ -1,5 +1,5 @@
 import type { OverviewDocument, PageState } from "../server/api.ts";
-import { isConnected } from "./live.ts";
+import { DataAge } from "./parts/data-age.tsx";
 import { Badge } from "./parts/mark.tsx";
 import { linkTo } from "./place.ts";
 import { callApi } from "./server.ts";
@@ -54,11 +54,11 @@ export function PageHeader({ view, overview, siteStatus }: Props) {
           </a>
         ))}
       </nav>
+      <DataAge />
       <p class="soft zone">
         <span class="wide">Times in </span>
         {zoneName()}
       </p>
-      <p role="status">{!isConnected.value && "Disconnected: this page may be out of date"}</p>
       {overview?.user && (
         <button type="button" onClick={signOut}>
           Sign out<span class="wide"> {overview.user}</span>

@@ -1,3 +1,4 @@
+import { signal } from "@preact/signals";
 import type { ErrorDocument } from "../server/api.ts";
 
 /** What the server said in place of a document, or that it said nothing. */
@@ -22,6 +23,9 @@ export class Trouble extends Error {
     this.needsToken = needsToken;
   }
 }
+
+/** When Relight itself last answered, by `performance.now()`. */
+export const lastAnswer = signal(performance.now());
 
 /** Web UIs behind one proxy share an origin. */
 const keyName = (): string => `relight-key:${new URL(".", location.href).pathname}`;
@@ -57,26 +61,39 @@ export async function callApi<Document>(
 ): Promise<Document> {
   const content =
     body === undefined ? {} : { body: JSON.stringify(body), headers: { "content-type": "application/json" } };
-  const response = await fetch(apiUrl(path), { method, ...content, signal: signal ?? null }).catch(() => {
-    signal?.throwIfAborted();
-    throw new Trouble(
-      {
-        message: "the backup status is unknown",
-        hint: "Check that Relight is still running. This page retries automatically.",
-      },
-      0,
-    );
-  });
+  // With the cache, a browser holds a request back until an earlier one for the same URL has ended.
+  const response = await fetch(apiUrl(path), { method, ...content, cache: "no-store", signal: signal ?? null }).catch(
+    () => {
+      signal?.throwIfAborted();
+      throw new Trouble(
+        {
+          message: "the backup status is unknown",
+          hint: "Check that Relight is still running. This page retries automatically.",
+        },
+        0,
+      );
+    },
+  );
   const answer = (await response.json().catch(() => undefined)) as unknown;
   signal?.throwIfAborted();
-  if (response.ok) return answer as Document;
+  // A proxy's error or sign-in page is not an answer, whatever its status.
+  const isFromRelight = response.ok ? answer !== undefined : isErrorDocument(answer);
+  if (isFromRelight) lastAnswer.value = performance.now();
+  if (isFromRelight && response.ok) return answer as Document;
   const unknown = {
-    message: `a proxy returned HTTP status ${response.status}`,
+    message: response.ok
+      ? "the response was incomplete or not JSON"
+      : `a proxy returned HTTP status ${response.status}`,
     hint: "Check that Relight is still running.",
   };
   throw new Trouble(
-    (answer as ErrorDocument | undefined) ?? unknown,
+    isErrorDocument(answer) ? answer : unknown,
     response.status,
     response.headers.get("www-authenticate") === "Bearer",
   );
+}
+
+function isErrorDocument(answer: unknown): answer is ErrorDocument {
+  const { code, message, hint } = (answer ?? {}) as Partial<ErrorDocument>;
+  return [code, message, hint].every((field) => typeof field === "string");
 }

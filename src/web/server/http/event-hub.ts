@@ -2,8 +2,8 @@ import type { ServerResponse } from "node:http";
 import { type Context, clockOf } from "../../../system/context.ts";
 import { beginEvents } from "./respond.ts";
 
-/** Proxies close a connection on which nothing happens. */
-const aliveMs = 20_000;
+/** The heartbeat shows browsers that the process is alive, and keeps proxies from closing an idle connection. */
+const heartbeatMs = 5_000;
 
 /** Server-sent events for everybody who listens. */
 export class EventHub implements Disposable {
@@ -24,7 +24,7 @@ export class EventHub implements Disposable {
     beginEvents(response);
     this.#listeners.set(response, isAdmitted);
     response.once("close", () => this.#listeners.delete(response));
-    this.#stopBeats ??= clockOf(this.#context).every(aliveMs, () => this.#write(":\n\n"));
+    this.#stopBeats ??= clockOf(this.#context).every(heartbeatMs, () => this.send("heartbeat", {}));
   }
 
   send(name: string, content: unknown): void {

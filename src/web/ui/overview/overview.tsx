@@ -2,7 +2,8 @@ import { useMemo } from "preact/hooks";
 import { visibleText } from "../../../text/visible-text.ts";
 import type { OverviewDocument } from "../../server/api.ts";
 import { noticeProblem, problemsOf } from "../../server/documents/problems.ts";
-import { Mark, Time } from "../parts/mark.tsx";
+import { isStale } from "../freshness.ts";
+import { Mark } from "../parts/mark.tsx";
 import { NextBackup } from "../parts/next-backup.tsx";
 import { Problems } from "../parts/problem-table.tsx";
 import { JobProgress } from "../parts/steps.tsx";
@@ -13,7 +14,7 @@ import { StreamTable } from "./stream-table.tsx";
 import { summaryTiles } from "./summary-tiles.ts";
 
 export function Overview({ overview }: { readonly overview: OverviewDocument }) {
-  const { headline, state, repository, at, alarms, notices, streams, shards, total, trouble, isRetired } = overview;
+  const { headline, state, repository, alarms, notices, streams, shards, total, trouble, isRetired } = overview;
   const [title, ...explanation] = headline;
   const problems = useMemo(() => [...problemsOf(alarms, trouble), ...notices.map(noticeProblem)], [overview]);
   // Otherwise the tiles and the problems repeat the rest of the headline.
@@ -25,12 +26,10 @@ export function Overview({ overview }: { readonly overview: OverviewDocument }) 
         <div>
           <h1 id="title" aria-live="polite">
             <Mark state={state} />
-            {title}
+            {isStale.value && state === "safe" ? "The backup status is unknown." : title}
           </h1>
           {needsExplanation && <p>{explanation.join(" ")}</p>}
-          <p class="soft">
-            Repository {repository} · updated <Time at={at} />
-          </p>
+          <p class="soft">Repository {repository}</p>
         </div>
         {!trouble && <NextBackup />}
       </div>

@@ -2,7 +2,7 @@ import { formatBytes, groupDigits } from "../../../text/text.ts";
 import { visibleText } from "../../../text/visible-text.ts";
 import { dayWords } from "../../../time/duration.ts";
 import type { StreamRow } from "../../server/api.ts";
-import { Mark, stateNames, Time } from "../parts/mark.tsx";
+import { currentStateName, Mark, Time } from "../parts/mark.tsx";
 import { AtRisk, Target } from "../parts/target.tsx";
 import { linkTo } from "../place.ts";
 
@@ -19,7 +19,7 @@ export function StreamLine({ row, hasAccounts, index }: Props) {
   const statusText = (
     <>
       <Mark state={state} />
-      {note || <span aria-hidden="true">{stateNames[state]}</span>}
+      {note || <span aria-hidden="true">{currentStateName(state)}</span>}
     </>
   );
   return (

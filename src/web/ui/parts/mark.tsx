@@ -1,4 +1,6 @@
 import type { PageState } from "../../server/api.ts";
+import { hasContact } from "../contact.ts";
+import { isStale } from "../freshness.ts";
 import type { Trouble } from "../server.ts";
 import { fullTimeText, sentence, shortTimeText } from "../texts.ts";
 import { Advice } from "./advice.tsx";
@@ -12,6 +14,16 @@ const shapes: Readonly<Record<PageState, string>> = {
 
 export const stateNames: Readonly<Record<PageState, string>> = { safe: "OK", late: "Warning", wrong: "Critical" };
 
+/** The name of a current state. Stale data cannot show that anything is OK. */
+export const currentStateName = (state: PageState): string =>
+  state === "safe" && isStale.value ? "Unknown" : stateNames[state];
+
+/** The headline for a failed request. `title` applies if Relight has answered. */
+export function troubleTitle({ code, status }: Trouble, title: string): string {
+  if (code !== undefined) return title;
+  return status === 504 ? "The request timed out." : "Relight is not responding.";
+}
+
 /** A state as colour, shape and, for those who do not see them, word. */
 export function Mark({ state }: { readonly state: PageState }) {
   return (
@@ -19,13 +31,19 @@ export function Mark({ state }: { readonly state: PageState }) {
       <svg viewBox="0 0 16 16" aria-hidden="true">
         <path d={shapes[state]} />
       </svg>
-      <span class="unseen">{stateNames[state]}: </span>
+      <span class="unseen">{currentStateName(state)}: </span>
     </span>
   );
 }
 
 /** A state with a visible label. */
-export function Badge({ state, label = stateNames[state] }: { readonly state: PageState; readonly label?: string }) {
+export function Badge({
+  state,
+  label = currentStateName(state),
+}: {
+  readonly state: PageState;
+  readonly label?: string;
+}) {
   return (
     <span class={`badge ${state}`}>
       <svg viewBox="0 0 16 16" aria-hidden="true">
@@ -56,7 +74,8 @@ export function Pending({
   readonly title: string;
   readonly text?: string;
 }) {
-  if (!trouble) {
+  // The notice above the page already reports a lost contact.
+  if (!trouble || (trouble.code === undefined && !hasContact.value)) {
     return (
       <p class="pending soft" role="status">
         {text}
@@ -67,7 +86,7 @@ export function Pending({
     <div class="card failure" role="alert">
       <h1 id="title">
         <Mark state="wrong" />
-        {trouble.code === undefined ? "Relight is not responding." : title}
+        {troubleTitle(trouble, title)}
       </h1>
       <div class="problem">
         <p class="cause">
