@@ -1,12 +1,13 @@
 // One real run of the commands whose stories are too long for `npm test`.
 
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { cp, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { eventually } from "../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
+import { releasedSample } from "../../test/support/released-samples.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { WatchProcess } from "../../test/support/watch-process.ts";
 import { Repository } from "../repository/repository.ts";
@@ -46,6 +47,16 @@ describe("the remaining commands", { concurrency: true }, () => {
     assert.match(await outputOf("key", "list", ...repository), /password/);
     const { code, stderr } = await runRelight(home, ["drill", "verify-report", "5f1c9a02-0d6b7e9c", ...repository]);
     assert.deepEqual([code, /no drill report found for this signature/.test(stderr)], [13, true]);
+  });
+
+  it("log and report tell the story of a stored repository", async () => {
+    await cp(releasedSample("history"), join(home, "history"), { recursive: true });
+    await writeFile(join(home, "history-password"), "second");
+    const repository = ["-r", join(home, "history"), "--password-file", join(home, "history-password")];
+    const period = ["--since", "2027-01-03", "--until", "2027-01-10"];
+    assert.match(await outputOf("log", ...period, ...repository), /accident.*undo.*forget/s);
+    const { code, stdout } = await runRelight(home, ["report", ...period, ...repository]);
+    assert.deepEqual([code, /ORDERS +missed/i.test(stdout)], [3, true], stdout);
   });
 
   it("move replicas, watch a cluster, and remove its dead server", async () => {
