@@ -2,7 +2,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
 import { keyOf, readUndamaged } from "../snapshots/latest-entries.ts";
-import { isRepeat, type Snapshot, type StreamEntry } from "../snapshots/snapshot.ts";
+import { isFromRelease, isRepeat, type Snapshot, type StreamEntry } from "../snapshots/snapshot.ts";
 import type { Positions } from "./plan-retention.ts";
 
 /** A stream's last backup, and the newest snapshot that has it. */
@@ -85,8 +85,7 @@ export class BackupHistories {
     }
     if (hasBackup || streams.length + expired.length === 0) return;
     addPosition(this.failedRuns, position);
-    const isFromRelease = snapshot.server === "" && snapshot.unexpected.length === 0 && !snapshot.shard;
-    if (isFromRelease && repeatsOnlyLastBackups) addPosition(this.restatements, position);
+    if (isFromRelease(snapshot) && repeatsOnlyLastBackups) addPosition(this.restatements, position);
   }
 
   #historyOf({ account, stream }: Pick<StreamEntry, "account" | "stream">): StreamHistory {

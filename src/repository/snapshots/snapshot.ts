@@ -299,6 +299,13 @@ function savedByOlderRelease({ site, blocked, beforeReplacing, started, streams 
 export const isRepeat = ({ takenAt }: Pick<StreamEntry, "takenAt">, { started }: Pick<Snapshot, "started">): boolean =>
   takenAt < started;
 
+/** Whether `release` wrote it. An import names no server either, but it adds backups. Pure. */
+export const isFromRelease = (snapshot: Snapshot): boolean =>
+  snapshot.server === "" &&
+  snapshot.unexpected.length === 0 &&
+  !snapshot.shard &&
+  snapshot.streams.every((entry) => isRepeat(entry, snapshot));
+
 /** Whether a restore made it. Later snapshots repeat its entries until they back up those streams. */
 export const isSafetySnapshot = ({ started, streams }: Snapshot): boolean =>
   streams.some(({ isSafety, takenAt }) => isSafety && takenAt >= started);

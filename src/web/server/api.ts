@@ -9,6 +9,7 @@
  * GET  /api/activity?kind=<kind>&before=<next>       ActivityDocument   (activity/activity-log.ts)
  * GET  /api/settings                                 SettingsDocument   (documents/settings-document.ts)
  * GET  /api/backups?before=<time>                    BackupsDocument
+ * GET  /api/backups/streams?at=<time>                StreamsAtDocument
  * POST /api/backups                                  AgentDocument     asks the agent for a backup
  * GET  /api/agent                                    AgentDocument
  * GET  /api/cluster?gone=n1&gone=n2                  ClusterDocument   gone: servers that will not come back

@@ -26,10 +26,12 @@ import type {
   OverviewDocument,
   SessionDocument,
   StreamDocument,
+  StreamsAtDocument,
   ValuesDocument,
 } from "./api.ts";
 import { drillDocument, drillRow } from "./documents/drills-document.ts";
 import { messagesDocument } from "./documents/messages-document.ts";
+import { findReleased, releasedStreams, streamsAt } from "./documents/past-streams.ts";
 import { type RetentionDocument, retentionDocument } from "./documents/retention-document.ts";
 import {
   agentSettingsDocument,
@@ -73,6 +75,7 @@ export const readRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "GET", path: "/api/report", answer: report },
   { method: "GET", path: "/api/settings", answer: effectiveSettings },
   { method: "GET", path: "/api/backups", answer: backups },
+  { method: "GET", path: "/api/backups/streams", answer: backedUpStreams },
   { method: "GET", path: "/api/agent", answer: agentDocument },
   { method: "GET", path: "/api/drills", answer: drills },
   { method: "GET", path: "/api/drills/:id", answer: drill },
@@ -138,8 +141,11 @@ async function effectiveSettings({ settings, view }: Ask): Promise<SettingsDocum
 async function stream({ words: [account = "", name = ""], view }: Ask): Promise<StreamDocument> {
   await view.refresh();
   const key = keyOf({ account, stream: name });
-  const row = view.overview().streams.find((one) => keyOf(one) === key);
-  const entry = view.facts.followed?.streams.get(key) ?? view.facts.streams.find((one) => keyOf(one) === key);
+  const current = view.overview().streams.find((one) => keyOf(one) === key);
+  const released = current ? undefined : await findReleased(view, key);
+  const row = current ?? released?.row;
+  const entry =
+    released?.entry ?? view.facts.followed?.streams.get(key) ?? view.facts.streams.find((one) => keyOf(one) === key);
   if (!row || !entry) throw new RelightError("STREAM_NOT_FOUND", `stream ${key} not found in the repository`);
   const { histories, drills, facts, repository } = view;
   const record = await repository.readRecord(entry.record);
@@ -150,6 +156,7 @@ async function stream({ words: [account = "", name = ""], view }: Ask): Promise<
   return streamDocument({
     row: record.followed ? { ...row, bytes: record.state.bytes } : row,
     record,
+    isReleased: released !== undefined,
     points: histories.pointsOf(key),
     unexpected: histories.unexpected,
     losses: facts.streams.find((stream) => keyOf(stream) === key)?.losses,
@@ -207,7 +214,15 @@ async function backups({ query, view }: Ask): Promise<BackupsDocument> {
   const before = query.get("before");
   // A folder that has gone would list as empty.
   await view.repository.checkPlace();
-  return await view.backups.list(before === null ? undefined : requireMoment(before).time);
+  const list = await view.backups.list(before === null ? undefined : requireMoment(before).time);
+  await view.refresh();
+  return { ...list, released: releasedStreams(view) };
+}
+
+async function backedUpStreams({ query, view }: Ask): Promise<StreamsAtDocument> {
+  const { time } = requireMoment(query.get("at") ?? "");
+  await view.refresh();
+  return await streamsAt(view, time);
 }
 
 /** Whoever may change anything may make a backup first. */

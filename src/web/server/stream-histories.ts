@@ -64,6 +64,11 @@ export class StreamHistories {
     this.#clock = clockOf(context);
   }
 
+  /** Of all streams that have a backup. */
+  get keys(): readonly string[] {
+    return [...this.#streams.keys()];
+  }
+
   /** `key`: "APP/ORDERS". */
   pointsOf(key: string): readonly BackupPoint[] {
     return this.#streams.get(key)?.points ?? [];

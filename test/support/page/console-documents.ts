@@ -59,6 +59,7 @@ export const activity: ActivityDocument = {
 };
 
 export const backups: BackupsDocument = {
+  released: { count: 0, streams: [] },
   count: 812,
   next: ago(1_500_000),
   backups: Array.from({ length: 5 }, (_, index) => ({

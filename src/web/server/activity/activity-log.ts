@@ -4,6 +4,7 @@ import type { WorkFailures } from "../../../maintenance/overview/facts.ts";
 import { listReports, type ReportName, readIntactReport } from "../../../repository/reports/reports.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { isUnreadable, readableSnapshots } from "../../../repository/snapshots/latest-entries.ts";
+import { isFromRelease } from "../../../repository/snapshots/snapshot.ts";
 import { readAhead } from "../../../system/in-parallel.ts";
 import {
   type ActivityKind,
@@ -40,8 +41,8 @@ export interface ActivityQuery {
 
 /** A row whose record has not been read yet. */
 interface Entry extends Pick<ActivityRow, "id" | "kind" | "at"> {
-  /** Undefined if the record is unreadable. */
-  readonly read: () => Promise<Outcome | undefined>;
+  /** Undefined if the record is unreadable, and null if it needs no row. */
+  readonly read: () => Promise<Outcome | null | undefined>;
   /** An operation ends, and the cause of an accident becomes known. */
   readonly mayChange?: boolean;
 }
@@ -57,7 +58,7 @@ const sortKey = ({ at, id }: Entry): string => `${at}_${id}`;
 /** Lists the audit log among the past runs. Snapshots and reports are immutable, so their outcomes are cached. */
 export class ActivityLog {
   readonly #repository: Repository;
-  #outcomes = new Map<string, Outcome>();
+  #outcomes = new Map<string, Outcome | null>();
   readonly #history: HistoryReader;
 
   constructor(repository: Repository) {
@@ -84,15 +85,16 @@ export class ActivityLog {
     this.#outcomes = new Map([...this.#outcomes].slice(-maxCachedOutcomes));
     const oldest = page.at(-1);
     return {
-      rows,
+      rows: rows.flat(),
       next: oldest && entries.length > pageSize ? sortKey(oldest) : null,
       failing: agentJobs.filter(isWanted).flatMap((job) => (failures[job] ? { ...failures[job], kind: job } : [])),
     };
   }
 
-  async #readRow({ id, kind, at, read, mayChange }: Entry): Promise<ActivityRow> {
-    const outcome = this.#outcomes.get(id) ?? (await read());
-    if (outcome && !mayChange) this.#outcomes.set(id, outcome);
+  async #readRow({ id, kind, at, read, mayChange }: Entry): Promise<ActivityRow | []> {
+    const outcome = this.#outcomes.has(id) ? this.#outcomes.get(id) : await read();
+    if (outcome !== undefined && !mayChange) this.#outcomes.set(id, outcome);
+    if (outcome === null) return [];
     return { id, kind, at, ...(outcome ?? unreadableOutcome) };
   }
 
@@ -103,7 +105,8 @@ export class ActivityLog {
       at: name.time.toISOString(),
       read: async () => {
         const [snapshot] = await Array.fromAsync(readableSnapshots(this.#repository, [name], undefined, isUnreadable));
-        return snapshot && backupOutcome(snapshot);
+        // The audit log has the row of a release.
+        return snapshot && (isFromRelease(snapshot) ? null : backupOutcome(snapshot));
       },
     }));
   }

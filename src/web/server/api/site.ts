@@ -107,6 +107,8 @@ export interface StreamRow extends StreamOverview {
 
 export interface StreamDocument {
   readonly row: StreamRow;
+  /** "latest" no longer includes it, so reading and restoring it take a time. */
+  readonly isReleased?: boolean | undefined;
   readonly kind: "stream" | "bucket" | "objects";
   /** The stream's own retention policy in JetStream: "limits", "interest" or "workqueue". */
   readonly retention: string;
@@ -148,6 +150,23 @@ export interface BackupsDocument {
   readonly backups: readonly BackupRow[];
   /** Pass it as `before` for older ones; null: there are none. */
   readonly next: string | null;
+  readonly released: ReleasedStreams;
+}
+
+export type BackedUpStream = Pick<StreamRow, "account" | "accountName" | "stream">;
+
+/** Deleted or excluded streams whose last backup was released, and is not deleted yet. */
+export interface ReleasedStreams {
+  readonly count: number;
+  /** The newest ones. `at`: the last backup that differs from the one before it. */
+  readonly streams: readonly (BackedUpStream & { readonly at: string })[];
+}
+
+/** The streams that existed at a time. */
+export interface StreamsAtDocument {
+  readonly streams: readonly BackedUpStream[];
+  /** How many more existed, whose backups have expired. */
+  readonly expired: number;
 }
 
 export interface BackupRow {
@@ -158,6 +177,8 @@ export interface BackupRow {
   readonly messages: number;
   readonly addedBytes: number;
   readonly isHeld: boolean;
+  /** It only records an accepted loss, and backed up nothing. */
+  readonly isRelease?: boolean | undefined;
   /** What the run did not expect. */
   readonly notes: readonly string[];
 }

@@ -2,7 +2,7 @@ import type { Repository } from "../../../repository/repository.ts";
 import { heldSnapshots } from "../../../repository/retention/holds.ts";
 import type { SnapshotName } from "../../../repository/snapshots/catalogue.ts";
 import { isUnreadable, keyOf, readableSnapshots } from "../../../repository/snapshots/latest-entries.ts";
-import { type Snapshot, wasPresent } from "../../../repository/snapshots/snapshot.ts";
+import { isFromRelease, type Snapshot, wasPresent } from "../../../repository/snapshots/snapshot.ts";
 import type { BackupRow, BackupsDocument } from "../api.ts";
 
 const pageSize = 25;
@@ -23,7 +23,7 @@ export class PastBackups {
   }
 
   /** `before`: only older ones. Throws what the repository throws. */
-  async list(before: Date | undefined): Promise<BackupsDocument> {
+  async list(before: Date | undefined): Promise<Omit<BackupsDocument, "released">> {
     const all = await this.#repository.snapshots();
     const older = all.filter(({ time }) => before === undefined || time < before);
     const names = older.slice(-pageSize).reverse();
@@ -44,7 +44,8 @@ export class PastBackups {
 }
 
 /** Pure. */
-export function backupRow({ id, finished, streams, unexpected, addedBytes }: Snapshot): Read {
+export function backupRow(snapshot: Snapshot): Read {
+  const { id, finished, streams, unexpected, addedBytes } = snapshot;
   // A stream that the run could not back up keeps its older entry.
   const failed = new Set(unexpected.filter(({ code }) => code === "failed").map(keyOf));
   const present = streams.filter(
@@ -57,6 +58,7 @@ export function backupRow({ id, finished, streams, unexpected, addedBytes }: Sna
     at: finished,
     streams: present.length,
     addedBytes,
+    ...(isFromRelease(snapshot) && { isRelease: true }),
     messages: present.reduce((sum, { messages }) => sum + messages, 0),
     notes: [...notes.slice(0, maxNotes), ...(more > 0 ? [`and ${more} more`] : [])],
   };

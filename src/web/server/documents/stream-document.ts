@@ -21,6 +21,7 @@ import type { PastSurprise } from "../stream-histories.ts";
 
 export interface StreamSource {
   readonly row: StreamRow;
+  readonly isReleased?: boolean | undefined;
   /** Its last backup. */
   readonly record: Pick<StreamRecord, "config" | "consumers">;
   readonly former?: readonly FormerConsumer[] | undefined;
@@ -88,6 +89,7 @@ export function streamDocument(source: StreamSource): StreamDocument {
   ];
   return {
     row,
+    ...(source.isReleased && { isReleased: true }),
     kind: kind === "key-value" ? "bucket" : (kind ?? "stream"),
     retention: String(record.config.retention ?? "limits"),
     supportsTail: wholeStart({ ...record, copy: undefined, isAlone: true }, { tail: true }) === undefined,

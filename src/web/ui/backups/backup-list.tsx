@@ -5,6 +5,7 @@ import { NextBackup } from "../parts/next-backup.tsx";
 import { linkTo, place } from "../place.ts";
 import { sentence } from "../texts.ts";
 import { useDocument } from "../use-document.ts";
+import { ReleasedStreamList } from "./released-streams.tsx";
 
 export function BackupList() {
   const before = place.value.query.get("before");
@@ -13,7 +14,7 @@ export function BackupList() {
   // A run that could not write to the repository is not in the list.
   const failure = useDocument<AgentDocument>("agent").document?.backups?.failure;
   if (!document) return <Pending trouble={trouble} title="Failed to list backups." />;
-  const { count, backups, next } = document;
+  const { count, backups, next, released } = document;
   return (
     <>
       <div class="title-bar">
@@ -64,11 +65,25 @@ export function BackupList() {
           </a>
         )}
       </p>
+      <ReleasedStreamList {...released} />
     </>
   );
 }
 
-function BackupLine({ row: { id, at, streams, messages, addedBytes, isHeld, notes } }: { readonly row: BackupRow }) {
+function BackupLine({ row }: { readonly row: BackupRow }) {
+  const { id, at, streams, messages, addedBytes, isHeld, isRelease, notes } = row;
+  if (isRelease) {
+    return (
+      <tr>
+        <th scope="row" colSpan={5} class="soft">
+          <Time at={at} isFull />
+          {isHeld && <small> held</small>}
+          <small class="optional"> {id}</small>
+          <p>Records an accepted data loss. Nothing was backed up.</p>
+        </th>
+      </tr>
+    );
+  }
   return (
     <tr>
       <th scope="row">

@@ -1,13 +1,19 @@
 import { useState } from "preact/hooks";
 import { countText } from "../../../text/text.ts";
-import type { RestorePlanDocument, RestoreRequest, StreamRow } from "../../server/api.ts";
+import type {
+  BackedUpStream,
+  RestorePlanDocument,
+  RestoreRequest,
+  StreamRow,
+  StreamsAtDocument,
+} from "../../server/api.ts";
 import { listAccounts } from "../account-list.ts";
-import { Mark, Time, TroubleNote } from "../parts/mark.tsx";
+import { Mark, Pending, Time, TroubleNote } from "../parts/mark.tsx";
 import { JobProgress } from "../parts/steps.tsx";
-import { linkTo, place } from "../place.ts";
+import { choose, linkTo, place } from "../place.ts";
 import { callApi } from "../server.ts";
 import { RestorePlan } from "../stream/restore-plan.tsx";
-import { useAction } from "../use-document.ts";
+import { useAction, useDocument } from "../use-document.ts";
 
 interface Props {
   readonly streams: readonly StreamRow[];
@@ -17,23 +23,55 @@ interface Props {
 /** The others are found by their names. */
 const maxShown = 200;
 
+type Candidate = BackedUpStream & Partial<Pick<StreamRow, "state" | "note">>;
+
 /** Restores several streams of one account in one run, so that origins come before their mirrors. */
 export function RestorePage({ streams, mayRestore }: Props) {
+  const at = place.value.query.get("at");
+  return at === null ? (
+    <RestoreForm streams={streams} at={null} mayRestore={mayRestore} />
+  ) : (
+    <PastRestore at={at} mayRestore={mayRestore} />
+  );
+}
+
+/** Offers the streams of that time, which are not today's. */
+function PastRestore({ at, mayRestore }: { readonly at: string; readonly mayRestore: boolean }) {
+  // The past does not change, so it is read once.
+  const { document, trouble } = useDocument<StreamsAtDocument>(`backups/streams?${new URLSearchParams({ at })}`, 0);
+  if (document) return <RestoreForm {...document} at={at} mayRestore={mayRestore} />;
+  return (
+    <>
+      <Pending trouble={trouble} title="Failed to list the streams of that time." />
+      {trouble && <a href={linkTo(["backups"])}>Select another backup</a>}
+    </>
+  );
+}
+
+interface FormProps {
+  readonly streams: readonly Candidate[];
+  readonly expired?: number;
+  readonly at: string | null;
+  readonly mayRestore: boolean;
+}
+
+function RestoreForm({ streams, expired = 0, at, mayRestore }: FormProps) {
   const { query } = place.value;
-  const at = query.get("at");
   const job = query.get("job");
   const accounts = listAccounts(streams);
-  const [account = accounts[0]?.[0] ?? "", setAccount] = useState<string>();
-  const [text, setText] = useState("");
-  const [chosen, setChosen] = useState<readonly string[]>([]);
+  const account = query.get("account") ?? accounts[0]?.[0] ?? "";
+  const text = query.get("find") ?? "";
+  const ofAccount = streams.filter((row) => row.account === account);
+  // A stream's name cannot contain a space.
+  const selected = new Set(query.get("streams")?.split(" "));
+  const chosen = ofAccount.map(({ stream }) => stream).filter((stream) => selected.has(stream));
+  // Unlike the selection, this is not in the address: a shared link must not arm a replacement.
   const [replace, setReplace] = useState(false);
   const [plan, setPlan] = useState<RestorePlanDocument>();
   const { run, isRunning, trouble } = useAction();
-  const found = streams.filter(
-    (row) => row.account === account && row.stream.toLowerCase().includes(text.toLowerCase()),
-  );
-  const choose = (names: readonly string[]): void => {
-    setChosen([...new Set(names)]);
+  const found = ofAccount.filter((row) => row.stream.toLowerCase().includes(text.toLowerCase()));
+  const select = (names: readonly string[]): void => {
+    choose({ streams: [...new Set(names)].join(" ") });
     setPlan(undefined);
   };
   const makePlan = async (): Promise<void> => {
@@ -42,7 +80,7 @@ export function RestorePage({ streams, mayRestore }: Props) {
     setPlan(await callApi<RestorePlanDocument>("restore/plan", { method: "POST", body }));
   };
   const disarm = (): void => {
-    choose([]);
+    select([]);
     setReplace(false);
   };
   return (
@@ -77,8 +115,7 @@ export function RestorePage({ streams, mayRestore }: Props) {
                 aria-label="Account"
                 value={account}
                 onChange={({ currentTarget }) => {
-                  setAccount(currentTarget.value);
-                  choose([]);
+                  choose({ account: currentTarget.value, streams: null });
                 }}
               >
                 {accounts.map(([id, name]) => (
@@ -93,12 +130,12 @@ export function RestorePage({ streams, mayRestore }: Props) {
               aria-label="Find streams"
               placeholder="Find streams"
               value={text}
-              onInput={({ currentTarget }) => setText(currentTarget.value)}
+              onInput={({ currentTarget }) => choose({ find: currentTarget.value })}
             />
-            <button type="button" onClick={() => choose([...chosen, ...found.map(({ stream }) => stream)])}>
+            <button type="button" onClick={() => select([...chosen, ...found.map(({ stream }) => stream)])}>
               Select all {found.length}
             </button>
-            <button type="button" disabled={chosen.length === 0} onClick={() => choose([])}>
+            <button type="button" disabled={chosen.length === 0} onClick={() => select([])}>
               Clear selection
             </button>
           </p>
@@ -107,16 +144,17 @@ export function RestorePage({ streams, mayRestore }: Props) {
               <label key={stream}>
                 <input
                   type="checkbox"
-                  checked={chosen.includes(stream)}
+                  checked={selected.has(stream)}
                   onChange={({ currentTarget: { checked } }) =>
-                    choose(checked ? [...chosen, stream] : chosen.filter((one) => one !== stream))
+                    select(checked ? [...chosen, stream] : chosen.filter((one) => one !== stream))
                   }
                 />
-                <Mark state={state} />
+                {state && <Mark state={state} />}
                 {stream} <small>{note}</small>
               </label>
             ))}
             {found.length > maxShown && <p class="soft">{found.length - maxShown} more not shown. Search by name.</p>}
+            {expired > 0 && <p class="soft">Not listed: {countText(expired, "stream")} whose backups have expired.</p>}
           </fieldset>
           <fieldset aria-label="Restore mode">
             <label>

@@ -35,7 +35,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   const { row, kind, backups, events, consumers, lostConsumers, momentsSince } = document;
   const { query } = place.value;
   // Without a chosen moment, the page follows the newest backup.
-  const chosen = query.get("at");
+  const chosen = query.get("at") ?? (document.isReleased ? row.safeUntil : null);
   const at = chosen ?? row.safeUntil;
   // The list of messages holds still while somebody reads it, but not once a backup has what a restore brought back.
   const restored = events.filter((event) => event.kind === "restored" && event.at <= row.safeUntil).length;
