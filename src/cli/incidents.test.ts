@@ -147,8 +147,11 @@ describe("streams that were lost together", () => {
     await using reader = await PageClient.ofStory(story, ["backup"]);
     await reader.post("/api/release", { incident, confirm: "3 streams" }, 403);
     await using page = await PageClient.ofStory(story, ["restore"]);
-    await page.post("/api/release", { incident, confirm: "2 streams" }, 400);
-    await page.ended(await page.post<JobDocument>("/api/release", { account: "$G", stream: "A", confirm: "A" }));
+    const listed = await page.post<object>("/api/release/plan", { incident });
+    await page.post("/api/release", { incident, ...listed, confirm: "2 streams" }, 400);
+    const stream = { account: "$G", stream: "A" };
+    const order = { ...stream, ...(await page.post<object>("/api/release/plan", stream)) };
+    await page.ended(await page.post<JobDocument>("/api/release", order));
     const [change] = await listChanges(story.repository);
     assert.deepEqual([change?.user, change?.what], ["alice", "Accept data loss in $G/A"]);
 

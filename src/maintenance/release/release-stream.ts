@@ -154,6 +154,8 @@ export const releaseStream = async (repository: Repository, wanted: string, by: 
 
 interface Releaser {
   readonly tool: string;
+  /** Gets exactly what will be released, before anything is written. It throws to prevent the release. */
+  readonly check?: ((plans: readonly ReleasePlan[]) => void) | undefined;
 }
 
 const concurrency = 16;
@@ -162,20 +164,21 @@ const concurrency = 16;
 export function releaseStreams(
   repository: Repository,
   wanted: readonly string[],
-  { tool }: Releaser,
+  releaser: Releaser,
 ): Promise<readonly ReleasePlan[]> {
   return recordOperation({ repository, kind: "release" }, (operation) =>
-    release(repository, wanted, { tool, operation }),
+    release(repository, wanted, { ...releaser, operation }),
   );
 }
 
 async function release(
   repository: Repository,
   wanted: readonly string[],
-  { tool, operation }: Releaser & { readonly operation: Operation },
+  { tool, check, operation }: Releaser & { readonly operation: Operation },
 ): Promise<readonly ReleasePlan[]> {
   await using run = await Run.begin(repository);
   const plans = await planReleases(repository, wanted);
+  check?.(plans);
   const entries = new Map(run.known);
   let isChanged = false;
   await inParallel(plans, concurrency, async ({ entry, isGone, kept, consumers, backlogs, removed }) => {

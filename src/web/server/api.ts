@@ -18,9 +18,11 @@
  * POST /api/restore/plan    RestoreRequest              RestorePlanDocument
  * POST /api/undo/plan       UndoRequest              RestorePlanDocument
  * POST /api/undo/plan       { incident }             RestorePlanDocument
+ * POST /api/release/plan    ReleaseRequest           ReleasePlanDocument
  * POST /api/release         ReleaseOrder             JobDocument
  * POST /api/restore         RestoreOrder             JobDocument       carries out either plan
  * POST /api/recover         RecoverOrder             JobDocument
+ * GET  /api/jobs                                     JobsDocument
  * GET  /api/jobs/:id                                 JobDocument
  * GET  /api/events                                   server-sent events: "heartbeat", "overview", "job" (JobDocument)
  * GET  /api/session                                  SessionDocument

@@ -38,13 +38,13 @@ describe("the routes that change something", () => {
   it("require a signed-in user with the matching permission", async () => {
     for (const [path, needed, other, body] of [
       ["restore", "restore", "recover", { plan: "p", confirm: "S" }],
-      ["release", "restore", "recover", { incident: "i", confirm: "2 streams" }],
+      ["release", "restore", "recover", { incident: "i", plan: "p", confirm: "2 streams" }],
       ["recover", "recover", "restore", { plan: "p", confirm: ["n3"] }],
     ] as const) {
       assert.equal(await post(path, body), "NOT_ALLOWED");
       assert.equal(await post(path, body, [other]), "NOT_ALLOWED");
       assert.equal(await post(path, body, [needed], null), "NOT_ALLOWED");
-      assert.deepEqual(await post(path, { ...body, user: "bob" }, [needed]), [body, "ann"]);
+      assert.deepEqual((await post(path, { ...body, user: "bob" }, [needed])).slice(0, 2), [body, "ann"]);
     }
     assert.equal(await post("backups", {}), "NOT_ALLOWED");
     assert.deepEqual(await post("backups", {}, ["restore"]), []);
@@ -55,17 +55,18 @@ describe("the routes that change something", () => {
       ["restore", { plan: "p" }],
       ["restore", { plan: "", confirm: "S" }],
       ["recover", { plan: null, confirm: ["n3"] }],
-      ["release", stream],
-      ["release", { stream: "S", confirm: "S" }],
-      ["release", { incident: true, confirm: "2 streams" }],
+      ["release", { ...stream, plan: "p" }],
+      ["release", { ...stream, confirm: "S" }],
+      ["release", { stream: "S", plan: "p", confirm: "S" }],
+      ["release", { incident: true, plan: "p", confirm: "2 streams" }],
     ] as const)
       assert.equal(await post(path, body, ["restore", "recover"]), "USAGE", JSON.stringify(body));
     assert.deepEqual(await post("recover", { plan: "p", confirm: "C" }, ["recover"]), [
       { plan: "p", confirm: [] },
       "ann",
     ]);
-    assert.deepEqual(await post("release", { ...stream, confirm: "x" }, ["restore"]), [
-      { ...defaults, confirm: "x" },
+    assert.deepEqual(await post("release", { ...stream, plan: "p", confirm: "x" }, ["restore"]), [
+      { account: "APP", stream: "S", plan: "p", confirm: "x" },
       "ann",
     ]);
   });

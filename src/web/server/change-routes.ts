@@ -5,7 +5,15 @@ import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { requireMoment } from "../../time/moment.ts";
 import type { Change } from "./access/access-settings.ts";
-import type { AgentDocument, ClusterDocument, JobDocument, RestorePlanDocument, RestoreRequest } from "./api.ts";
+import type {
+  AgentDocument,
+  ClusterDocument,
+  JobDocument,
+  JobsDocument,
+  ReleaseRequest,
+  RestorePlanDocument,
+  RestoreRequest,
+} from "./api.ts";
 import type { Route } from "./http/routes.ts";
 import { type Ask, agentDocument, mayBackUp } from "./read-routes.ts";
 
@@ -14,21 +22,28 @@ export const changeRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "POST", path: "/api/restore/plan", answer: planRestore },
   { method: "POST", path: "/api/undo/plan", answer: planUndo },
   { method: "POST", path: "/api/restore", answer: restore },
+  {
+    method: "POST",
+    path: "/api/release/plan",
+    answer: ({ body, services }) => services.planRelease(releaseRequest(body)),
+  },
   { method: "POST", path: "/api/release", answer: release },
   { method: "POST", path: "/api/backups", answer: backUp },
   { method: "GET", path: "/api/cluster", answer: cluster },
   { method: "GET", path: "/api/cluster-picture", answer: ({ services, signal }) => services.recovery.picture(signal) },
   { method: "POST", path: "/api/recover", answer: recover },
+  { method: "GET", path: "/api/jobs", answer: runningJob },
   { method: "GET", path: "/api/jobs/:id", answer: async ({ words: [id = ""], services }) => services.jobs.get(id) },
 ];
 
 /** Changes nothing, so everybody who sees the web UI may ask. */
-function planRestore({ body, services, signal }: Ask): Promise<RestorePlanDocument> {
-  return services.restore.plan(restoreRequest(body), signal);
+function planRestore({ body, services, session, signal }: Ask): Promise<RestorePlanDocument> {
+  return services.restore.plan(restoreRequest(body), { user: session.user, signal });
 }
 
-function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument> {
-  if (body.incident !== undefined) return services.restore.planIncident(text(body, "incident"), signal);
+function planUndo({ body, services, session, signal }: Ask): Promise<RestorePlanDocument> {
+  const viewer = { user: session.user, signal };
+  if (body.incident !== undefined) return services.restore.planIncident(text(body, "incident"), viewer);
   const { account, stream, append, keepOrder, tail, to: at = null } = body;
   const key = body.key === undefined ? undefined : text(body, "key");
   const consumer = body.consumer === undefined ? undefined : text(body, "consumer");
@@ -40,21 +55,34 @@ function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument>
   }
   return services.restore.plan(
     { ...restoreRequest({ account, stream, at, append, keepOrder, tail, merge: true }), isUndo: true, key, consumer },
-    signal,
+    viewer,
   );
 }
 
-async function restore({ body, services, session }: Ask): Promise<JobDocument> {
+async function restore({ body, services, session, signal }: Ask): Promise<JobDocument> {
   const user = permittedUser(session, "restore");
-  return await services.restore.begin({ plan: text(body, "plan"), confirm: text(body, "confirm") }, user);
+  return await services.restore.begin({ plan: text(body, "plan"), confirm: text(body, "confirm") }, user, signal);
 }
 
 /** Whoever may replace a stream may also give up what it has lost. */
 async function release({ body, services, session }: Ask): Promise<JobDocument> {
   const user = permittedUser(session, "restore");
-  const about =
-    body.incident === undefined ? restoreRequest({ ...body, at: null }) : { incident: text(body, "incident") };
-  return await services.release({ ...about, confirm: text(body, "confirm") }, user);
+  return await services.release(
+    { ...releaseRequest(body), plan: text(body, "plan"), confirm: text(body, "confirm") },
+    user,
+  );
+}
+
+function releaseRequest(body: Ask["body"]): ReleaseRequest {
+  if (body.incident !== undefined) return { incident: text(body, "incident") };
+  const { account, stream } = restoreRequest({ ...body, at: null });
+  return { account, stream };
+}
+
+async function runningJob({ services: { jobs } }: Ask): Promise<JobsDocument> {
+  if (!jobs.running) return { running: null };
+  const { id, what, user, startedAt } = jobs.running;
+  return { running: { id, what, user, startedAt } };
 }
 
 async function backUp(ask: Ask): Promise<AgentDocument> {

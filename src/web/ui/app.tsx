@@ -17,6 +17,7 @@ import { PageHeader, type SiteStatus } from "./page-header.tsx";
 import { StaleNotice } from "./parts/data-age.tsx";
 import { Pending, stateNames } from "./parts/mark.tsx";
 import { Problems } from "./parts/problem-table.tsx";
+import { RunningJobBanner } from "./parts/running-job.tsx";
 import { place, scrollBack } from "./place.ts";
 import { SettingsPage } from "./settings/settings-page.tsx";
 import { SignIn } from "./sign-in.tsx";
@@ -48,6 +49,7 @@ export function App() {
       <PageHeader view={view} overview={overview} siteStatus={siteStatus} />
       <StaleNotice trouble={overview && trouble} />
       <main id="main" class={isStale.value ? "stale" : undefined} tabIndex={-1} aria-labelledby="title">
+        <RunningJobBanner />
         {view === undefined &&
           (overview ? <Overview overview={overview} /> : <Pending trouble={trouble} title={unreadableTitle} />)}
         {/* These views go on with what was read last. */}

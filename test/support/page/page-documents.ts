@@ -254,6 +254,8 @@ export const undoPlan: RestorePlanDocument = {
 
 export const restoreJob: JobDocument = {
   id: "7",
+  user: "alice",
+  startedAt: "2027-01-04T10:00:00.000Z",
   what: "Restore ORDERS as ORDERS_RESTORED",
   state: "running",
   text: "12,000 of 48,211 messages",
@@ -349,6 +351,8 @@ export const clusterWithoutServer: ClusterDocument = {
 
 export const recoveryJob: JobDocument = {
   id: "8",
+  user: "alice",
+  startedAt: "2027-01-04T10:00:00.000Z",
   what: "Cluster recovery",
   state: "running",
   text: "waiting for replicas to catch up",

@@ -18,6 +18,12 @@ export const shop: Answers = {
   "POST restore/plan": made.restorePlan,
   "POST undo/plan": made.undoPlan,
   "POST restore": made.restoreJob,
+  "POST release/plan": {
+    losses: [{ stream: "APP/ORDERS", text: "it lost 410 messages", backup: { at: orders.safeUntil, messages: 410 } }],
+    plan: "5e1f",
+    confirm: "ORDERS",
+  },
+  "GET jobs": { running: null },
   "GET jobs/7": made.restoreJob,
   "GET cluster-picture": { servers: made.clusterDocument.servers, streams: made.clusterDocument.streams },
   "GET cluster": made.clusterDocument,

@@ -51,14 +51,31 @@ export interface RestorePlanDocument {
   readonly confirm: string;
 }
 
-/** Says that the loss of a stream, or an incident, was intended. */
-export interface ReleaseOrder {
+/** Names a stream or an incident whose loss was intended. */
+export interface ReleaseRequest {
   readonly incident?: string | undefined;
   readonly account?: string | undefined;
   readonly stream?: string | undefined;
+}
+
+export interface ReleasedLoss {
+  /** "ACCOUNT/STREAM" */
+  readonly stream: string;
+  readonly text: string;
+  /** The last backup before the loss, which retention may then delete. */
+  readonly backup?: { readonly at: string; readonly messages: number } | undefined;
+}
+
+export interface ReleasePlanDocument {
+  /** Everything that the release gives up. */
+  readonly losses: readonly ReleasedLoss[];
+  /** A digest of `losses`. The order has to repeat it, and is refused if the losses have changed. */
+  readonly plan: string;
   /** The stream's name, or "12 streams". */
   readonly confirm: string;
 }
+
+export interface ReleaseOrder extends ReleaseRequest, RestoreOrder {}
 
 export interface RestoreOrder {
   readonly plan: string;
@@ -74,6 +91,9 @@ export interface ClusterStep {
 export interface JobDocument {
   readonly id: string;
   readonly what: string;
+  /** Who started it. */
+  readonly user: string;
+  readonly startedAt: string;
   readonly state: "running" | "done" | "failed";
   readonly steps: readonly ClusterStep[];
   /** The result, or what went wrong. */
@@ -83,4 +103,9 @@ export interface JobDocument {
   readonly summary?: readonly ReportPart[] | undefined;
   /** Of a restore: the `target` of its plan. */
   readonly target?: readonly string[] | undefined;
+}
+
+export interface JobsDocument {
+  /** One job runs at a time. */
+  readonly running: Pick<JobDocument, "id" | "what" | "user" | "startedAt"> | null;
 }

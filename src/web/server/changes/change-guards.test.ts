@@ -19,11 +19,13 @@ import type { Repository } from "../../../repository/repository.ts";
 import { readHolds } from "../../../repository/retention/holds.ts";
 import { readSites } from "../../../repository/sites/site-list.ts";
 import { emptyReport } from "../../../restore/plan/loss-report.ts";
-import type { JobDocument } from "../api.ts";
+import type { JobDocument, ReleaseOrder } from "../api.ts";
 import { Services } from "../services.ts";
 import { listChanges } from "./change-log.ts";
 import type { Jobs } from "./jobs.ts";
+import { maxPlansPerUser } from "./open-plans.ts";
 import { RecoveryService } from "./recovery-service.ts";
+import { releaseJob } from "./release-losses.ts";
 import type { PlanRequest } from "./restore-request.ts";
 import { RestoreService } from "./restore-service.ts";
 import type { Servers } from "./servers.ts";
@@ -70,8 +72,9 @@ describe("a restore in the web UI", () => {
     const openAccount = async (account: string) => (account === "APP" ? target.server.session : assert.fail(account));
     const service = new RestoreService(repository, { ...servers, openAccount }, jobs, clock);
     const request = { account: "APP", stream: "ORDERS", at: null, as: null, replace: true, merge: false };
-    const plan = (options: Partial<PlanRequest> = {}) => service.plan({ ...request, ...options }, signal);
-    const run = (order: { plan: string; confirm: string }) => finished(jobs, service.begin(order, "ann"));
+    const plan = (options: Partial<PlanRequest> = {}, user = "ann") =>
+      service.plan({ ...request, ...options }, { user, signal });
+    const run = (order: { plan: string; confirm: string }) => finished(jobs, service.begin(order, "ann", signal));
     return { scene, repository, clock, target, plan, run };
   }
 
@@ -88,7 +91,9 @@ describe("a restore in the web UI", () => {
     scene.deniedWrites = undefined;
     const order = await plan();
     clock.time += 15 * 60_000;
-    const [job] = await Promise.all([run({ ...order, confirm: "ORDERS" }), assert.rejects(run(order), outdated)]);
+    const attempts = await Promise.allSettled([run(order), run(order)]);
+    const [job = assert.fail(), ...repeats] = attempts.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
+    assert.deepEqual(repeats, []);
     assert.equal(job.state, "done", job.text);
     await assert.rejects(run(order), outdated);
     assert.deepEqual(scene.stream.texts, ["m1"]);
@@ -102,17 +107,22 @@ describe("a restore in the web UI", () => {
     ]);
   });
 
-  it("rejects a plan that was superseded, has expired or was refused", async () => {
+  it("rejects a plan that has expired, was refused, or belongs to another user", async () => {
     const { scene, clock, plan, run } = await setUp();
-    const [superseded, expired] = await Promise.all([plan(), plan()]);
-    await assert.rejects(run(superseded), outdated);
+    const expired = await plan();
     clock.time += 15 * 60_000 + 1;
-    await assert.rejects(run(expired), outdated);
-    const beforeRefusal = await plan();
     const refused = await plan({ replace: false });
     assert.equal(refused.refusals.length, 1);
-    for (const order of [beforeRefusal, refused]) await assert.rejects(run(order), outdated);
+    for (const order of [expired, refused, await plan({}, "bob")]) await assert.rejects(run(order), outdated);
     assert.deepEqual(scene.server.changes, []);
+  });
+
+  it("limits the open plans of each user separately", async () => {
+    const { plan, run } = await setUp();
+    const [oldest, kept] = [await plan({ as: "A" }), await plan({ as: "B" })];
+    for (let count = 1; count < maxPlansPerUser; count++) await Promise.all([plan(), plan({}, "bob")]);
+    await assert.rejects(run(oldest), outdated);
+    assert.equal((await run(kept)).state, "done");
   });
 
   it("restores the planned backup under the confirmed name, even if a newer backup exists by then", async () => {
@@ -129,7 +139,7 @@ describe("a restore in the web UI", () => {
     const { scene, plan, run } = await setUp();
     const order = await plan({ as: "COPY", replace: false });
     scene.server.create({ name: "COPY", subjects: ["copy"] }).add("copy", "new");
-    assert.equal((await run(order)).state, "failed");
+    await assert.rejects(run(order), outdated);
     assert.deepEqual(scene.server.changes, []);
   });
 
@@ -141,9 +151,8 @@ describe("a restore in the web UI", () => {
     Object.assign(connection.info!, { server_name: "staging", server_id: "STAGING" });
     connection.getServer = () => "staging";
     target.server.create(scene.stream.config).created = "2020-01-01T00:00:00Z";
-    const job = await run(order);
-    assert.equal(job.state, "failed");
-    await assert.rejects(plan(), { code: "SITE_MISMATCH", message: job.text });
+    await assert.rejects(run(order), { code: "SITE_MISMATCH" });
+    await assert.rejects(plan(), { code: "SITE_MISMATCH" });
     await assert.rejects(plan({ replace: false, merge: true }), { code: "SITE_MISMATCH" });
     assert.deepEqual((await plan({ replace: false, as: "COPY" })).refusals, []);
     assert.deepEqual(target.server.changes, []);
@@ -151,6 +160,31 @@ describe("a restore in the web UI", () => {
 });
 
 describe("a release in the web UI", () => {
+  /** Confirms the losses as they are now. */
+  function releasing(repository: Repository) {
+    const { jobs, planRelease, release } = newServices(repository);
+    const confirm = async (order: Omit<ReleaseOrder, "plan">, user: string) =>
+      await release({ ...order, plan: (await planRelease(order)).plan }, user);
+    return { jobs, release: confirm };
+  }
+
+  it("releases nothing if a loss is recorded between the confirmation and the job", async () => {
+    using scene = await BackupScene.start({ S: {} });
+    const lose = async () => {
+      scene.server.publish("S", 2);
+      await scene.backUp();
+      scene.server.purge("S");
+      await scene.backUp();
+    };
+    await lose();
+    const { jobs, planRelease } = newServices(scene.repository);
+    const request = { account: "APP", stream: "S" };
+    const order = await releaseJob(scene.repository, servers, { ...request, ...(await planRelease(request)) });
+    await lose();
+    const job = await finished(jobs, Promise.resolve(jobs.begin({ ...order, user: "ann" })));
+    assert.deepEqual([job.state, await scene.releasedStreams()], ["failed", []]);
+  });
+
   it("covers only the confirmed stream of the selected account", async () => {
     using scene = await BackupScene.start({ S: {}, S2: {}, HEALTHY: {} });
     const other = new ReadableServer("OTHER");
@@ -160,7 +194,7 @@ describe("a release in the web UI", () => {
     for (const name of ["S", "S2"]) scene.server.purge(name);
     other.purge("S");
     assert.equal((await scene.backUp()).length, 3);
-    const { jobs, release } = newServices(scene.repository);
+    const { jobs, release } = releasing(scene.repository);
     const run = (stream: string, confirm = stream) =>
       finished(jobs, release({ account: "APP", stream, confirm }, "ann"));
     for (const confirm of ["", "s", "S2", "1 stream"]) await assert.rejects(run("S", confirm), { code: "USAGE" });
@@ -186,7 +220,7 @@ describe("a release in the web UI", () => {
       at: scene.entry(stream).vanishedAt!,
     }));
     const incident = [...incidentsOf(losses, { isWholeSite: true, hasAgent: true }).values()][0]!.id;
-    const { jobs, release } = newServices(scene.repository);
+    const { jobs, release } = releasing(scene.repository);
     await assert.rejects(release({ incident, confirm: "2 streams" }, "ann"), /other unresolved data loss/);
     await finished(jobs, release({ account: "APP", stream: "MIXED", confirm: "MIXED" }, "ann"));
     scene.wait();

@@ -46,20 +46,29 @@ export class Jobs {
     });
   }
 
+  get running(): JobDocument | undefined {
+    return this.#jobs.values().find(({ document }) => document.state === "running")?.document;
+  }
+
+  /** Throws LOCKED while a job runs. */
+  requireIdle(): void {
+    const { running } = this;
+    if (!running) return;
+    throw new RelightError("LOCKED", `another job is running: ${running.what}, started by ${running.user}`, {
+      hint: "Wait for the running job to finish, then retry.",
+    });
+  }
+
   /** Throws LOCKED while another job runs. */
   begin(order: JobOrder): JobDocument {
     const { onChange, repository } = this.#options;
     const { user, kind, what, steps } = order;
-    const running = [...this.#jobs.values()].find(({ document }) => document.state === "running");
-    if (running) {
-      throw new RelightError("LOCKED", `another job is running: ${running.document.what}`, {
-        hint: "Wait for the running job to finish, then retry.",
-      });
-    }
+    this.requireIdle();
     const id = randomBytes(6).toString("hex");
-    const job = new RunningJob({ id, what, steps }, onChange, clockOf(this.#options));
+    const job = new RunningJob({ id, what, user, steps }, onChange, clockOf(this.#options));
     for (const old of [...this.#jobs.keys()].slice(0, -maxJobs)) this.#jobs.delete(old);
     this.#jobs.set(id, job);
+    onChange(job.document);
     const recording = actAs({ via: "web", user }, () =>
       recordOperation({ id, kind, repository }, (operation) => this.#run(order, job, operation)),
     );
@@ -97,14 +106,15 @@ export class RunningJob {
   #cancelTelling: (() => void) | undefined;
 
   constructor(
-    { id, what, steps }: { readonly id: string; readonly what: string; readonly steps: readonly string[] },
+    { id, what, user, steps }: Pick<JobOrder, "what" | "user" | "steps"> & { readonly id: string },
     onChange: (job: JobDocument) => void,
     clock: Clock,
   ) {
     this.#clock = clock;
     this.#onChange = onChange;
     const planned = steps.map((text): ClusterStep => ({ text, state: "planned", note: "" }));
-    this.#document = { id, what, state: "running", steps: planned, text: "", hint: "" };
+    const startedAt = new Date(clock.now()).toISOString();
+    this.#document = { id, what, user, startedAt, state: "running", steps: planned, text: "", hint: "" };
   }
 
   get document(): JobDocument {

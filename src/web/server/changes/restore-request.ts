@@ -41,6 +41,10 @@ export const requestedNames = ({ stream, others = [] }: PlanRequest): readonly s
 export const requestedKeys = (request: PlanRequest): string[] =>
   requestedNames(request).map((stream) => `${request.account}/${stream}`);
 
+/** The streams that the request changes, as "ACCOUNT/STREAM". */
+export const targetKeys = (request: PlanRequest): string[] =>
+  request.as === null ? requestedKeys(request) : [`${request.account}/${request.as}`];
+
 export const toBackupRequest = (request: PlanRequest): BackupRequest => ({
   purpose: requestPurpose(request),
   snapshot: "latest",

@@ -26,6 +26,8 @@ import { countText, nameList, shortNameList } from "../../../text/text.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument } from "../api.ts";
 import { withoutDenials } from "./denied-plans.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
+import { OpenPlans, planOutdated } from "./open-plans.ts";
+import { findDeviation, hasSameLosses, limitToConfirmedKeys, type PlanEffect, planEffect } from "./plan-effects.ts";
 import {
   jobTitle,
   optionFlags,
@@ -34,10 +36,11 @@ import {
   requestedKeys,
   requestedNames,
   summarizeRequest,
+  targetKeys,
   toBackupRequest,
 } from "./restore-request.ts";
 import { describePlan, jobSteps, keptKeys, resultText, showEvent } from "./restore-steps.ts";
-import { planMs, type Servers } from "./servers.ts";
+import type { Servers } from "./servers.ts";
 import { severalPlan, severalResult, showResult, showStream } from "./several-streams.ts";
 import { showSummary } from "./show-summary.ts";
 
@@ -48,8 +51,20 @@ interface OpenPlan {
   readonly document: RestorePlanDocument;
   /** Of the job. */
   readonly steps: readonly string[];
-  /** By `Clock.monotonic`. */
-  readonly until: number;
+  readonly effects: readonly PlanEffect[];
+}
+
+/** A plan that still does what was confirmed. */
+interface CheckedPlan extends OpenPlan {
+  /** For the job's result. */
+  readonly notes?: readonly string[];
+}
+
+/** Who asks for a plan. */
+export interface Viewer {
+  /** null: not signed in, and so unable to run the plan. */
+  readonly user: string | null;
+  readonly signal: AbortSignal;
 }
 
 /** Plans undos and restores as `relight restore --dry-run` does, and carries them out. */
@@ -57,75 +72,104 @@ export class RestoreService implements AsyncDisposable {
   readonly #repository: Repository;
   readonly #servers: Servers;
   readonly #jobs: Jobs;
-  readonly #clock: Clock;
-  /** The newest plan. Only this one can be carried out. */
-  #open: OpenPlan | undefined;
+  readonly #plans: OpenPlans<OpenPlan>;
   #planning: Promise<unknown> = Promise.resolve();
 
   constructor(repository: Repository, servers: Servers, jobs: Jobs, clock: Clock = systemClock) {
     this.#repository = repository;
     this.#servers = servers;
     this.#jobs = jobs;
-    this.#clock = clock;
+    this.#plans = new OpenPlans(clock);
   }
 
   /** Throws what selecting and reading the stream throws. */
-  async plan(request: PlanRequest, signal: AbortSignal): Promise<RestorePlanDocument> {
-    const planned = this.#planning.then(() => this.#plan(request, signal));
+  async plan(request: PlanRequest, viewer: Viewer): Promise<RestorePlanDocument> {
+    const planned = this.#planning.then(() => this.#plan(request, viewer));
     this.#planning = planned.catch(() => {});
     return await planned;
   }
 
   /** The merge of an incident's streams, one account at a time. Throws NO_STREAMS, and what {@link plan} throws. */
-  async planIncident(incident: string, signal: AbortSignal): Promise<RestorePlanDocument> {
+  async planIncident(incident: string, viewer: Viewer): Promise<RestorePlanDocument> {
     const lost = await lostStreams(this.#repository, incident);
     const [[account, keys] = ["", []], ...later] = Map.groupBy(lost, (key) => key.slice(0, key.lastIndexOf("/")));
     const [stream = "", ...others] = keys.map((key) => key.slice(account.length + 1));
     const remainingAccounts = later.map(([name]) => name);
     const plan = await this.plan(
       { account, stream, others, incident, remainingAccounts, at: null, as: null, replace: false, merge: true },
-      signal,
+      viewer,
     );
     const rest = `This plan covers only account ${account}. The incident affects ${countText(later.length, "more account")}, so repeat the undo for each. Alternatively, the command in the alarm restores all accounts, origin streams first.`;
     return later.length === 0 ? plan : { ...plan, warnings: [rest, ...plan.warnings] };
   }
 
-  /** Throws PLAN_OUTDATED, USAGE for a wrong confirmation, and what beginning a job throws. */
-  async begin({ plan, confirm }: RestoreOrder, user: string): Promise<JobDocument> {
-    const open = this.#open;
-    if (open?.document.plan !== plan || this.#clock.monotonic() > open.until) {
-      throw new RelightError("PLAN_OUTDATED", "the plan has expired or was replaced by a newer plan", {
-        hint: "Create a new plan.",
-      });
-    }
+  /** Throws PLAN_OUTDATED, USAGE for a wrong confirmation, and what connecting and beginning a job throw. */
+  async begin({ plan: id, confirm }: RestoreOrder, user: string, signal: AbortSignal): Promise<JobDocument> {
+    const open = this.#plans.get(id, user);
     const { request, document } = open;
     if (confirm !== document.confirm) throw new RelightError("USAGE", `type "${document.confirm}" to confirm`);
-    this.#open = undefined;
+    this.#jobs.requireIdle();
+    const checked = await this.#recheck(open, signal);
+    // Race: a job for the same streams may have begun, and even ended, during the check. It has dropped this plan.
+    this.#plans.get(id, user);
+    const targets = new Set(targetKeys(request));
+    const dropOverlapping = (): void =>
+      this.#plans.drop((other) => targetKeys(other.request).some((key) => targets.has(key)));
     const order: JobOrder = {
       user,
       kind: request.isUndo ? "undo" : "restore",
       steps: open.steps,
       command: document.command,
       what: jobTitle(request),
-      work: (job, signal) => this.#restore(open, { job, signal }),
+      // Plans that are created while the job runs describe a half-restored stream.
+      work: (job, signal) => this.#restore(checked, { job, signal }).finally(dropOverlapping),
     };
-    try {
-      return this.#jobs.begin(order);
-    } catch (error) {
-      this.#open = open;
-      throw error;
+    const job = this.#jobs.begin(order);
+    dropOverlapping();
+    return job;
+  }
+
+  /** Plans again with the same backups, against the streams as they are now. Throws PLAN_OUTDATED. */
+  async #recheck(open: OpenPlan, signal: AbortSignal): Promise<CheckedPlan> {
+    const { request, chosen, effects } = open;
+    await using session = await this.#servers.openAccount(request.account, signal);
+    const repository = await this.#towards(session, request, { signal, dryRun: true });
+    const options = this.#optionsOf(request, { dryRun: true, isReadOnly: true });
+    if (request.isUndo) {
+      const backups = toBackupRequest(request);
+      const selected = await selectBackups(this.#repository, backups);
+      const { chosen: current } = await restoreFromRepository({ signal }, session, repository, {
+        backups,
+        selected,
+        options,
+      });
+      if (!hasSameLosses(chosen, current))
+        throw planOutdated(`the losses of ${request.stream} have changed since the plan was created`);
     }
+    const deviationWith = async (backups: ChosenBackups): Promise<string | undefined> => {
+      const { results } = await restoreFromRepository({ signal }, session, repository, { backups, options });
+      for (const result of results) if (!result.plan && "error" in result) throw result.error;
+      return findDeviation(
+        effects,
+        results.flatMap(({ plan }) => plan ?? []),
+      );
+    };
+    const deviation = await deviationWith(chosen);
+    if (deviation === undefined) return open;
+    const limited = limitToConfirmedKeys(chosen, effects);
+    if (!limited || (await deviationWith(limited))) throw planOutdated(deviation);
+    const note = "Note: entries that were first changed after the plan was created were not reverted.";
+    return { ...open, chosen: limited, notes: [note] };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#planning;
   }
 
-  async #plan(request: PlanRequest, signal: AbortSignal): Promise<RestorePlanDocument> {
+  async #plan(request: PlanRequest, { user, signal }: Viewer): Promise<RestorePlanDocument> {
     signal.throwIfAborted();
     const { account, stream } = request;
     const keys = requestedKeys(request);
-    this.#open = undefined;
     const wanted = toBackupRequest(request);
     // A folder that has gone would look like a repository without snapshots.
     await this.#repository.checkPlace();
@@ -171,14 +215,15 @@ export class RestoreService implements AsyncDisposable {
     const document = { ...about, command: command(), ...planned, target, found: foundTexts(chosen) };
     // Without the ID of a plan, the page offers only the command.
     if (warning) return { ...document, plan: "", warnings: [warning, ...document.warnings] };
-    if (planned.refusals.length === 0) {
-      this.#open = { chosen, request, document, steps, until: this.#clock.monotonic() + planMs };
+    if (planned.refusals.length === 0 && user !== null) {
+      const effects = plans.flatMap(({ plan }) => (plan ? planEffect(plan) : []));
+      this.#plans.add(document.plan, user, { chosen, request, document, steps, effects });
     }
     return document;
   }
 
   async #restore(
-    { request, document, chosen }: OpenPlan,
+    { request, document, chosen, effects, notes: planNotes = [] }: CheckedPlan,
     { job, signal }: { readonly job: RunningJob; readonly signal: AbortSignal },
   ): Promise<string> {
     const { account, remainingAccounts = [] } = request;
@@ -186,7 +231,7 @@ export class RestoreService implements AsyncDisposable {
     const typed = [...(await this.#repositoryOptions()), ...this.#servers.connectionOptions({ account })];
     const command = (from: RestoredFrom, ifExists: string, anew: boolean): string =>
       anew ? document.command : shellCommand`relight ${restoreWords(from, true)} --if-exists ${ifExists} ${{ typed }}`;
-    const notes: string[] = [];
+    const notes = [...planNotes];
     if (remainingAccounts.length > 0) {
       notes.push(
         `Action required: this result covers only account ${account}. To restore ${shortNameList(remainingAccounts)}, click Undo on the Overview again.`,
@@ -202,10 +247,16 @@ export class RestoreService implements AsyncDisposable {
       else if (event.event.kind === "sending") showStream(job, event.event.stream, { state: "running", note: "" });
     };
     const repository = await this.#towards(session, request, { signal });
+    // Reading a large backup takes long, so a merge is checked once more right before its first change.
+    const agree = async (plans: readonly RestorePlan[]): Promise<boolean> => {
+      const deviation = findDeviation(effects, plans);
+      if (deviation) throw planOutdated(deviation);
+      return true;
+    };
     const pending = await PendingRestores.open(session.api, { registry: defaultNotesDirectory(), command });
     const { results, lossReport: report } = await restoreFromRepository({ signal, onEvent }, session, repository, {
       backups: chosen,
-      options: { ...this.#optionsOf(request, { safetySnapshot: true }), shared: { pending } },
+      options: { ...this.#optionsOf(request, { safetySnapshot: true }), shared: { pending }, agree },
     });
     if (report)
       showSummary(job, report, this.#servers.repositoryOptions, () => this.#servers.connectionOptions({ account }));

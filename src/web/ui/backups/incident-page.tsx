@@ -1,9 +1,8 @@
 import { useEffect, useState } from "preact/hooks";
-import type { RestorePlanDocument } from "../../server/api.ts";
 import { TroubleNote } from "../parts/mark.tsx";
 import { JobProgress } from "../parts/steps.tsx";
 import { linkTo, place } from "../place.ts";
-import { callApi } from "../server.ts";
+import { type Plan, requestPlan } from "../stream/request-plan.ts";
 import { RestorePlan } from "../stream/restore-plan.tsx";
 import { useAction } from "../use-document.ts";
 
@@ -12,12 +11,11 @@ export function IncidentPage({ mayRestore }: { readonly mayRestore: boolean }) {
   const { query } = place.value;
   const incident = query.get("id");
   const job = query.get("job");
-  const [plan, setPlan] = useState<RestorePlanDocument>();
+  const [plan, setPlan] = useState<Plan>();
   const { run, trouble } = useAction();
   useEffect(() => {
     setPlan(undefined);
-    const request = { method: "POST", body: { incident } } as const;
-    if (!job) void run(async () => setPlan(await callApi<RestorePlanDocument>("undo/plan", request)));
+    if (!job) void run(async () => setPlan(await requestPlan("undo", { incident })));
   }, [incident, job]);
   return (
     <div class="several">

@@ -1,17 +1,11 @@
 import { useState } from "preact/hooks";
 import { countText } from "../../../text/text.ts";
-import type {
-  BackedUpStream,
-  RestorePlanDocument,
-  RestoreRequest,
-  StreamRow,
-  StreamsAtDocument,
-} from "../../server/api.ts";
+import type { BackedUpStream, RestoreRequest, StreamRow, StreamsAtDocument } from "../../server/api.ts";
 import { listAccounts } from "../account-list.ts";
 import { Mark, Pending, Time, TroubleNote } from "../parts/mark.tsx";
 import { JobProgress } from "../parts/steps.tsx";
 import { choose, linkTo, place } from "../place.ts";
-import { callApi } from "../server.ts";
+import { type Plan, requestPlan } from "../stream/request-plan.ts";
 import { RestorePlan } from "../stream/restore-plan.tsx";
 import { useAction, useDocument } from "../use-document.ts";
 
@@ -67,7 +61,7 @@ function RestoreForm({ streams, expired = 0, at, mayRestore }: FormProps) {
   const chosen = ofAccount.map(({ stream }) => stream).filter((stream) => selected.has(stream));
   // Unlike the selection, this is not in the address: a shared link must not arm a replacement.
   const [replace, setReplace] = useState(false);
-  const [plan, setPlan] = useState<RestorePlanDocument>();
+  const [plan, setPlan] = useState<Plan>();
   const { run, isRunning, trouble } = useAction();
   const found = ofAccount.filter((row) => row.stream.toLowerCase().includes(text.toLowerCase()));
   const select = (names: readonly string[]): void => {
@@ -77,7 +71,7 @@ function RestoreForm({ streams, expired = 0, at, mayRestore }: FormProps) {
   const makePlan = async (): Promise<void> => {
     const [stream = "", ...others] = chosen;
     const body: RestoreRequest = { account, stream, others, at, as: null, replace, merge: !replace };
-    setPlan(await callApi<RestorePlanDocument>("restore/plan", { method: "POST", body }));
+    setPlan(await requestPlan("restore", body));
   };
   const disarm = (): void => {
     select([]);

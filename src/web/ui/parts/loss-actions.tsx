@@ -1,12 +1,22 @@
+import { useEffect, useState } from "preact/hooks";
 import { commandText } from "../../../hints/shell-command.ts";
-import { countText } from "../../../text/text.ts";
-import type { JobDocument, ReleaseOrder, SessionDocument } from "../../server/api.ts";
+import { countText, groupDigits } from "../../../text/text.ts";
+import type {
+  JobDocument,
+  ReleasedLoss,
+  ReleaseOrder,
+  ReleasePlanDocument,
+  ReleaseRequest,
+  SessionDocument,
+} from "../../server/api.ts";
 import type { Problem } from "../../server/documents/problems.ts";
 import { linkTo } from "../place.ts";
 import { callApi } from "../server.ts";
-import { useDocument } from "../use-document.ts";
+import { sentence } from "../texts.ts";
+import { useAction, useDocument } from "../use-document.ts";
 import { Command } from "./command.tsx";
 import { Confirmation } from "./confirmation.tsx";
+import { Time, TroubleNote } from "./mark.tsx";
 import { NotAllowed } from "./not-allowed.tsx";
 
 /** The two ways to close a loss: undo it, or accept it. */
@@ -16,7 +26,7 @@ interface LossActions {
   readonly undoCommand: string | undefined;
   /** Undefined if the loss cannot be accepted. */
   readonly releaseCommand: string | undefined;
-  readonly releaseOrder: ReleaseOrder;
+  readonly releaseRequest: ReleaseRequest;
   readonly isTail: boolean;
 }
 
@@ -25,14 +35,13 @@ export function lossActions(problem: Problem): LossActions | undefined {
   const { kind, actions = [], about, incident, isTail, unreachableAccount } = problem;
   if (kind !== "history" || !(about || incident)) return undefined;
   const commands = new Map(actions.map((action) => [action.role, commandText(action)]));
-  const subject = incident ? countText(incident.streams, "stream") : (about?.stream ?? "");
   return {
     undoLink: incident
       ? linkTo(["incident"], { id: incident.id })
-      : linkTo(["streams", about?.account ?? "", subject], { undo: "last" }),
+      : linkTo(["streams", about?.account ?? "", about?.stream ?? ""], { undo: "last" }),
     undoCommand: unreachableAccount ? undefined : commands.get("recover"),
     releaseCommand: commands.get("accept"),
-    releaseOrder: { ...about, incident: incident?.id, confirm: subject },
+    releaseRequest: { ...about, incident: incident?.id },
     isTail: isTail === true,
   };
 }
@@ -49,30 +58,71 @@ export function LossCommands({ loss: { undoCommand, isTail } }: { readonly loss:
   );
 }
 
-export function AcceptLoss({ loss: { releaseOrder, releaseCommand } }: { readonly loss: LossActions }) {
+export function AcceptLoss({ loss: { releaseRequest, releaseCommand } }: { readonly loss: LossActions }) {
   return (
     <div class="problem">
-      <Release order={releaseOrder} />
+      <Release key={JSON.stringify(releaseRequest)} request={releaseRequest} />
       <p>Equivalent command:</p>
       {releaseCommand && <Command text={releaseCommand} />}
     </div>
   );
 }
 
-function Release({ order }: { readonly order: ReleaseOrder }) {
+/** The list is loaded once, so that it does not change between reading and confirming. */
+function Release({ request }: { readonly request: ReleaseRequest }) {
   const { document: session } = useDocument<SessionDocument>("session");
-  const begin = async (): Promise<void> => {
+  const [plan, setPlan] = useState<ReleasePlanDocument>();
+  const { run, trouble } = useAction();
+  const load = async (): Promise<void> =>
+    setPlan(await callApi<ReleasePlanDocument>("release/plan", { method: "POST", body: request }));
+  useEffect(() => void run(load), []);
+  if (!plan || !session) return trouble ? <TroubleNote trouble={trouble} /> : <p role="status">Listing the losses …</p>;
+  const begin = async ([confirm = ""]: readonly string[]): Promise<void> => {
+    const order: ReleaseOrder = { ...request, plan: plan.plan, confirm };
     const { id } = await callApi<JobDocument>("release", { method: "POST", body: order });
     location.assign(linkTo([], { job: id }));
   };
-  if (!session) return null;
-  if (!session.allow.includes("restore")) return <NotAllowed action="Accepting a loss" change="restore" />;
   return (
-    <Confirmation words={[order.confirm]} action="Accept and clear the alarm" onConfirm={begin}>
+    <>
+      <LossList losses={plan.losses} />
+      {session.allow.includes("restore") ? (
+        <Confirmation
+          key={plan}
+          words={[plan.confirm]}
+          action="Accept and clear the alarm"
+          onConfirm={begin}
+          onRenew={load}
+        >
+          <p>
+            This clears the alarm and allows retention to delete the backups listed above. The action is recorded in the
+            repository under the user name {session.user}.
+          </p>
+        </Confirmation>
+      ) : (
+        <NotAllowed action="Accepting a loss" change="restore" />
+      )}
+    </>
+  );
+}
+
+function LossList({ losses }: { readonly losses: readonly ReleasedLoss[] }) {
+  return (
+    <>
       <p>
-        This clears the alarm and allows retention to delete the last backups from before the loss. The action is
-        recorded in the repository under the user name {session.user}.
+        <strong>{losses.length === 1 ? "1 loss" : `${groupDigits(losses.length)} losses`} will be accepted:</strong>
       </p>
-    </Confirmation>
+      <ul class="released" aria-label="Losses to accept">
+        {losses.map(({ stream, text, backup }, index) => (
+          <li key={index}>
+            {sentence(`${stream}: ${text}`, { isContinued: true })}
+            {backup && (
+              <p class="soft">
+                Last backup before the loss: <Time at={backup.at} isFull />, {countText(backup.messages, "message")}
+              </p>
+            )}
+          </li>
+        ))}
+      </ul>
+    </>
   );
 }

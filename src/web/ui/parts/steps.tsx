@@ -5,7 +5,7 @@ import { choose, linkTo, place } from "../place.ts";
 import { inOwnZone } from "../texts.ts";
 import { type Loaded, useDocument } from "../use-document.ts";
 import { Command } from "./command.tsx";
-import { TroubleNote } from "./mark.tsx";
+import { Time, TroubleNote } from "./mark.tsx";
 
 const signs: Readonly<Record<ClusterStep["state"], string>> = {
   planned: "",
@@ -89,6 +89,9 @@ interface JobProps {
 /** A restore or a recovery, while it runs and afterwards. */
 export function JobProgress({ id, lead }: JobProps) {
   const { document: job, trouble } = useJob(id);
+  // After a restart, the last event may still say that the job is running.
+  const isForgotten = trouble?.code === "OBJECT_MISSING" && (job === undefined || job.state === "running");
+  if (isForgotten) return <ForgottenJob what={job?.what} />;
   if (!job) return trouble ? <TroubleNote trouble={trouble} /> : <p role="status">Starting …</p>;
   return (
     <section class="card flow job" aria-labelledby="job">
@@ -101,6 +104,9 @@ export function JobProgress({ id, lead }: JobProps) {
         )}
       </header>
       {lead?.(job)}
+      <p class="soft">
+        Started by {job.user} at <Time at={job.startedAt} />
+      </p>
       {job.target?.map((line) => (
         <p key={line}>{line}</p>
       ))}
@@ -117,6 +123,24 @@ export function JobProgress({ id, lead }: JobProps) {
         {job.steps.length > maxSteps ? <ManySteps steps={job.steps} /> : <Steps steps={job.steps} />}
         {job.summary && <Summary parts={job.summary} />}
       </div>
+    </section>
+  );
+}
+
+function ForgottenJob({ what = "Job" }: { readonly what: string | undefined }) {
+  return (
+    <section class="card flow job" aria-labelledby="job">
+      <header>
+        <h2 id="job">{what}: outcome unknown</h2>
+        <button type="button" onClick={closeJob}>
+          Close
+        </button>
+      </header>
+      <p class="note late">
+        Relight was restarted, or the job finished too long ago. <a href={linkTo(["activity"])}>Activity</a> shows
+        whether the job finished. If it has no result there, it was interrupted: check the{" "}
+        <a href={linkTo([])}>Overview</a> for an alarm with the next step.
+      </p>
     </section>
   );
 }

@@ -1,9 +1,10 @@
 import { useState } from "preact/hooks";
 import { formatBytes } from "../../../text/text.ts";
-import type { RestorePlanDocument, StreamRow, UndoRequest, ValuesDocument } from "../../server/api.ts";
+import type { StreamRow, UndoRequest, ValuesDocument } from "../../server/api.ts";
 import { Time, TroubleNote } from "../parts/mark.tsx";
 import { apiUrl, callApi } from "../server.ts";
 import { useAction } from "../use-document.ts";
+import { type Plan, requestPlan } from "./request-plan.ts";
 import { RestorePlan } from "./restore-plan.tsx";
 
 export interface BucketPlace {
@@ -23,14 +24,14 @@ interface Props extends BucketPlace {
 /** What can be done with one key or object: see its values, download one, and take it back to one. */
 export function KeyActions({ path, row: { account, stream }, mayRestore, name, at, newest }: Props) {
   const [history, setHistory] = useState<ValuesDocument>();
-  const [plan, setPlan] = useState<RestorePlanDocument>();
+  const [plan, setPlan] = useState<Plan>();
   const { run, isRunning, trouble } = useAction();
   const query = (moment: string | null): URLSearchParams =>
     new URLSearchParams({ name, ...(moment && { at: moment }) });
   const goBack = (to: string): Promise<void> =>
     run(async () => {
       const body: UndoRequest = { account, stream, to, key: name };
-      setPlan(await callApi<RestorePlanDocument>("undo/plan", { method: "POST", body }));
+      setPlan(await requestPlan("undo", body));
     });
   const choices = (moment: string | null) => (
     <>

@@ -1,6 +1,6 @@
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { countText } from "../../../text/text.ts";
-import type { JobDocument, RestoreOrder, RestorePlanDocument } from "../../server/api.ts";
+import type { JobDocument, RestoreOrder } from "../../server/api.ts";
 import { Advice } from "../parts/advice.tsx";
 import { Command } from "../parts/command.tsx";
 import { Confirmation } from "../parts/confirmation.tsx";
@@ -9,9 +9,11 @@ import { NotAllowed } from "../parts/not-allowed.tsx";
 import { choose, place } from "../place.ts";
 import { callApi } from "../server.ts";
 import { inOwnZone, sentence } from "../texts.ts";
+import type { Plan } from "./request-plan.ts";
+import { noChoices } from "./restore-address.ts";
 
 interface Props {
-  readonly plan: RestorePlanDocument;
+  readonly plan: Plan;
   readonly mayRestore: boolean;
   readonly action?: "Restore" | "Undo";
   /** Asks for the plan of the other way to merge. */
@@ -21,7 +23,10 @@ interface Props {
 }
 
 /** What a restore would do. It begins when somebody has typed what it is about. */
-export function RestorePlan({ plan, mayRestore, action = "Restore", onAppend, onBegun }: Props) {
+export function RestorePlan({ plan: original, mayRestore, action = "Restore", onAppend, onBegun }: Props) {
+  const [renewal, setRenewal] = useState<{ readonly original: Plan; readonly plan: Plan }>();
+  const plan = renewal?.original === original ? renewal.plan : original;
+  const renew = async (): Promise<void> => setRenewal({ original, plan: await plan.renew() });
   const { steps, warnings, refusals, command, confirm } = plan;
   // Where no server was reached there is a command, and no plan.
   const canBegin = mayRestore && plan.plan !== "";
@@ -29,12 +34,13 @@ export function RestorePlan({ plan, mayRestore, action = "Restore", onAppend, on
   useEffect(() => {
     title.current?.parentElement?.scrollIntoView({ block: "nearest" });
     title.current?.focus();
-  }, []);
+  }, [plan]);
   const begin = async ([typed = ""]: readonly string[]): Promise<void> => {
     const order: RestoreOrder = { plan: plan.plan, confirm: typed };
     const { id } = await callApi<JobDocument>("restore", { method: "POST", body: order });
     onBegun?.();
     choose({
+      ...noChoices,
       job: id,
       undo: null,
       consumer: null,
@@ -45,6 +51,9 @@ export function RestorePlan({ plan, mayRestore, action = "Restore", onAppend, on
   };
   return (
     <div class="plan">
+      {plan.found?.map((text) => (
+        <p key={text}>{inOwnZone(text)}</p>
+      ))}
       <h3 ref={title} tabIndex={-1}>
         {refusals.length > 0 ? `This ${action.toLowerCase()} is not possible` : "Planned changes"}
       </h3>
@@ -87,7 +96,7 @@ export function RestorePlan({ plan, mayRestore, action = "Restore", onAppend, on
       )}
       {refusals.length === 0 && (
         <>
-          {canBegin && <Confirmation words={[confirm]} action={action} onConfirm={begin} />}
+          {canBegin && <Confirmation key={plan} words={[confirm]} action={action} onConfirm={begin} onRenew={renew} />}
           {!mayRestore && <NotAllowed action={action} change="restore" />}
           <p>{canBegin ? "Equivalent command:" : `${action} from the command line:`}</p>
           <Command text={command} />

@@ -1,11 +1,11 @@
 import { useEffect, useState } from "preact/hooks";
-import type { RestorePlanDocument, StreamDocument, UndoRequest } from "../../server/api.ts";
+import type { StreamDocument, UndoRequest } from "../../server/api.ts";
 import { TroubleNote } from "../parts/mark.tsx";
-import { choose } from "../place.ts";
-import { callApi } from "../server.ts";
-import { inOwnZone } from "../texts.ts";
+import { choose, place } from "../place.ts";
 import { useAction } from "../use-document.ts";
 import { OptionFields } from "./option-fields.tsx";
+import { type Plan, requestPlan } from "./request-plan.ts";
+import { chooseOptions, noChoices, readOptions } from "./restore-address.ts";
 import { applicableOptions, effectiveOptions, type RestoreOptions } from "./restore-modes.ts";
 import { RestorePlan } from "./restore-plan.tsx";
 import { RestoreStepper } from "./restore-stepper.tsx";
@@ -17,23 +17,23 @@ interface Props extends Pick<UndoRequest, "consumer" | "to"> {
 
 /** The plan to undo a stream's last loss, or to put a consumer back. It is made once, so that it stays as it is while somebody reads it. */
 export function UndoPanel({ stream, consumer, to, mayRestore }: Props) {
-  const [plan, setPlan] = useState<RestorePlanDocument>();
-  const [options, setOptions] = useState<RestoreOptions>({});
+  const [plan, setPlan] = useState<Plan>();
+  const options = readOptions(place.value.query);
   const { run, isRunning, trouble } = useAction();
   const applies = applicableOptions(stream, "merge", { append: plan?.appends });
   const makePlan = (selected: RestoreOptions): void => {
     const { account, stream: name } = stream.row;
     const body: UndoRequest = { account, stream: name, consumer, to, ...effectiveOptions(stream, "merge", selected) };
-    setOptions(selected);
+    chooseOptions(selected);
     setPlan(undefined);
-    void run(async () => setPlan(await callApi<RestorePlanDocument>("undo/plan", { method: "POST", body })));
+    void run(async () => setPlan(await requestPlan("undo", body)));
   };
-  useEffect(() => makePlan({}), []);
+  useEffect(() => makePlan(options), []);
   return (
     <section class="card flow" aria-labelledby="undo">
       <header>
         <h2 id="undo">{consumer === undefined ? "Undo the latest data loss" : `Reset consumer ${consumer}`}</h2>
-        <button type="button" onClick={() => choose({ undo: null, consumer: null })}>
+        <button type="button" onClick={() => choose({ ...noChoices, undo: null, consumer: null })}>
           Cancel
         </button>
       </header>
@@ -46,9 +46,6 @@ export function UndoPanel({ stream, consumer, to, mayRestore }: Props) {
       />
       <TroubleNote trouble={trouble} />
       {!plan && !trouble && <p role="status">Planning …</p>}
-      {plan?.found?.map((text) => (
-        <p key={text}>{inOwnZone(text)}</p>
-      ))}
       {plan && (
         <RestorePlan
           plan={plan}

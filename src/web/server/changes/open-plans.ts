@@ -1,0 +1,51 @@
+import { RelightError } from "../../../errors.ts";
+import type { Clock } from "../../../system/clock.ts";
+import { planMs } from "./servers.ts";
+
+/** A user's oldest plan is dropped beyond this number. Nobody's plans count against those of another user. */
+export const maxPlansPerUser = 32;
+
+interface Entry<Plan> {
+  readonly user: string;
+  readonly plan: Plan;
+  /** By `Clock.monotonic`. */
+  readonly until: number;
+}
+
+/** The plans that can still be confirmed, each by the user who requested it. Plans are plain data, and hold no connection. */
+export class OpenPlans<Plan> {
+  readonly #clock: Clock;
+  /** By ID, oldest first. */
+  readonly #entries = new Map<string, Entry<Plan>>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  add(id: string, user: string, plan: Plan): void {
+    this.#dropExpired();
+    this.#entries.set(id, { user, plan, until: this.#clock.monotonic() + planMs });
+    const ofUser = [...this.#entries].filter(([, entry]) => entry.user === user);
+    for (const [oldId] of ofUser.slice(0, -maxPlansPerUser)) this.#entries.delete(oldId);
+  }
+
+  /** Throws PLAN_OUTDATED, also for the plan of another user. */
+  get(id: string, user: string): Plan {
+    this.#dropExpired();
+    const entry = this.#entries.get(id);
+    if (entry?.user === user) return entry.plan;
+    throw planOutdated("the plan has expired, or another job has changed its streams");
+  }
+
+  drop(matches: (plan: Plan) => boolean): void {
+    for (const [id, { plan }] of this.#entries) if (matches(plan)) this.#entries.delete(id);
+  }
+
+  #dropExpired(): void {
+    const now = this.#clock.monotonic();
+    for (const [id, { until }] of this.#entries) if (now > until) this.#entries.delete(id);
+  }
+}
+
+export const planOutdated = (reason: string): RelightError =>
+  new RelightError("PLAN_OUTDATED", reason, { hint: "This plan was not run. Create a new plan and review it." });
