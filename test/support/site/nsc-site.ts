@@ -44,7 +44,7 @@ export class NscSite implements AsyncDisposable {
   static async create(version: string): Promise<NscSite> {
     const directory = await mkdtemp(join(tmpdir(), "relight-nsc-"));
     const site = new NscSite(directory, await Nsc.find(directory), version, await freePorts(9));
-    await site.nsc.run("add operator acme --sys --generate-signing-key");
+    await site.nsc.run("add operator acme --sys --generate-signing-key --alg ed25519");
     await mkdir(join(directory, "old"));
     await writeFile(site.credsFile("sys"), await site.nsc.run("generate creds -a SYS -n sys"));
     return site;
