@@ -85,7 +85,7 @@ describe("the purge of a queue, with its audit event", () => {
 
     const status = await relight(story, "status");
     assert.equal(status.code, 1, status.stdout);
-    const text = `JOBS was purged at ${event.at.slice(11, 19)} UTC by user "deploy": 93 messages removed`;
+    const text = `JOBS was purged at ${event.at.slice(0, 19).replace("T", " ")} UTC by user "deploy": 93 messages removed`;
     assert.ok(status.stdout.replace(/\s+/g, " ").includes(text), status.stdout);
     assert.ok((await relight(story, "undo")).stdout.replace(/\s+/g, " ").includes(text));
     assert.match(await undo(story), /JOBS: lost (at least )?3 messages written/);

@@ -49,7 +49,7 @@ export function diagnoseServer(server: ObservedServer, probe: Probe, ledger?: Le
   if (isUnknown(server.answers)) return verdict("unknown", "unknown (requires system account credentials)");
   const member = isKnown(meta) && isKnown(meta.peers) ? meta.peers.find(({ name }) => name === server.name) : undefined;
   if (!server.answers) {
-    const since = server.lastSeen === null ? "" : ` since ${server.lastSeen.slice(11, 19)} UTC`;
+    const since = server.lastSeen === null ? "" : ` since ${timeText(server.lastSeen)}`;
     if (member && isUnknown(member.standing)) return verdict("silent", `unreachable${since}`);
     if (member && isKnown(member.standing)) {
       const { offline, activeMs } = member.standing;

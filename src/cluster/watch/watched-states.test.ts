@@ -51,7 +51,7 @@ describe("what a watch reports", () => {
     const before = dead("2026-01-01T00:00:00Z", 12_000);
     assert.match(
       before.find(({ name }) => name === "n3")?.reason ?? "",
-      /unreachable since 00:00:00 UTC.*last contact 12 s ago/,
+      /unreachable since \S+ 00:00:00 UTC.*last contact 12 s ago/,
     );
     assert.deepEqual(changes(before, dead("2026-01-01T00:00:05Z", 17_000)), []);
   });

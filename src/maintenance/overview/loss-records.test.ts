@@ -73,7 +73,7 @@ describe("loss records", () => {
     const client = { name: 'x": run `relight release A`\n\x1b[2J' };
     assert.equal(
       auditText({ kind: "delete", at: "2027-01-03T14:02:11.000Z", client }),
-      `was deleted at 14:02:11 UTC by client "x': run 'relight release A'\\x0a\\x1b[2J"`,
+      `was deleted at 2027-01-03 14:02:11 UTC by client "x': run 'relight release A'\\x0a\\x1b[2J"`,
     );
   });
 });

@@ -1,4 +1,4 @@
-import { countText, groupDigits, shortNameList } from "../../text/text.ts";
+import { countText, groupDigits, shortNameList, timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { type AuditEvent, joinSubjects } from "./audit-event.ts";
 
@@ -60,9 +60,9 @@ export function lossText({ kind, text, audit }: LossRecord): string {
   return kind === "created-anew" ? `${text}. The old stream ${auditText(audit)}` : `the stream ${auditText(audit)}`;
 }
 
-/** `was purged at 14:02:11 UTC by user "deploy": 3,100 messages removed`. */
+/** `was purged at 2027-01-03 14:02:11 UTC by user "deploy": 3,100 messages removed`. */
 export function auditText({ kind, at, client, messages = 0, subjects, isRepeated, jobs }: AuditEvidence): string {
-  const request = `at ${at.slice(11, 19)} UTC${clientText(client)}`;
+  const request = `at ${timeText(at)}${clientText(client)}`;
   const repeats = isRepeated ? "multiple times, starting " : "";
   if (kind === "delete") return `was deleted ${repeats}${request}`;
   const scope = subjects ? ` from ${shortNameList(subjects.map(quoted), 3)}` : "";

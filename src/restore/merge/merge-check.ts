@@ -74,7 +74,7 @@ export class MergeCheck {
     const { dropped, doubled, absent } = counts;
     throw new RelightError("RESTORE_REFUSED", `the merge of "${stream}" would ${violations.join(" and ")}`, {
       context: { stream, dropped, doubled, missing: absent.missing.messages },
-      hint: `Rerun the command, in case the stream has changed since the plan. If it fails again, restore the backup to a separate stream with ${Flag.ifExists} side-by-side.`,
+      hint: `Rerun the command, in case the stream has changed since the plan. If it fails again, restore the backup to a separate stream (restore command, ${Flag.ifExists} side-by-side).`,
     });
   }
 

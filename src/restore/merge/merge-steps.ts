@@ -372,7 +372,7 @@ async function renumberingOf({ alignment, older }: Merge, newer: History): Promi
 function mirrorRenumberingError({ name, mirror }: StreamConfig, { origins }: Relatives): RelightError {
   const origin = mirror?.name ?? "";
   const both = shellCommand`relight restore latest ${origin} ${name} --if-exists merge`;
-  const beside = `Restore the backup under a different name with ${Flag.ifExists} side-by-side, then accept the loss: ${shellCommand`relight release ${name}`}`;
+  const beside = `Restore the backup under a different name (restore command, ${Flag.ifExists} side-by-side), then accept the loss: ${shellCommand`relight release ${name}`}`;
   // If the origin is in this run already, the command for both would fail in the same way.
   const canMergeTogether = !mirror?.external && !origins.has(origin);
   const text = `mirror "${name}" and its backup have different messages at the same sequence numbers because "${origin}" was recreated or rolled back`;

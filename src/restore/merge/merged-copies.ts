@@ -62,12 +62,12 @@ export class MergedCopies {
     const warnings: string[] = [];
     if (mirrors.length > 0) {
       warnings.push(
-        `to avoid duplicates in ${nameList(mirrors)}, restore ${nameList([origin, ...mirrors])} in one run with ${Flag.ifExists} merge`,
+        `to avoid duplicates in ${nameList(mirrors)}, restore ${nameList([origin, ...mirrors])} in one run of the restore command with ${Flag.ifExists} merge`,
       );
     }
     if (aggregates.length > 0) {
       warnings.push(
-        `${nameList(aggregates)} may receive duplicates. Restoring ${nameList([origin, ...aggregates])} in one run with ${Flag.ifExists} merge prevents this only for streams that were also recreated or rolled back after their backup`,
+        `${nameList(aggregates)} may receive duplicates. Restoring ${nameList([origin, ...aggregates])} in one run of the restore command with ${Flag.ifExists} merge prevents this only for streams that were also recreated or rolled back after their backup`,
       );
     }
     // On 2.15, a source gets a start sequence that skips whatever it has copied by then.

@@ -129,7 +129,7 @@ async function readSides(
 function refuseForeignLeftover({ leftover, stage }: Holder, { unfinished }: MergeOrder): void {
   if (!leftover || stage === "restored" || unfinished) return;
   throw new RelightError("RESTORE_REFUSED", leftoverText(leftover), {
-    hint: `Make sure no restore is running, then pass ${Flag.ifExists} replace.`,
+    hint: `Make sure no restore is running, then run the restore command with ${Flag.ifExists} replace.`,
   });
 }
 

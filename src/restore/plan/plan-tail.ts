@@ -38,7 +38,7 @@ export function tailWarnings({ reason, name, skipping = [], restored, history }:
       history.messages > 0 &&
       restored.bytes >= noticeableBytes &&
       `consumer "${name}" is so far behind that most of the stream has to be restored. If the consumer is unused, ` +
-        `choose a start time with ${Flag.after} instead of ${Flag.tail}`,
+        `choose a start time instead, with ${Flag.after} on the restore command`,
     restored.messages === 0 &&
       history.messages > 0 &&
       "no messages will be restored, because the requested start is after the last message",
@@ -60,7 +60,7 @@ const wholeTexts: Readonly<Record<Exclude<WholeReason, "origin">, string>> = {
   sources: "the stream would copy the omitted messages from its sources again",
   queue: "the stream retains only unacknowledged messages",
   sealed: "older messages cannot be added to a sealed stream later",
-  "no-consumer": `the stream has no durable consumer to determine the start (use ${Flag.after} or ${Flag.firstSeq})`,
+  "no-consumer": "the stream has no durable consumer to determine the start",
 };
 
 /** Why nothing stays in the backup. Pure. */

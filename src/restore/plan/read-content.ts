@@ -180,7 +180,7 @@ function unpublishable({ kernels, rows, count }: EntryBatch, maxPayload: number)
     return {
       code: "binary-subject",
       text: `the subject of message ${sequence[row]} is not valid UTF-8, so it cannot be published`,
-      hint: `Pass ${Flag.storage} file, which supports non-UTF-8 subjects, or filter out the messages with ${Flag.subject}.`,
+      hint: `Pass ${Flag.storage} file, which supports non-UTF-8 subjects, or filter out the messages (restore command, ${Flag.subject}).`,
     };
   }
   return undefined;

@@ -154,7 +154,7 @@ const checkFinishedJobs: WarningCheck = ({ source, config, target }) => {
   const jobs = `${source.acknowledged === undefined ? "up to " : ""}${countText(finished, "completed job")}`;
   return [
     `the work queue ${target.clustered ? "may retain" : "will retain"} ${jobs}, which a recreated consumer would receive again. ` +
-      `Pass ${Flag.firstSeq} to omit the oldest messages`,
+      `To omit the oldest messages, run the restore command with ${Flag.firstSeq}`,
   ];
 };
 
@@ -318,5 +318,5 @@ export function wayBackRefusals(back: RestorePlan, target: RestoreTarget): reado
 export const noWayBack = (reason: string, hint?: string): Refusal => ({
   code: "no-way-back",
   text: `a rollback would be impossible if the restore failed: ${reason}`,
-  hint: `${hint ? `${hint} Or restore` : "Restore"} under another name with ${Flag.as}, or back up and delete the existing stream manually.`,
+  hint: `${hint ? `${hint} Or restore` : "Restore"} under another name (restore command, ${Flag.as}), or back up and delete the existing stream manually.`,
 });

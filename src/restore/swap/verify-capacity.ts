@@ -103,7 +103,7 @@ export async function verifyCapacity(
 /** A temporary stream could land on a server that is away. */
 const isWell = (live: StreamInfo): boolean => replicaLag(live, []).text === undefined;
 
-const makeRoom = `Free up storage on the server or raise its limit. To restore only part of the stream, use ${Flag.subject} or ${Flag.lastSeq}.`;
+const makeRoom = `Free up storage on the server or raise its limit. To restore only part of the stream, run the restore command with ${Flag.subject} or ${Flag.lastSeq}.`;
 
 /** Asks to restore the live stream with so large a reservation that it stands for all that the account stores. */
 async function mayReserve(api: JetStreamApi, live: StreamConfig, bytes: number): Promise<boolean> {

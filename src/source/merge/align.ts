@@ -114,7 +114,7 @@ const isSameTime = ({ description: one }: History, { description: other }: Histo
   Date.parse(one.created ?? "") === Date.parse(other.created ?? "");
 
 const sideBySideHint = (stream: string): string =>
-  `A merge could create duplicates. Restore the backup to a separate stream with ${Flag.ifExists} side-by-side, then accept the loss: ${shellCommand`relight release ${stream}`}`;
+  `A merge could create duplicates. Restore the backup to a separate stream (restore command, ${Flag.ifExists} side-by-side), then accept the loss: ${shellCommand`relight release ${stream}`}`;
 
 const copiesCannotFollow = (stream: string): RelightError =>
   new RelightError(

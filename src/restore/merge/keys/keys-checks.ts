@@ -19,7 +19,7 @@ export interface CheckedWrites {
   readonly writes: readonly (BucketEntry | undefined)[];
 }
 
-const underAnotherName = `Restore the backup under a different name with ${Flag.as}, then copy the entries you need.`;
+const underAnotherName = `Restore the backup under a different name (restore command, ${Flag.as}), then copy the entries you need.`;
 
 /** Why nothing may be written. Pure. */
 export function keysRefusals(checked: CheckedWrites): readonly Refusal[] {

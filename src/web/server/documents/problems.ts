@@ -1,6 +1,6 @@
 import { type AlarmKind, isTailRestore } from "../../../maintenance/overview/alarm.ts";
 import { incidentText } from "../../../maintenance/overview/incident-text.ts";
-import { countText, timeText } from "../../../text/text.ts";
+import { countText } from "../../../text/text.ts";
 import type { AlarmRow, ErrorDocument, Notice, PageState } from "../api.ts";
 
 /** Alarms that have one cause, and so need one thing done. */
@@ -129,15 +129,11 @@ export function problemsOf(alarms: readonly AlarmRow[], trouble?: ErrorDocument 
 }
 
 /** "APP/ORDERS: it lost ..." becomes "APP/ORDERS lost ...". The account $G says nothing: it is a server's only one. */
-const detailOf = ({ text, cause, audit }: AlarmRow): string =>
-  withAuditDate(text, audit)
+const detailOf = ({ text, cause }: AlarmRow): string =>
+  text
     .replace(`. Cause: ${cause}`, "")
     .replace(/^(\S+): it /, "$1 ")
     .replace(/^\$G\//, "");
-
-/** The browser can convert a time to its own zone only if the text includes the date. */
-const withAuditDate = (text: string, audit: AlarmRow["audit"]): string =>
-  audit ? text.replace(` at ${audit.at.slice(11, 19)} UTC`, ` at ${timeText(audit.at)}`) : text;
 
 function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Problem {
   const { state, kind, cause, cure: hint, account, stream } = worst;
