@@ -50,6 +50,7 @@ export interface UndoFlags
     OneStreamFlags {
   readonly at?: Date | undefined;
   readonly key?: readonly string[] | undefined;
+  readonly revision?: string | undefined;
   readonly consumer?: string | undefined;
   readonly missed?: boolean | undefined;
 }
@@ -133,9 +134,9 @@ export async function undoStream(
   flags: UndoFlags,
 ): Promise<UndoneStream> {
   const { session } = context;
-  const { at: to, key: keys, consumer, missed } = flags;
+  const { at, key: keys, revision, consumer, missed } = flags;
   const { chosen, results } = await restoreFromRepository(context, session, repository, {
-    backups: { purpose: "undo", snapshot: "latest", at: to, streams: [stream], keys, consumer, missed },
+    backups: { purpose: "undo", snapshot: "latest", at, streams: [stream], keys, revision, consumer, missed },
     options: engineOptions(context, { ...flags, ifExists: "merge" }, await oneStreamOptions(flags)),
     onChosen: async ({ selected, accidents: [latest], consumerAccident }) => {
       suggestTargetAccount((selected.states[0] as StreamState).entry.account);
@@ -145,6 +146,7 @@ export async function undoStream(
     agreeToOverwrite: confirmOverwrite(flags, context.signal),
   });
   const { accidents, consumerAccident } = chosen;
+  const to = at ?? chosen.choices.bucket?.to;
   const { entry } = chosen.selected.states[0] as StreamState;
   const name = nameToType(session, entry);
   const skipped = results[0]?.status === "skipped" ? results[0].plan : undefined;
@@ -155,6 +157,7 @@ export async function undoStream(
   const { former = [] } = isIdle && !to ? await (await Accidents.open(repository, session)).ofConsumers(entry) : {};
   const otherConsumers = consumerAccidents(entry, former);
   const nextTry = async (): Promise<NextTry | undefined> => {
+    if (revision !== undefined) return undefined;
     if (wholeBucket) return askForTime(wholeBucket);
     if (!isIdle) return afterMove(results[0]?.plan, to, entry);
     return to ? await beforeAccident(session, repository, entry, to) : undefined;

@@ -15,7 +15,7 @@ export interface KeyVersionsJson {
     readonly current: (VersionJson & { readonly deleted: boolean }) | null;
     /** Newest first. `at` is the value for `--at` that restores the version, and `command` does that. */
     readonly versions: readonly (VersionJson & { readonly at: string; readonly command: string })[];
-    /** Older versions exist, but are not listed. */
+    /** Other versions exist, but are not listed: older ones, or those that no `--at` selects. */
     readonly more_versions: boolean;
   }[];
   /** More keys match. The most recently written ones are listed. */

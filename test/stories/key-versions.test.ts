@@ -41,7 +41,7 @@ describe("KY-12: an undo with --key and without --at", () => {
     await bucket.put("db.host", "wrong");
     const output = await stage.expect(3, "undo", "conf", "--key", "db.host");
     assert.match(output, /Relight did not revert key "db.host"/);
-    const commands = output.match(/relight undo .*--at .*/g) ?? [];
+    const commands = output.match(/relight undo .*--revision .*/g) ?? [];
     assert.equal(commands.length, 2, output);
     assert.doesNotMatch(output, /second|wrong/);
     const pasted = await pasteIntoShell(stage.path(""), `${commands[1]} --yes`, {});

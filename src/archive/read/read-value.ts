@@ -12,6 +12,11 @@ export interface StoredValue {
 /** Finds a payload, the newest value of a key, or an object. Throws what {@link findValue} throws. */
 export async function readValue({ signal }: Context, source: MessageSource, wanted: WantedValue): Promise<StoredValue> {
   const message = await findValue(source, wanted, signal);
-  const isObject = "name" in wanted && message.subject.startsWith("$O.");
+  return "name" in wanted ? valueOfEntry({ signal }, source, message) : { message, content: [message.payload] };
+}
+
+/** The value that a bucket's entry stands for: its payload, or the object that it describes. */
+export function valueOfEntry({ signal }: Context, source: MessageSource, message: ArchivedMessage): StoredValue {
+  const isObject = message.subject.startsWith("$O.");
   return { message, content: isObject ? objectContent(source, message, signal) : [message.payload] };
 }

@@ -55,7 +55,10 @@ export const isDeletion = (message: ArchivedMessage): boolean =>
   isKeyMarker(message.headers) || (message.subject.startsWith("$O.") && objectDescription(message)?.deleted === true);
 
 /** The messages of what was asked for. Throws USAGE for a name where the stream is no bucket. Pure. */
-export function selectionForValue({ name: source, config }: MessageSource, wanted: WantedValue): MessageSelection {
+export function selectionForValue(
+  { name: source, config }: Pick<MessageSource, "name" | "config">,
+  wanted: WantedValue,
+): MessageSelection {
   if ("sequence" in wanted) return { firstSequence: wanted.sequence, lastSequence: wanted.sequence };
   const kind = config && bucketKind(config);
   if (!kind) {

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { parseMessageId } from "../../formats/message-id.ts";
 import type { StreamName } from "../../repository/snapshots/kept-backups.ts";
 import { wasPresent } from "../../repository/snapshots/snapshot.ts";
 import { type ContextJson, streamContextJson } from "../../results/message-json.ts";
@@ -24,6 +25,7 @@ import { performCommand } from "../perform-command.ts";
 export interface RepositoryMessageFlags extends MessageFlags, RepositoryFlags {
   readonly at?: Date;
   readonly key?: boolean;
+  readonly revision?: string;
 }
 
 export function registerRepositoryList(parent: Command): void {
@@ -103,6 +105,7 @@ export function registerRepositoryCat(parent: Command): void {
       )
       .addOption(flagOption("at"))
       .addOption(flagOption("isKey"))
+      .addOption(flagOption("revision", "read this revision of the key or object; with latest, search all backups"))
       .addOption(jsonOption("print the whole message as JSON")),
   );
   command.addHelpText(
@@ -110,6 +113,7 @@ export function registerRepositoryCat(parent: Command): void {
     examples(
       "cat latest ORDERS 4711 | jq .",
       "cat latest KV_users alice --at 2026-12-18T03:10:00Z",
+      "cat latest KV_users alice --revision 7",
       "cat latest OBJ_reports june.pdf > june.pdf",
     ),
   );
@@ -122,6 +126,15 @@ export function registerRepositoryCat(parent: Command): void {
         const { readValue } = await import("../../archive/read/read-value.ts");
         const repository = await openRepositoryFromFlags(flags);
         for (const state of await selectStreams(repository, { snapshot, at: flags.at, streams: [stream] })) {
+          if (flags.revision !== undefined) {
+            const { keyOf } = await import("../../repository/snapshots/latest-entries.ts");
+            const { readRevision } = await import("../../source/find-message.ts");
+            const wanted = { id: parseMessageId(flags.revision), name: text };
+            const searchesAll = snapshot === "latest" && !flags.at;
+            const value = await readRevision(context, repository, state, { ...wanted, searchesAll });
+            await context.onEvent({ ...value, fields: streamContextJson(keyOf(state.entry), shownNames()) });
+            continue;
+          }
           const source = await streamSource(repository, state);
           printWarnings(toStreamWarnings(source.name, source.warnings));
           const fields = { ...fieldsOf(source), ...(source.warnings.length > 0 ? { warnings: source.warnings } : {}) };

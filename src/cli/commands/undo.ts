@@ -34,6 +34,7 @@ import { damagedStreams, repeatedFlags, withFallback } from "../with-fallback.ts
 interface Flags extends RepositoryFlags {
   readonly at?: Date;
   readonly key?: readonly string[];
+  readonly revision?: string;
   readonly consumer?: string;
   readonly missed?: boolean;
   readonly tail?: boolean;
@@ -64,7 +65,7 @@ export function registerUndo(parent: Command): void {
           "During the swap, publishes are rejected and consumers wait. With --append, the lost messages are published to the end\n" +
           "of the stream instead, with no downtime, and every consumer receives them. Append is the default for a recreated work queue.\n\n" +
           "KV buckets and object stores stay online: old values are written as new revisions. To revert individual keys that were\n" +
-          "overwritten or deleted, use --at. With --key but no --at, the command lists earlier versions and exits with code 3.\n\n" +
+          "overwritten or deleted, use --at or --revision. With only --key, the command lists revisions and exits with code 3.\n\n" +
           "With --consumer, a consumer is restored to its position before it was deleted or recreated, or to its position at --at.\n" +
           "Messages are not changed. The consumer is reset on the server if possible; otherwise the stream is rebuilt.\n" +
           "If the reset fails, add --no-append to rebuild the stream instead.\n\n" +
@@ -73,6 +74,7 @@ export function registerUndo(parent: Command): void {
       )
       .addOption(flagOption("at", "restore the messages that existed at this time, or revert a KV bucket to this time"))
       .addOption(flagOption("key"))
+      .addOption(flagOption("revision").conflicts(["at"]))
       .addOption(flagOption("tail").conflicts(["key", "consumer", "cancel"]))
       .addOption(flagOption("consumer").conflicts(["key", "config", "storage", "replicas", "cluster", "tag"]))
       .addOption(flagOption("missed"))
@@ -93,6 +95,7 @@ export function registerUndo(parent: Command): void {
       "undo ORDERS --consumer ship",
       "undo ORDERS --consumer ship --missed",
       "undo KV_conf --key db.host",
+      "undo KV_conf --key db.host --revision 7",
       "undo KV_conf --at 2h --key 'db.*'",
     ) +
       otherRestores("undo") +
@@ -112,6 +115,9 @@ export function registerUndo(parent: Command): void {
 
 function checkFlags(stream: string | undefined, flags: Flags): void {
   const { at, key, cancel, consumer, missed, tail, append, liftMaxAge } = flags;
+  if (flags.revision !== undefined && key?.length !== 1) {
+    throw new RelightError("USAGE", `${Flag.revision} requires exactly one ${Flag.key}`);
+  }
   if (missed && consumer === undefined) {
     throw new RelightError("USAGE", `${Flag.missed} requires ${Flag.consumer}`, {
       hint: hintWith`List the consumers that missed messages: ${suggested`relight undo`}`,
@@ -176,11 +182,12 @@ async function undo(
     const { repository, route } = await open(connected.session);
     if (stream === undefined) return { ...(await listAccidents(context, connected.session, repository)), route };
     if (flags.cancel) return { ...(await cancelStream(connected, repository, stream, flags)), route };
-    const undone = await withFallback(await undoAttempt(connected, repository, stream, flags), () =>
-      undoStream({ ...connected, onEvent }, repository, stream, flags),
-    ).catch((error) => Promise.reject(withSafetyDirCommand(error, command)));
+    const run = () => undoStream({ ...connected, onEvent }, repository, stream, flags);
+    // The search for a revision has already tried every backup.
+    const running = flags.revision ? run() : withFallback(await undoAttempt(connected, repository, stream, flags), run);
+    const undone = await running.catch((error) => Promise.reject(withSafetyDirCommand(error, command)));
     const exitCode = undone.exitCode || (undone.missingSnapshots?.length ? ExitCode.incomplete : ExitCode.ok);
-    if (!flags.key || flags.at) return { ...undone, exitCode, route };
+    if (!flags.key || flags.at || flags.revision) return { ...undone, exitCode, route };
     const { withKeyVersions } = await import("../undo-key-versions.ts");
     return { ...(await withKeyVersions(connected, repository, { ...undone, exitCode }, flags.key, stream)), route };
   });
@@ -207,10 +214,10 @@ async function undoAttempt({ session, signal }: SessionContext, repository: Repo
 /** The notes of an undo whose safety backup is stored in `directory`. A killed one is finished by the same undo. */
 function pendingIn(directory: string, command: Command, stream: string): PendingRestoresOptions {
   const flags = command.opts<Flags>();
-  const { at, key, consumer, config, site: siteName, toSite } = flags;
+  const { at, key, revision, consumer, config, site: siteName, toSite } = flags;
   const { repository, connection, asOf, site = [] } = whereaboutsOf(command);
   const typed = [
-    ...optionWords({ at: at?.toISOString(), key, consumer, config, asOf, site: siteName, toSite }),
+    ...optionWords({ at: at?.toISOString(), key, revision, consumer, config, asOf, site: siteName, toSite }),
     ...(flags.missed ? [Flag.missed] : []),
     ...choiceWords(flags, flagsOfRestores),
     ...repository,

@@ -1,5 +1,6 @@
 import { InvalidArgumentError } from "commander";
 import { RelightError } from "../../errors.ts";
+import { messageIdExamples, tryParseMessageId } from "../../formats/message-id.ts";
 import type { SubjectRule } from "../../formats/subjects/subject-map.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import { Flag } from "../../hints/flag.ts";
@@ -40,6 +41,7 @@ export const parsers: Readonly<Record<ValueType, Parser>> = {
   subset: parseSubset,
   rate: parseRate,
   regexes: regex,
+  revision: checkRevision,
   shard: shardOrNone,
   site: parseSiteName,
   size: parseSize,
@@ -52,6 +54,11 @@ export const parsers: Readonly<Record<ValueType, Parser>> = {
   time: parseMoment,
   version: parseVersion,
 };
+
+function checkRevision(text: string): string {
+  if (tryParseMessageId(text)) return text;
+  throw new InvalidArgumentError(`Expected a revision such as ${messageIdExamples}.`);
+}
 
 function parseKeyName(text: string): string {
   if (text.trim() !== "" && text.length <= maxKeyNameLength) return text;

@@ -36,8 +36,8 @@ export const undoWithVersionsRenderer: Renderer<UndoWithVersions, UndoEvent> = {
   },
 };
 
-const restoreCommand = (name: string, key: string, time: string): string =>
-  suggest(hintWith`${suggested`relight undo ${name} --key ${key} --at ${time}`}`);
+const restoreCommand = (name: string, key: string, revision: string): string =>
+  suggest(hintWith`${suggested`relight undo ${name} --key ${key} --revision ${revision}`}`);
 
 function versionsText(name: string, versions: BucketVersions): string {
   const { kind, keys, hasMoreKeys, searchedSince, hasUnreadable } = versions;
@@ -62,11 +62,9 @@ function historyLines(name: string, kind: BucketKind, { key, current, earlier, i
     `  Current: ${current ? describe(current, current.isDeleted) : "none"}`,
   ];
   for (const version of earlier)
-    lines.push(`  Earlier: ${describe(version)}`, `    ${restoreCommand(name, key, version.restoreAt)}`);
+    lines.push(`  Earlier: ${describe(version)}`, `    ${restoreCommand(name, key, version.id)}`);
   if (isUnchanged) lines.push("  No other values found in the backups.");
   else if (earlier.length === 0) lines.push("  No restorable version found in the backups or the bucket history.");
-  else if (key.includes("*"))
-    lines.push("  The * in this name is a wildcard and may match other objects. Review the plan.");
   return lines;
 }
 
@@ -78,12 +76,10 @@ function versionsJson(name: string, versions: BucketVersions): KeyVersionsJson {
     keys: versions.keys.map(({ key, current, earlier, hasMore }) => ({
       key,
       current: current ? { ...describe(current), deleted: current.isDeleted } : null,
-      versions: earlier.map((version) => ({
-        ...describe(version),
-        at: version.restoreAt,
-        command: restoreCommand(name, key, version.restoreAt),
-      })),
-      more_versions: hasMore,
+      versions: earlier.flatMap(({ restoreAt: at, id, ...version }) =>
+        at === undefined ? [] : { ...describe(version), at, command: restoreCommand(name, key, id) },
+      ),
+      more_versions: hasMore || earlier.some(({ restoreAt }) => restoreAt === undefined),
     })),
     more_keys: versions.hasMoreKeys,
     searched_since: versions.searchedSince ?? null,

@@ -13,6 +13,7 @@ export type ValueType =
   | "subset"
   | "rate"
   | "regexes"
+  | "revision"
   | "shard"
   | "site"
   | "size"

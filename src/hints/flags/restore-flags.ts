@@ -122,6 +122,12 @@ export const restoreFlags = {
     type: "texts",
     help: "restore only these keys or objects, e.g. 'db.*'; may be repeated",
   },
+  revision: {
+    name: "--revision",
+    value: "<n[@time]>",
+    type: "revision",
+    help: "with --key: revert to this revision; add @time if the bucket was recreated",
+  },
   consumer: {
     name: "--consumer",
     value: "<name>",

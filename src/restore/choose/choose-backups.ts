@@ -38,6 +38,7 @@ import {
 } from "./accident.ts";
 import { chooseConsumer } from "./choose-consumer.ts";
 import { chooseMissed } from "./choose-missed.ts";
+import { chooseRevision } from "./choose-revision.ts";
 import { combineIncident } from "./combine-accidents.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
 import { isBackupDamaged } from "./is-backup-damaged.ts";
@@ -62,6 +63,8 @@ export interface BackupRequest extends Omit<Moment, "withSafety" | "withAllAcks"
   readonly logins?: Session["logins"];
   /** For the undo of a bucket: patterns of the keys or objects to revert. */
   readonly keys?: readonly string[] | undefined;
+  /** With one key and without `at`: the revision to revert to, as `parseMessageId` reads it. */
+  readonly revision?: string | undefined;
   /** Limits an undo to this consumer. `at` is then the time of the position to return to. */
   readonly consumer?: string | undefined;
   /** With `consumer`: restore the messages that it has missed, instead of its position. */
@@ -250,9 +253,9 @@ async function isEmptied(repository: Repository, request: BackupRequest): Promis
 const isLatestMerge = ({ purpose, snapshot, at }: BackupRequest): boolean =>
   purpose === "merge" && snapshot === "latest" && at === undefined;
 
-/** An undo resets one consumer, returns to a point in time, or reverts the latest loss. */
+/** An undo resets one consumer, returns to a revision or a point in time, or reverts the latest loss. */
 async function chooseForUndo(repository: Repository, session: Session, base: ChosenBackups): Promise<ChosenBackups> {
-  const { at, keys, consumer } = base.request;
+  const { at, keys, revision, consumer } = base.request;
   const { entry } = base.states[0] as StreamState;
   if (consumer !== undefined && base.request.missed)
     return { ...base, ...(await chooseMissed(repository, session, entry, { name: consumer, at })) };
@@ -261,6 +264,13 @@ async function chooseForUndo(repository: Repository, session: Session, base: Cho
     // Another undo may have delivered the skipped messages. Only a record then ends their warning.
     const endsLoss = accident?.skipped !== undefined;
     return { ...base, consumerAccident: accident, choices: { consumer: undo, endsLoss } };
+  }
+  if (revision !== undefined) {
+    const { state, bucket } = await chooseRevision(repository, session, base.states[0] as StreamState, {
+      keys,
+      revision,
+    });
+    return { ...base, states: [state], choices: { bucket, endsLoss: false } };
   }
   if (at) {
     const states = await withInterruptedMerge(repository, session, base.states);

@@ -42,11 +42,11 @@ export async function planBucket(
 ): Promise<PlannedBucket> {
   const { stream, sources, followsOrigin } = bucket;
   const { signal, onEvent } = options;
-  const { liftMaxAge, limits, bucket: { to, keys: patterns } = {} } = choices;
+  const { liftMaxAge, limits, bucket: { to, keys: patterns, revision } = {} } = choices;
   const { streams } = bucket;
   const live = streams.find(({ config }) => config.name === stream);
   const candidates = (
-    await Array.fromAsync(sources, (source) => (to ? aroundMoment(source, to) : [{ source }]))
+    await Array.fromAsync(sources, (source) => (to && !revision ? aroundMoment(source, to) : [{ source }]))
   ).flat();
   const described = await Array.fromAsync(candidates, ({ source }) => source.describe(signal));
   // A directory names no site, so only its time of creation shows that it is of this very bucket.
@@ -58,7 +58,7 @@ export async function planBucket(
     ({ restored }) => Date.parse(restored?.created ?? "") >= Date.parse(live?.created ?? ""),
   );
   const ages = described.map((backup) =>
-    to && live && !isForeign && !isRestored ? ageOf(backup, live, to) : "current",
+    to && !revision && live && !isForeign && !isRestored ? ageOf(backup, live, to) : "current",
   );
   const backups = candidates.filter((_, at) => ages[at] !== "replaced");
   const totalBytes = described.reduce((most, { storedBytes }) => Math.max(most, storedBytes), 0);
@@ -67,6 +67,7 @@ export async function planBucket(
   const wanted = { backups: followsOrigin ? [] : backups, to, keys: patterns, select: choices.cut?.select, deletions };
   const keys = await prepareKeys(session.api, stream, {
     ...wanted,
+    revision,
     streams,
     isForeign,
     historySinceMs: states.findLast(({ nextRestore }) => nextRestore)?.nextRestore?.sinceMs,
@@ -85,6 +86,7 @@ export async function planBucket(
   const warnings = [
     ...keys.warnings,
     ...creationWarnings(ages, keys),
+    ...revisionWarnings(keys),
     ...states.flatMap(({ restored, warnings = [] }) => (restored || !to ? warnings : [])),
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
     ...(followsOrigin
@@ -150,6 +152,11 @@ function creationWarnings(ages: readonly Age[], { info, writes, live }: Prepared
     `the plan includes ${countText(length, "value")} from before the bucket's creation time (${created}). Unless the bucket was ` +
       "restored or updated then, these values belong to a deleted bucket and did not exist at the specified time",
   ];
+}
+
+function revisionWarnings({ plan: { revision }, info }: PreparedKeys): string[] {
+  if (!revision || Date.parse(revision.writtenAt) >= Date.parse(info.created)) return [];
+  return [`revision ${revision.sequence} is older than the bucket, which was recreated or restored after that write`];
 }
 
 /** The whole backups before and after a moment. The plan needs to see which sequences came after it. */

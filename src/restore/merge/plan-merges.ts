@@ -1,4 +1,7 @@
 import { bucketKind, isBucketName } from "../../archive/read/bucket-content.ts";
+import { RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { readAhead } from "../../system/in-parallel.ts";
@@ -60,7 +63,14 @@ async function messageFilter(
   { choices, context }: RestoreJob,
   sources: readonly BackupSource[],
 ): Promise<Choices["cut"]> {
-  const keys = choices.bucket?.keys;
+  const { keys, revision } = choices.bucket ?? {};
+  if (revision) {
+    const stream = sources[0]?.stream ?? "";
+    const message = `cannot revert "${revision.key}" to a revision, because "${stream}" is missing or has an unfinished restore`;
+    throw new RelightError("RESTORE_REFUSED", message, {
+      hint: hintWith`Restore the bucket first: ${suggested`relight undo ${stream}`}`,
+    });
+  }
   if (!keys?.length) return choices.cut;
   return { select: { subjects: await subjectsOfKeys(sources, keys, context.signal) } };
 }

@@ -5,6 +5,7 @@ import type { Delivery } from "../../repository/restores/restore-records.ts";
 import type { FormerConsumer } from "../../repository/snapshots/stream-record.ts";
 import type { Cut } from "../../source/read-edited.ts";
 import type { StartChoice } from "../../source/tail/stream-start.ts";
+import type { KeyRevision } from "./keys-plan.ts";
 
 export type IfExists = "fail" | "skip" | "replace" | "merge" | "side-by-side";
 
@@ -58,7 +59,13 @@ export interface Choices {
   /** A merge restores only these messages. */
   readonly missed?: MissedMessages | undefined;
   /** A merge of one bucket: the moment that a live one goes back to, and patterns of the keys or objects that are meant. */
-  readonly bucket?: { readonly to?: Date | undefined; readonly keys?: readonly string[] | undefined } | undefined;
+  readonly bucket?:
+    | {
+        readonly to?: Date | undefined;
+        readonly keys?: readonly string[] | undefined;
+        readonly revision?: KeyRevision | undefined;
+      }
+    | undefined;
   /** A merge: messages of a work queue or an interest stream come back although its consumers may have had them all. */
   readonly evenIfConsumed?: boolean | undefined;
   /** A merge that finds nothing to bring back is recorded too, so that the loss ends. */

@@ -18,12 +18,24 @@ export interface PlannedKey {
   readonly reason?: string | undefined;
 }
 
+/** The one revision that a key or object is reverted to. */
+export interface KeyRevision {
+  readonly key: string;
+  readonly sequence: number;
+  /** RFC 3339 with nanoseconds. It tells apart the revisions of a recreated bucket. */
+  readonly writtenAt: string;
+  /** The start of the value, escaped. For an object: its digest. */
+  readonly preview: string;
+}
+
 /** What is written into a live bucket or object store, which is never deleted or blocked. */
 export interface KeysPlan {
   readonly stream: string;
   readonly kind: BucketKind;
   /** The moment to go back to, RFC 3339. Null: only what the bucket has no entry for comes back. */
   readonly to: string | null;
+  /** Set if one key is reverted to a revision. `to` is then the time of that revision, rounded up. */
+  readonly revision?: KeyRevision | undefined;
   /** Sorted by name. */
   readonly keys: readonly PlannedKey[];
   /** How many selected keys have the old value already. */

@@ -1,5 +1,7 @@
 import type { BucketKind } from "../../archive/read/bucket-content.ts";
+import { isoTime } from "../../formats/directory/archive-facts.ts";
 import type { PassingMessage } from "../../formats/message-batches.ts";
+import { formatMessageId } from "../../formats/message-id.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { subjectText } from "../../formats/subjects/subject-text.ts";
 import { type BucketEntry, endOfLife, entryOf, nuidOf } from "../merge/keys/bucket-entry.ts";
@@ -12,12 +14,19 @@ export interface KeyVersion {
   readonly bytes: number;
 }
 
+export interface EarlierVersion extends KeyVersion {
+  /** The value for `--revision`. */
+  readonly id: string;
+  /** The value for `--at`; RFC 3339. Undefined if the version was replaced within a millisecond. */
+  readonly restoreAt: string | undefined;
+}
+
 export interface KeyHistory {
   readonly key: string;
   /** Undefined if the bucket has no entry for the key. */
   readonly current: (KeyVersion & { readonly isDeleted: boolean }) | undefined;
-  /** Values that differ from the current one, newest first. An undo to `restoreAt` (RFC 3339) restores each. */
-  readonly earlier: readonly (KeyVersion & { readonly restoreAt: string })[];
+  /** Values that differ from the current one, newest first. */
+  readonly earlier: readonly EarlierVersion[];
   /** Older versions were found, but are not listed. */
   readonly hasMore: boolean;
   /** The backups have the current entry and no other value, so there is no sign of an overwrite. */
@@ -133,8 +142,9 @@ export class VersionList {
       if (!isOtherValue || (expiry !== undefined && expiry <= this.#options.now)) return [];
       // Times are given in milliseconds, so none selects a value that was replaced within the same one.
       const next = versions[index - 1]?.entry;
-      if (!backupTime && next && ceilToMs(next.time) === ceilToMs(entry.time)) return [];
-      return { ...describe(entry), restoreAt: backupTime ?? new Date(ceilToMs(entry.time)).toISOString() };
+      const isReplacedAtOnce = next && ceilToMs(next.time) === ceilToMs(entry.time);
+      const restoreAt = backupTime ?? (isReplacedAtOnce ? undefined : new Date(ceilToMs(entry.time)).toISOString());
+      return { ...describe(entry), id: formatMessageId(entry.sequence, isoTime(entry.time)), restoreAt };
     });
     return {
       key: name,

@@ -5,6 +5,9 @@
  * GET  /api/overview                                 OverviewDocument
  * GET  /api/streams/:account/:stream                 StreamDocument
  * GET  /api/streams/:account/:stream/messages?...    MessagesDocument   (MessagesQuery)
+ * GET  /api/streams/:account/:stream/message?id=     MessageDocument    from any backup, with more of its payload
+ * GET  /api/streams/:account/:stream/download?id=    the whole payload or object, as an attachment
+ * GET  /api/streams/:account/:stream/values?name=    ValuesDocument
  * GET  /api/streams/:account/:stream/retention       RetentionDocument  (documents/retention-document.ts)
  * GET  /api/activity?kind=<kind>&before=<next>       ActivityDocument   (activity/activity-log.ts)
  * GET  /api/settings                                 SettingsDocument   (documents/settings-document.ts)

@@ -55,10 +55,13 @@ it("the page takes a key or a bucket back to a moment, downloads an object, and 
   await page.locator("summary", { hasText: "reports/a.html" }).click();
   await page.getByRole("button", { name: "Show history" }).click();
   const oldest = page.getByRole("list", { name: "Values of reports/a.html" }).getByRole("listitem").last();
-  const [download] = await Promise.all([page.waitForEvent("download"), oldest.getByRole("link").click()]);
+  const [download] = await Promise.all([
+    page.waitForEvent("download"),
+    oldest.getByRole("link", { name: "Download" }).click(),
+  ]);
   const content = Buffer.concat(await Array.fromAsync(await download.createReadStream())).toString();
   assert.deepEqual([download.suggestedFilename(), content], ["a.html", "<p>first report</p>"]);
-  await oldest.getByRole("button").click();
+  await oldest.getByRole("button", { name: "Revert" }).click();
   await page.getByText("1 object will be reverted").waitFor();
   if (process.env.RELIGHT_SHOW_OUTPUT) await page.screenshot({ path: process.env.RELIGHT_SHOW_OUTPUT, fullPage: true });
 });

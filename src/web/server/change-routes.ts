@@ -1,5 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
+import { parseMessageId } from "../../formats/message-id.ts";
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
@@ -47,14 +48,27 @@ function planUndo({ body, services, session, signal }: Ask): Promise<RestorePlan
   const { account, stream, append, keepOrder, tail, to: at = null } = body;
   const key = body.key === undefined ? undefined : text(body, "key");
   const consumer = body.consumer === undefined ? undefined : text(body, "consumer");
+  const revision = body.revision === undefined ? undefined : text(body, "revision");
+  if (revision !== undefined) {
+    parseMessageId(revision);
+    if (key === undefined || at !== null || consumer !== undefined)
+      throw new RelightError("USAGE", '"revision" requires "key", and cannot be used with "to" or "consumer"');
+  }
   // The engine takes patterns, in which these would stand for other names too.
-  if (key?.includes("*") || (key?.includes(">") && String(stream).startsWith("KV_"))) {
+  const isPattern = key?.includes("*") || (key?.includes(">") && String(stream).startsWith("KV_"));
+  if (isPattern && revision === undefined) {
     throw new RelightError("USAGE", `cannot select "${key}" individually, because its name contains a wildcard`, {
       hint: `Run the undo from the command line with ${Flag.key}, and review the plan before confirming.`,
     });
   }
   return services.restore.plan(
-    { ...restoreRequest({ account, stream, at, append, keepOrder, tail, merge: true }), isUndo: true, key, consumer },
+    {
+      ...restoreRequest({ account, stream, at, append, keepOrder, tail, merge: true }),
+      isUndo: true,
+      key,
+      revision,
+      consumer,
+    },
     viewer,
   );
 }

@@ -46,7 +46,10 @@ it("the page offers an older backup's own streams, and a deleted stream after it
   await page
     .getByText(texts.at(-1) ?? "")
     .first()
-    .waitFor();
+    .click();
+  const link = page.getByRole("link", { name: "Download" });
+  const [download] = await Promise.all([page.waitForEvent("download"), link.click()]);
+  assert.equal(download.suggestedFilename(), "ORDERS-20.bin");
   await page.getByRole("button", { name: "Restore …" }).click();
   const planRequest = page.waitForRequest(/restore\/plan/);
   await page.getByRole("button", { name: "Next" }).click();

@@ -1,6 +1,7 @@
 import type { PageAgent } from "../../agent/agent-host.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { ignoring, RelightError } from "../../errors.ts";
+import { parseMessageId } from "../../formats/message-id.ts";
 import { readPeriodReport } from "../../maintenance/report/read-report.ts";
 import { renderReportHtml } from "../../maintenance/report/report-html.ts";
 import { minuteText } from "../../maintenance/report/report-words.ts";
@@ -12,6 +13,8 @@ import { readRestores } from "../../repository/restores/restore-records.ts";
 import { readAccountNames } from "../../repository/sites/site-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { formerPositionsInBackup } from "../../restore/choose/former-positions.ts";
+import type { FoundMessage } from "../../source/find-message.ts";
+import { findStreams } from "../../source/select-streams.ts";
 import { requireMoment } from "../../time/moment.ts";
 import type { AccessSettings } from "./access/access-settings.ts";
 import { certificateWarning } from "./access/certificate-expiry.ts";
@@ -22,6 +25,7 @@ import type {
   BackupsDocument,
   DrillDocument,
   DrillsDocument,
+  MessageDocument,
   MessagesDocument,
   OverviewDocument,
   SessionDocument,
@@ -31,6 +35,7 @@ import type {
 } from "./api.ts";
 import { drillDocument, drillRow } from "./documents/drills-document.ts";
 import { messagesDocument } from "./documents/messages-document.ts";
+import { messageDownload, openedMessageDocument, requireMessage } from "./documents/opened-message.ts";
 import { findReleased, releasedStreams, streamsAt } from "./documents/past-streams.ts";
 import { type RetentionDocument, retentionDocument } from "./documents/retention-document.ts";
 import {
@@ -40,7 +45,7 @@ import {
 } from "./documents/settings-document.ts";
 import { startAgentHint, stoppedAgent } from "./documents/stopped-agent.ts";
 import { streamDocument } from "./documents/stream-document.ts";
-import { valueDownload, valuesDocument, type WantedValues } from "./documents/values-document.ts";
+import { valuesDocument } from "./documents/values-document.ts";
 import { Download } from "./http/respond.ts";
 import type { Route } from "./http/routes.ts";
 import type { PageView } from "./page-view.ts";
@@ -68,6 +73,7 @@ export const readRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "GET", path: "/api/overview", answer: overview },
   { method: "GET", path: "/api/streams/:account/:stream", answer: stream },
   { method: "GET", path: "/api/streams/:account/:stream/messages", answer: messages },
+  { method: "GET", path: "/api/streams/:account/:stream/message", answer: message },
   { method: "GET", path: "/api/streams/:account/:stream/values", answer: values },
   { method: "GET", path: "/api/streams/:account/:stream/download", answer: download },
   { method: "GET", path: "/api/streams/:account/:stream/retention", answer: retention },
@@ -187,27 +193,35 @@ async function messages({ words, query, view, signal }: Ask): Promise<MessagesDo
   });
 }
 
-function wantedValues({ words, query, signal }: Ask): WantedValues {
-  const name = query.get("name");
-  if (!name) throw new RelightError("USAGE", 'missing required parameter "name"');
-  return { stream: words.join("/"), name, signal };
+function required(query: URLSearchParams, name: string): string {
+  const value = query.get(name);
+  if (!value) throw new RelightError("USAGE", `missing required parameter "${name}"`);
+  return value;
 }
 
-async function values(ask: Ask): Promise<ValuesDocument> {
-  const { view } = ask;
-  const wanted = wantedValues(ask);
+async function values({ words, query, view, signal }: Ask): Promise<ValuesDocument> {
+  const wanted = { stream: words.join("/"), name: required(query, "name"), signal };
   await view.refreshHistories();
   return await valuesDocument(view.repository, wanted, view.histories.pointsOf(wanted.stream));
 }
 
+async function requestedMessage({ words, query, view, signal }: Ask): Promise<FoundMessage> {
+  const id = parseMessageId(required(query, "id"));
+  await view.repository.checkPlace();
+  const key = words.join("/");
+  const selection = { snapshot: "latest", streams: [key] };
+  const states = await findStreams(view.repository, selection).catch(ignoring("STREAM_NOT_FOUND"));
+  const last = states?.[0] ?? (await findReleased(view, key));
+  if (!last) throw new RelightError("STREAM_NOT_FOUND", `stream ${key} not found in the repository`);
+  return await requireMessage({ signal }, view.repository, last.entry, id);
+}
+
+async function message(ask: Ask): Promise<MessageDocument> {
+  return openedMessageDocument(await requestedMessage(ask));
+}
+
 async function download(ask: Ask): Promise<Download> {
-  const typed = ask.query.get("at");
-  await ask.view.repository.checkPlace();
-  return await valueDownload(
-    ask.view.repository,
-    wantedValues(ask),
-    typed === null ? undefined : requireMoment(typed).time,
-  );
+  return messageDownload({ signal: ask.signal }, await requestedMessage(ask));
 }
 
 async function backups({ query, view }: Ask): Promise<BackupsDocument> {

@@ -217,6 +217,7 @@ export const messagesDocument = (): MessagesDocument => ({
   at: ago(2 * minute),
   next: 48_191,
   messages: Array.from({ length: 20 }, (_, index) => ({
+    id: `${48_211 - index}@2026-12-18T03:10:00.000000000Z`,
     sequence: 48_211 - index,
     time: ago((3 + index) * minute),
     subject: `orders.${index % 3 === 0 ? "paid" : "new"}`,
@@ -224,6 +225,8 @@ export const messagesDocument = (): MessagesDocument => ({
     bytes: 148 + index,
     headers: [["Nats-Msg-Id", `order-${48_211 - index}`]] as const,
     text: payloadText(index),
+    base64: payloadText(index) === null ? "CJYBEgNhYmM=" : null,
+    cutAt: null,
   })),
 });
 

@@ -1,5 +1,6 @@
 import type { BucketKind } from "../../../archive/read/bucket-content.ts";
 import type { PassingMessage } from "../../../formats/message-batches.ts";
+import { hasMessageId, type MessageId } from "../../../formats/message-id.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import { subjectText } from "../../../formats/subjects/subject-text.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
@@ -36,6 +37,12 @@ export interface BucketOrigin {
   readonly isOfMoment?: true | undefined;
 }
 
+/**
+ * The moment of an undo: a time in nanoseconds since 1970, or one revision. With a revision, every other entry counts as
+ * after the moment, so that no other value can take its place.
+ */
+export type Cutoff = bigint | MessageId;
+
 /** A filter that limits which keys one pass keeps in memory. */
 export interface KeptKeys {
   /** Whether to keep a message. It is called for each one in order, and must answer alike for all entries of a key. */
@@ -69,10 +76,10 @@ export class BucketContents {
   readonly #kept: KeptKeys | undefined;
   readonly #firstChunks = new Map<string, number>();
   readonly #kind: BucketKind;
-  readonly #moment: bigint | undefined;
+  readonly #moment: Cutoff | undefined;
 
-  /** `moment`: nanoseconds since 1970. Without `kept`, all entries are kept. */
-  constructor(kind: BucketKind, origin: BucketOrigin, moment?: bigint, kept?: KeptKeys) {
+  /** Without `kept`, all entries are kept. */
+  constructor(kind: BucketKind, origin: BucketOrigin, moment?: Cutoff, kept?: KeptKeys) {
     this.#kept = kept;
     this.origin = origin;
     this.atMoment = moment === undefined ? this.newest : new Map();
@@ -83,7 +90,7 @@ export class BucketContents {
   /** Takes the messages in ascending order, and keeps none of their bytes. A chunk needs no payload. */
   add(passing: PassingMessage): void {
     const { sequence, time } = passing;
-    const isAfterMoment = this.#moment !== undefined && (time > this.#moment || time <= (this.origin.since ?? -1n));
+    const isAfterMoment = this.#isAfterMoment(passing);
     this.sequences.append(sequence);
     if (sequence <= (this.origin.backupEnd ?? sequence) && time > this.timeAtBackupEnd) this.timeAtBackupEnd = time;
     if (isAfterMoment) this.firstLater = Math.min(this.firstLater, sequence);
@@ -110,6 +117,13 @@ export class BucketContents {
     if (!isAfterMoment) this.atMoment.set(entry.name, entry);
     const replaced = entry.object && fieldOf(message.headers, replacesHeader);
     if (replaced) this.replaced.add(replaced);
+  }
+
+  #isAfterMoment(message: PassingMessage): boolean {
+    const moment = this.#moment;
+    if (moment === undefined) return false;
+    if (typeof moment === "object") return !hasMessageId(message, moment);
+    return message.time > moment || message.time <= (this.origin.since ?? -1n);
   }
 
   /** How many subjects it has seen. */

@@ -1,5 +1,6 @@
 import type { BucketKind } from "../../../archive/read/bucket-content.ts";
 import type { ReadOptions } from "../../../archive/read/message-source.ts";
+import { parseRfc3339 } from "../../../formats/rfc3339.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { checkSameStream } from "../../../jetstream/capture/capture-stream.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
@@ -29,6 +30,7 @@ export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "on
   readonly to?: Date | undefined;
   /** Patterns; see {@link KeySelection}. Default: all keys. */
   readonly keys?: readonly string[] | undefined;
+  readonly revision?: KeysSituation["revision"];
   /** The mass deletions to undo. Other deleted keys stay deleted. */
   readonly deletions?: KeysSituation["deletions"];
   readonly isForeign?: KeysSituation["isForeign"];
@@ -223,7 +225,10 @@ export class BucketReader {
   }
 
   #scanOptions(filter: KeptKeys | undefined): ContentsOptions {
-    const { kind, signal } = this.#options;
-    return { kind, signal, moment: this.#pointInTimeNs, kept: this.#memory.watching(filter) };
+    const { kind, signal, revision } = this.#options;
+    const moment = revision
+      ? { sequence: revision.sequence, time: parseRfc3339(revision.writtenAt) }
+      : this.#pointInTimeNs;
+    return { kind, signal, moment, kept: this.#memory.watching(filter) };
   }
 }

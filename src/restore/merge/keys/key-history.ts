@@ -32,7 +32,7 @@ export class KeyHistory {
     this.#live = live;
     this.deleted = findDeletedByAccident(situation);
     if (pointInTime) {
-      this.gap = momentGap(backups, live, pointInTime, situation.isRestoredSince);
+      this.gap = situation.revision ? undefined : momentGap(backups, live, pointInTime, situation.isRestoredSince);
       // The live history may have writes from between the last backup and the point in time.
       this.wanted = chooseWanted([...backups, live], situation, this.deleted);
       this.backupsBeforeLoss = [];

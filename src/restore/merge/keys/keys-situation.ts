@@ -1,6 +1,6 @@
 import type { BucketKind } from "../../../archive/read/bucket-content.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
-import type { KeysPlan, PlannedKey } from "../../plan/keys-plan.ts";
+import type { KeyRevision, KeysPlan, PlannedKey } from "../../plan/keys-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import type { BucketEntry } from "./bucket-entry.ts";
 import type { DeleteMarker, DetectedDeletion } from "./deletion-extent.ts";
@@ -15,6 +15,8 @@ export interface KeysSituation {
   readonly backups: readonly BucketContents[];
   /** The point in time to revert to. Undefined: only lost keys are restored. */
   readonly to: Date | undefined;
+  /** With `to`: only this key is reverted, and only to this revision. */
+  readonly revision?: KeyRevision | undefined;
   /** The mass deletions to undo. */
   readonly deletions?: readonly DetectedDeletion[] | undefined;
   /** More backups from around those deletions. They supply values only for the deleted keys. */

@@ -24,7 +24,7 @@ export const nanosecondsOf = (time: Date): bigint => BigInt(time.getTime()) * 1_
  * reverted to it, and newer keys are deleted. Without one, only lost keys are restored, and newer writes win. Pure.
  */
 export function planKeys(situation: KeysSituation): PlannedKeys {
-  const { kind, info, to, selection, settled } = situation;
+  const { kind, info, to, revision, selection, settled } = situation;
   const history = new KeyHistory(situation);
   const changes: KeyWrite[] = [];
   // `settled` counts the keys that a first pass found to need no write. They are not in the history.
@@ -33,6 +33,8 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
   const fromIncident = new RewrittenKeys();
   for (const key of history.keys()) {
     if (!selection.has(key)) continue;
+    // The name of an object may contain a wildcard, and a revision never deletes a key.
+    if (revision && (key !== revision.key || !history.wanted.has(key))) continue;
     const decision = decideKey(key, history, situation);
     if (decision === "absent") continue;
     const restored = typeof decision === "object" ? decision.old : undefined;
@@ -49,6 +51,7 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     stream: info.config.name,
     kind,
     to: to?.toISOString() ?? null,
+    ...(revision && { revision }),
     keys: changes.map(({ planned }) => planned).sort(byKey),
     ...counts,
     ...rewritten.field,
@@ -58,12 +61,19 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
   };
   const writes = changes.filter(({ planned }) => isWrite(planned));
   const checked = { ...situation, writes: writes.map(({ old }) => old?.entry) };
-  const refusals = keysRefusals(checked);
+  const refusals = [...keysRefusals(checked), ...revisionRefusals(plan)];
   if (refusals.length > 0) return { plan, warnings: [], refusals, writes };
 
   const doubts = to ? purgeDoubts(writes, situation, to) : massDeletionDoubts(plan, writes, history, situation);
   const warnings = [...(gap ? [gap.warning] : []), ...doubts, ...incidentWarnings(plan), ...keysWarnings(checked)];
   return { plan, warnings, refusals, writes };
+}
+
+/** A revision that only the live history had may have been evicted since it was chosen. */
+function revisionRefusals({ revision, keys, unchanged }: KeysPlan): Refusal[] {
+  if (!revision || keys.length + unchanged > 0) return [];
+  const text = `revision ${revision.sequence} of "${revision.key}" is no longer available`;
+  return [{ code: "no-match", text, hint: "Select another revision." }];
 }
 
 function incidentWarnings({ fromIncident, kind }: KeysPlan): string[] {
@@ -108,7 +118,8 @@ function hasUnknownWrites(
 }
 
 /** A purge has no timestamp, so the keys that it removed may have been gone at the point in time already. */
-function purgeDoubts(writes: readonly KeyWrite[], { backups, live }: KeysSituation, to: Date): string[] {
+function purgeDoubts(writes: readonly KeyWrite[], { backups, live, revision }: KeysSituation, to: Date): string[] {
+  if (revision) return [];
   const isInDoubt = ({ old }: KeyWrite): boolean => {
     if (!old || old.from === live || old.from.origin.isOfMoment) return false;
     const { entry, from } = old;

@@ -57,6 +57,7 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     backups: [...backups.keys()],
     mirrors: [...mirrors.keys()],
     to,
+    revision: options.revision,
     deletions,
     evidence: [...evidence.keys()],
     markers,

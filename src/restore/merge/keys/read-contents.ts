@@ -22,7 +22,7 @@ import { borrowKernels, drain } from "../../../source/read-edited.ts";
 import { isWithinIncident, relationOf } from "../../../source/repository-source.ts";
 import { GarbageNudge } from "../../../system/files/garbage-nudge.ts";
 import { readAhead } from "../../../system/in-parallel.ts";
-import { BucketContents, type BucketOrigin, type KeptKeys } from "./bucket-contents.ts";
+import { BucketContents, type BucketOrigin, type Cutoff, type KeptKeys } from "./bucket-contents.ts";
 import { nuidOf } from "./bucket-entry.ts";
 import { isPlainNuid, ObjectChunks } from "./object-chunks.ts";
 
@@ -134,8 +134,7 @@ async function addReplacedMetadata(
 
 export interface ContentsOptions extends Pick<ReadOptions, "select" | "signal" | "onRead"> {
   readonly kind: BucketKind;
-  /** The point in time of an undo, in nanoseconds since 1970. */
-  readonly moment?: bigint | undefined;
+  readonly moment?: Cutoff | undefined;
   /** Default: all keys. */
   readonly kept?: KeptKeys | undefined;
 }
@@ -207,9 +206,8 @@ export async function readBackupContents(
     isWithinIncident: isWithinIncident(source),
   };
   // A point in time that names this backup includes all of it, even if the server's clock is ahead of the store's.
-  const cutoffNs =
-    backupFacts.takenAt !== undefined && parseRfc3339(backupFacts.takenAt) === moment ? undefined : moment;
-  const contents = new BucketContents(kind, { ...origin, takenAt: undefined, ...backupFacts }, cutoffNs, kept);
+  const cutoff = backupFacts.takenAt !== undefined && parseRfc3339(backupFacts.takenAt) === moment ? undefined : moment;
+  const contents = new BucketContents(kind, { ...origin, takenAt: undefined, ...backupFacts }, cutoff, kept);
   using borrowed = borrowKernels();
   await drain(
     source.read((batch) => takeRows(batch, (message) => contents.add(message)), {

@@ -32,7 +32,7 @@ export const keysPlanText = (plan: RestorePlan, keys: KeysPlan): string => block
 
 /** What would be written into a bucket, after a heading. `isShort`: the keys that are written get no lines of their own. */
 export function keysPlanLines({ changes, warnings }: RestorePlan, plan: KeysPlan, isShort = false): PlanLine[] {
-  const { to, keys, unchanged, newer } = plan;
+  const { to, revision, keys, unchanged, newer } = plan;
   const hasWrites = keys.some(isWrite);
   const count = (entries: number): string => countText(entries, entryWord(plan.kind));
   const groups = Object.entries(headings).flatMap(([action, heading]) => {
@@ -50,12 +50,16 @@ export function keysPlanLines({ changes, warnings }: RestorePlan, plan: KeysPlan
   const whyKept = plan.isForeign
     ? "the bucket has unrelated entries, which may be older than the backup"
     : "modified after the backup";
-  const headOfWrites = to ? ` will be reverted to ${timeText(to)}:` : ":";
+  const unchangedText = revision
+    ? `The ${entryWord(plan.kind)} already has this value.`
+    : `${count(unchanged)} unchanged since ${to ? "the specified time" : "the backup"}.`;
+  const headOfWrites = to && !revision ? ` will be reverted to ${timeText(to)}:` : ":";
   const head = hasWrites ? headOfWrites : ": no changes.";
   return [
     nameOf(plan) + head,
     ...groups,
-    ...(unchanged > 0 ? [`${count(unchanged)} unchanged since ${to ? "the specified time" : "the backup"}.`] : []),
+    ...(revision && !isShort ? [`Value of revision ${revision.sequence}: ${revision.preview}`] : []),
+    ...(unchanged > 0 ? [unchangedText] : []),
     ...(newer > 0 ? [`${count(newer)} will be skipped (${whyKept}).`] : []),
     ...(hasWrites ? ["The bucket will stay online. Watchers will see each write as a new revision."] : []),
     ...changes.map((change) => `change: ${change}`),

@@ -29,6 +29,8 @@ export interface UndoRequest extends Pick<RestoreRequest, "account" | "stream" |
   readonly consumer?: string | undefined;
   /** Only this key or object. It is a name, and no pattern. */
   readonly key?: string | undefined;
+  /** With `key` and without `to`: the `id` of the message whose value is written. */
+  readonly revision?: string | undefined;
 }
 
 export interface RestorePlanDocument {
@@ -40,6 +42,8 @@ export interface RestorePlanDocument {
   readonly target?: readonly string[] | undefined;
   /** What will happen, a line each. */
   readonly steps: readonly string[];
+  /** Of a revert to a revision: what will be written. `preview` is user data, so times in it must not be converted. */
+  readonly revision?: { readonly sequence: number; readonly preview: string } | undefined;
   readonly warnings: readonly string[];
   /** Why it cannot be done; empty: it can. */
   readonly refusals: readonly { readonly text: string; readonly hint: string; readonly code?: string }[];

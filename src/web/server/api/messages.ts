@@ -20,6 +20,8 @@ export interface MessagesDocument {
 
 /** Texts come from users. */
 export interface MessageDocument {
+  /** The sequence and the exact time, as in "7@2026-12-18T03:10:00.123456789Z". It survives a recreated stream. */
+  readonly id: string;
   readonly sequence: number;
   readonly time: string;
   readonly subject: string;
@@ -28,6 +30,11 @@ export interface MessageDocument {
   readonly headers: readonly (readonly [name: string, value: string])[];
   /** The first bytes, as text; null: it is binary. */
   readonly text: string | null;
+  /** The first bytes of a binary payload; null: it is text. */
+  readonly base64: string | null;
+  /** How many bytes `text` or `base64` covers, if that is not the whole payload. */
+  readonly cutAt: number | null;
+  /** Of the payload. If the message describes an object: of that object. */
   readonly bytes: number;
 }
 

@@ -8,6 +8,8 @@ export interface PlanRequest extends RestoreRequest {
   readonly isUndo?: boolean | undefined;
   /** An undo of one key or object. */
   readonly key?: string | undefined;
+  /** With `key`: `--revision`. */
+  readonly revision?: string | undefined;
   /** An undo of one consumer. */
   readonly consumer?: string | undefined;
   /** The streams are those that this incident has in their account. */
@@ -22,7 +24,7 @@ export function jobTitle(request: PlanRequest): string {
   const hasNamedAccount = account !== "" && account !== "$G";
   const streams = shortNameList(hasNamedAccount ? requestedKeys(request) : requestedNames(request));
   if (request.consumer) return `Reset consumer "${request.consumer}" on ${streams}`;
-  if (request.isUndo) return `${request.at ? "Revert" : "Undo data loss in"} ${streams}`;
+  if (request.isUndo) return `${request.at || request.revision ? "Revert" : "Undo data loss in"} ${streams}`;
   if (request.merge) return `Merge into ${streams}`;
   return `Restore ${streams}${as ? ` as ${as}` : ""}${request.replace ? " (replace)" : ""}`;
 }
@@ -51,6 +53,7 @@ export const toBackupRequest = (request: PlanRequest): BackupRequest => ({
   at: request.at === null ? undefined : new Date(request.at),
   streams: requestedKeys(request),
   keys: request.key === undefined ? undefined : [request.key],
+  revision: request.revision,
   consumer: request.consumer,
 });
 
@@ -64,6 +67,7 @@ export function summarizeRequest(request: PlanRequest): string {
   const { consumer, isUndo, at } = request;
   const keys = requestedKeys(request);
   if (consumer) return `Reset consumer "${consumer}"`;
+  if (request.revision) return `Revert "${request.key}" to revision ${request.revision}`;
   if (isUndo) return `Restore the lost messages of ${keys[0]}`;
   return `Restore ${shortNameList(keys)} from ${at === null ? "the latest backup" : timeText(at)}`;
 }

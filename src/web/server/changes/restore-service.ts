@@ -307,10 +307,10 @@ export class RestoreService implements AsyncDisposable {
   }
 
   #commandOf(request: PlanRequest, repositoryOptions: readonly string[]): string {
-    const { account, stream, at, as, isUndo, key, consumer, incident } = request;
+    const { account, stream, at, as, isUndo, key, revision, consumer, incident } = request;
     const typed = [...optionFlags(request), ...repositoryOptions, ...this.#servers.connectionOptions({ account })];
     if (isUndo)
-      return shellCommand`relight undo ${account}/${stream} --at ${at} --key ${key} --consumer ${consumer} ${{ typed }}`;
+      return shellCommand`relight undo ${account}/${stream} --at ${at} --key ${key} --revision ${revision} --consumer ${consumer} ${{ typed }}`;
     if (incident)
       return shellCommand`relight restore latest ${account}/* --lost ${incident} --if-exists merge ${{ typed }}`;
     const ifExists = requestedIfExists(request);
@@ -367,6 +367,8 @@ function refusalsOf(plan: RestorePlan, chosen: ChosenBackups): RestorePlanDocume
   }
   const differing = plan.keys && !chosen.choices.endsLoss && keptKeys(plan.keys);
   if (differing) return [differing];
+  if (plan.keys?.revision)
+    return [{ text: `"${plan.keys.revision.key}" already has this value`, hint: "Select another revision." }];
   if (plan.keys && chosen.request.at) {
     return [
       {

@@ -15,7 +15,7 @@ import type { RunningJob } from "./jobs.ts";
 const linesOf = (text: string): readonly string[] =>
   text.replaceAll(` (use ${Flag.json} for the full list)`, "").trim().split(/\n */);
 
-type PlanDescription = Pick<RestorePlanDocument, "steps" | "warnings">;
+type PlanDescription = Pick<RestorePlanDocument, "steps" | "warnings" | "revision">;
 
 /** Sets the cautions apart. A continued line is joined, because its details are ambiguous alone. Pure. */
 export const splitLines = (lines: readonly PlanLine[]): PlanDescription => ({
@@ -27,7 +27,8 @@ export const splitLines = (lines: readonly PlanLine[]): PlanDescription => ({
 export function describePlan(plan: RestorePlan, account: string, original = plan.stream): PlanDescription {
   const unasked = plan.changes.filter((change) => change !== renameChange(original, plan.stream));
   const warnings = [...plan.warnings, ...unasked.map((text) => `Differs from the backup: ${text}.`)];
-  return splitLines([...planLines({ ...plan, changes: [], warnings: [] }, account), ...warnings.map(warning)]);
+  const lines = [...planLines({ ...plan, changes: [], warnings: [] }, account), ...warnings.map(warning)];
+  return { ...splitLines(lines), ...(plan.keys?.revision && { revision: plan.keys.revision }) };
 }
 
 /** The page has the stream's name in its title, so a heading that says no more is left out. */

@@ -8,6 +8,7 @@ import {
 } from "../../../archive/read/bucket-content.ts";
 import { type ArchivedMessage, copiedMessages } from "../../../archive/read/message-source.ts";
 import { isoTime } from "../../../formats/directory/archive-facts.ts";
+import { formatMessageId } from "../../../formats/message-id.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
@@ -15,6 +16,7 @@ import { momentWarnings } from "../../../source/moment-warnings.ts";
 import { toMessageSource } from "../../../source/repository-source.ts";
 import { findStreams } from "../../../source/select-streams.ts";
 import { StreamReader } from "../../../source/stream-reader.ts";
+import { decodePayload } from "../../../text/payload-text.ts";
 import type { MessageDocument, MessagesDocument } from "../api.ts";
 
 export interface WantedMessages {
@@ -95,31 +97,29 @@ async function presentValues(
   return SequenceRanges.from(present.sort((a, b) => a - b).map((sequence) => [sequence, sequence]));
 }
 
-/** Longer texts are cut. */
-const maxText = 4096;
+/** A list has this much of each payload. */
+const listedBytes = 4096;
 
-export function messageDocument(message: ArchivedMessage, kind: BucketKind | undefined): MessageDocument {
-  const { sequence, time, subject, headers, payload } = message;
+export function messageDocument(
+  message: ArchivedMessage,
+  kind: BucketKind | undefined,
+  maxBytes = listedBytes,
+): MessageDocument {
+  const { sequence, subject, headers, payload } = message;
   const object = kind === "objects" ? objectDescription(message) : undefined;
   const name = object ? object.name : kind && subject.split(".").slice(2).join(".");
+  const time = isoTime(message.time);
+  const text = decodePayload(payload, maxBytes);
   return {
+    id: formatMessageId(sequence, time),
     sequence,
-    time: isoTime(time) ?? "",
+    time,
     subject,
     name: name ?? null,
     headers: headers.map((field) => [field.name, field.value]),
-    text: textOf(payload),
+    text: text ?? null,
+    base64: text === undefined ? payload.subarray(0, maxBytes).toBase64() : null,
+    cutAt: payload.length > maxBytes ? maxBytes : null,
     bytes: object?.size ?? payload.length,
   };
-}
-
-/** null: the payload is no text. */
-function textOf(payload: Uint8Array): string | null {
-  try {
-    // A cut may go through a letter, which `stream` permits.
-    const text = new TextDecoder("utf-8", { fatal: true }).decode(payload.subarray(0, maxText), { stream: true });
-    return text.includes("\0") ? null : text;
-  } catch {
-    return null;
-  }
 }

@@ -1,6 +1,5 @@
 import { bucketKind } from "../../../archive/read/bucket-content.ts";
 import { type ArchivedMessage, copiedMessages } from "../../../archive/read/message-source.ts";
-import { readValue } from "../../../archive/read/read-value.ts";
 import { isDeletion, selectionForValue } from "../../../archive/read/stored-value.ts";
 import { ignoring, RelightError } from "../../../errors.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
@@ -10,7 +9,6 @@ import { toMessageSource } from "../../../source/repository-source.ts";
 import { findStreams } from "../../../source/select-streams.ts";
 import { StreamReader } from "../../../source/stream-reader.ts";
 import type { BackupPoint, ValuesDocument } from "../api.ts";
-import { Download } from "../http/respond.ts";
 import { messageDocument } from "./messages-document.ts";
 
 export interface WantedValues {
@@ -33,9 +31,15 @@ export async function valuesDocument(
   { stream, name, signal }: WantedValues,
   points: readonly BackupPoint[],
 ): Promise<ValuesDocument> {
-  const changed = points.filter((one, at) => one.lastSequence !== points[at + 1]?.lastSequence).toReversed();
-  const searched = changed.slice(0, maxBackups);
-  const found = new Map<bigint, ValuesDocument["values"][number]>();
+  // A recreated bucket can end at the same sequence as before, so both ends of a run of equal sequences are searched.
+  const runs: BackupPoint[][] = [];
+  for (const point of points) {
+    const oldest = runs.at(-1)?.at(-1);
+    if (oldest?.lastSequence === point.lastSequence) runs[runs.length - 1] = [point, oldest];
+    else runs.push([point]);
+  }
+  const searched = runs.toReversed().slice(0, maxBackups).flat();
+  const found = new Map<string, ValuesDocument["values"][number]>();
   let read = { created: "", sequences: new SequenceRanges() };
   for (const snapshot of ["latest", ...searched.map((one) => one.snapshot)]) {
     const reader = await openAt(repository, stream, { snapshot }).catch(
@@ -47,28 +51,18 @@ export async function valuesDocument(
     const unread = (await reader.sequences()).difference(read.sequences);
     read.sequences = read.sequences.union(unread);
     const source = toMessageSource(reader, unread);
-    const add = (message: ArchivedMessage): unknown =>
-      found.set(message.time, { ...messageDocument(message, bucketKind(config)), isDeleted: isDeletion(message) });
+    const add = (message: ArchivedMessage): void => {
+      const value = { ...messageDocument(message, bucketKind(config)), isDeleted: isDeletion(message) };
+      found.set(value.id, value);
+    };
     for await (const some of copiedMessages(source.read, { select: selectionForValue(source, { name }), signal })) {
-      for (const message of some) if (!found.has(message.time)) add(message);
+      for (const message of some) add(message);
     }
   }
-  const values = [...found].sort(([one], [other]) => (one < other ? 1 : -1)).map(([, value]) => value);
-  return { values, searchedSince: changed.length > searched.length ? (searched.at(-1)?.at ?? null) : null };
-}
-
-/** An object or the value of a key, as it was at a moment. Throws MESSAGE_NOT_FOUND, and what reading throws. */
-export async function valueDownload(
-  repository: Repository,
-  { stream, name, signal }: WantedValues,
-  at: Date | undefined,
-): Promise<Download> {
-  const { content } = await readValue(
-    { signal },
-    toMessageSource(await openAt(repository, stream, { snapshot: "latest", at })),
-    { name },
+  const values = [...found.values()].sort(
+    (a, b) => Number(a.time < b.time) - Number(a.time > b.time) || b.sequence - a.sequence,
   );
-  return new Download(name.split("/").at(-1) || "object", content);
+  return { values, searchedSince: runs.length > maxBackups ? (searched.at(-1)?.at ?? null) : null };
 }
 
 async function openAt(repository: Repository, stream: string, moment: Moment): Promise<StreamReader> {

@@ -1,9 +1,11 @@
 import { useState } from "preact/hooks";
 import { formatBytes } from "../../../text/text.ts";
-import type { StreamRow, UndoRequest, ValuesDocument } from "../../server/api.ts";
+import type { MessageDocument, StreamRow, UndoRequest, ValuesDocument } from "../../server/api.ts";
 import { Time, TroubleNote } from "../parts/mark.tsx";
-import { apiUrl, callApi } from "../server.ts";
+import { choose } from "../place.ts";
+import { callApi } from "../server.ts";
 import { useAction } from "../use-document.ts";
+import { DownloadLink, isObject, isPreviewCut, previewText } from "./payload-view.tsx";
 import { type Plan, requestPlan } from "./request-plan.ts";
 import { RestorePlan } from "./restore-plan.tsx";
 
@@ -16,60 +18,57 @@ export interface BucketPlace {
 
 interface Props extends BucketPlace {
   readonly name: string;
-  /** The moment that the list shows. Null: the newest backup, whose time is `newest`. */
-  readonly at: string | null;
-  readonly newest: string;
+  /** Of the open revision. */
+  readonly id: string;
 }
 
-/** What can be done with one key or object: see its values, download one, and take it back to one. */
-export function KeyActions({ path, row: { account, stream }, mayRestore, name, at, newest }: Props) {
+/** What can be done with one key or object: list its revisions, download one, and revert to one. */
+export function KeyActions({ path, row: { account, stream }, mayRestore, name, id: openId }: Props) {
   const [history, setHistory] = useState<ValuesDocument>();
   const [plan, setPlan] = useState<Plan>();
   const { run, isRunning, trouble } = useAction();
-  const query = (moment: string | null): URLSearchParams =>
-    new URLSearchParams({ name, ...(moment && { at: moment }) });
-  const goBack = (to: string): Promise<void> =>
+  const planRevert = (revision: string): Promise<void> =>
     run(async () => {
-      const body: UndoRequest = { account, stream, to, key: name };
+      // If this request fails, the plan for another value must not stay on screen.
+      setPlan(undefined);
+      const body: UndoRequest = { account, stream, key: name, revision };
       setPlan(await requestPlan("undo", body));
     });
-  const choices = (moment: string | null) => (
-    <>
-      <a href={apiUrl(`${path}/download?${query(moment)}`)} download>
-        Download
-      </a>
-      <button type="button" disabled={isRunning} onClick={() => goBack(moment ?? newest)}>
-        Revert to this value
-      </button>
-    </>
+  const loadHistory = (): Promise<void> =>
+    run(async () => setHistory(await callApi<ValuesDocument>(`${path}/values?${new URLSearchParams({ name })}`)));
+  const revertButton = (id: string) => (
+    <button type="button" disabled={isRunning} onClick={() => planRevert(id)}>
+      Revert to this value
+    </button>
   );
   return (
     <div class="key-actions">
       <p class="actions">
-        {choices(at)}
+        {revertButton(openId)}
         {!history && (
-          <button
-            type="button"
-            disabled={isRunning}
-            onClick={() => run(async () => setHistory(await callApi<ValuesDocument>(`${path}/values?${query(null)}`)))}
-          >
+          <button type="button" disabled={isRunning} onClick={loadHistory}>
             Show history
           </button>
         )}
       </p>
       {history && (
         <ol class="values" aria-label={`Values of ${name}`}>
-          {history.values.map(({ time, text, bytes, isDeleted, subject }) => (
-            <li key={time} class="actions">
-              <Time at={time} isFull />
-              {isDeleted ? (
+          {history.values.map((value) => (
+            <li key={value.id} class="actions">
+              <span>Revision {value.sequence}</span>
+              <Time at={value.time} isFull />
+              {value.isDeleted ? (
                 <span class="soft">deleted</span>
               ) : (
                 <>
-                  <code class="value">
-                    {subject.startsWith("$O.") || text === null ? formatBytes(bytes) : text.slice(0, 200)}
-                  </code>
-                  {choices(justAfter(time))}
+                  <ValuePreview value={value} />
+                  {value.id !== openId && (
+                    <button type="button" onClick={() => choose({ message: value.id })}>
+                      Open
+                    </button>
+                  )}
+                  <DownloadLink path={path} id={value.id} />
+                  {revertButton(value.id)}
                 </>
               )}
             </li>
@@ -87,5 +86,14 @@ export function KeyActions({ path, row: { account, stream }, mayRestore, name, a
   );
 }
 
-/** A moment has whole milliseconds, and a message a finer time. */
-const justAfter = (time: string): string => new Date(Date.parse(time) + 1).toISOString();
+function ValuePreview({ value }: { readonly value: MessageDocument }) {
+  const size = formatBytes(value.bytes);
+  if (isObject(value)) return <span class="value">{size}</span>;
+  if (value.text === null) return <span class="value">binary, {size}</span>;
+  return (
+    <span class="value">
+      <code>{previewText(value)}</code>
+      {isPreviewCut(value) && <span class="soft"> (truncated, {size} in total)</span>}
+    </span>
+  );
+}

@@ -1,51 +1,47 @@
-import type { ComponentChildren } from "preact";
-import { useEffect, useState } from "preact/hooks";
-import { formatBytes } from "../../../text/text.ts";
-import type { MessageDocument, MessagesDocument, StreamDocument } from "../../server/api.ts";
+import { useLayoutEffect, useState } from "preact/hooks";
+import type { StreamDocument } from "../../server/api.ts";
 import { Time, TroubleNote } from "../parts/mark.tsx";
-import { callApi } from "../server.ts";
-import { useAction } from "../use-document.ts";
-import { type BucketPlace, KeyActions } from "./key-actions.tsx";
+import { choose, place } from "../place.ts";
+import type { BucketPlace } from "./key-actions.tsx";
+import { MessageItem, useMessage } from "./message-item.tsx";
+import { useMessagePages } from "./use-message-pages.ts";
 
 interface Props extends BucketPlace {
   readonly kind: StreamDocument["kind"];
   readonly at: string;
   readonly isNewest: boolean;
+  /** The list is loaded again when this changes. */
+  readonly restoreCount: number;
 }
 
 const things = { stream: "Messages", bucket: "Keys", objects: "Objects" } as const;
 
-/** What the stream held at a moment, newest first. */
-export function MessageList({ kind, at, isNewest, ...place }: Props) {
-  const { path } = place;
-  const [typed, setTyped] = useState("");
-  const [wanted, setWanted] = useState("");
-  const [shown, setShown] = useState<MessagesDocument>({ at, messages: [], warnings: [], next: null });
-  const { run, isRunning, trouble } = useAction();
-  const load = (before: number | null): Promise<void> =>
-    run(async () => {
-      const query = new URLSearchParams({ limit: "20" });
-      if (!isNewest) query.set("at", at);
-      if (before !== null) query.set("before", String(before));
-      if (wanted !== "") query.set("subject", subjectOf(wanted, kind));
-      const found = await callApi<MessagesDocument>(`${path}/messages?${query}`);
-      const earlier = before === null ? [] : shown.messages;
-      setShown({ ...found, at, messages: [...earlier, ...found.messages] });
-    });
-  useEffect(() => void load(null), [wanted]);
-  const { messages, warnings, next } = shown;
+/** What the stream held at a moment, newest first. The address holds the search and the open message. */
+export function MessageList({ kind, at, isNewest, restoreCount, ...bucket }: Props) {
+  const search = place.value.query.get("search") ?? "";
+  const openId = place.value.query.get("message");
+  const [typed, setTyped] = useState(search);
+  useLayoutEffect(() => setTyped(search), [search]);
+  // Only a link that was just followed has no state. Reload and Back restore the scroll position instead.
+  const [followedId] = useState(history.state ? null : openId);
+  const query = new URLSearchParams({ limit: "20" });
+  if (!isNewest) query.set("at", at);
+  if (search !== "") query.set("subject", subjectOf(search, kind));
+  const pages = useMessagePages(`${bucket.path}/messages?${query}`, at, restoreCount);
+  const { document, trouble, isLoading, refresh } = pages;
+  const { messages = [], warnings = [], next = null } = document ?? {};
+  const isElsewhere = (document || trouble) && !messages.some(({ id }) => id === openId);
+  const find = (event: Event): void => {
+    event.preventDefault();
+    if (typed.trim() === search) refresh();
+    else choose({ search: typed.trim(), message: null });
+  };
   return (
     <section class="card" aria-labelledby="messages">
       <h2 id="messages">
-        {things[kind]} at <Time at={shown.at} isFull />
+        {things[kind]} at <Time at={pages.at} isFull />
       </h2>
-      <form
-        class="find"
-        onSubmit={(event) => {
-          event.preventDefault();
-          setWanted(typed.trim());
-        }}
-      >
+      <form class="find" onSubmit={find}>
         <input
           type="search"
           aria-label={kind === "stream" ? "Subject" : "Name"}
@@ -54,6 +50,11 @@ export function MessageList({ kind, at, isNewest, ...place }: Props) {
           onInput={({ currentTarget: { value } }) => setTyped(value)}
         />
         <button type="submit">Find</button>
+        {isNewest && (
+          <button type="button" onClick={refresh}>
+            Refresh
+          </button>
+        )}
       </form>
       <TroubleNote trouble={trouble} />
       {warnings.map((warning) => (
@@ -61,20 +62,24 @@ export function MessageList({ kind, at, isNewest, ...place }: Props) {
           Approximate result: {warning}.
         </p>
       ))}
-      <ul class="contents" aria-busy={isRunning}>
+      {openId && isElsewhere && <LinkedMessage {...bucket} id={openId} scrollsIntoView={openId === followedId} />}
+      <ul class="contents" aria-label={things[kind]} aria-busy={isLoading}>
         {messages.map((message) => (
-          <Message key={message.sequence} message={message}>
-            {message.name !== null && (
-              <KeyActions {...place} name={message.name} at={isNewest ? null : at} newest={shown.at} />
-            )}
-          </Message>
+          <MessageItem
+            {...bucket}
+            key={message.id}
+            message={message}
+            isListed
+            isOpen={message.id === openId}
+            scrollsIntoView={message.id === openId && openId === followedId}
+          />
         ))}
       </ul>
       <p role="status" class="soft">
-        {isRunning ? "Loading …" : messages.length === 0 && !trouble && "No results."}
+        {isLoading ? "Loading …" : messages.length === 0 && !trouble && "No results."}
       </p>
       {next !== null && (
-        <button type="button" disabled={isRunning} onClick={() => load(next)}>
+        <button type="button" disabled={isLoading} onClick={pages.loadOlder}>
           Show older
         </button>
       )}
@@ -82,44 +87,19 @@ export function MessageList({ kind, at, isNewest, ...place }: Props) {
   );
 }
 
-function Message({
-  message: { sequence, time, subject, name, headers, text, bytes },
-  children,
-}: {
-  readonly message: MessageDocument;
-  readonly children: ComponentChildren;
-}) {
+/** The open message, if it is on a later page of the results or only in another backup. */
+function LinkedMessage({ id, ...props }: BucketPlace & { readonly id: string; readonly scrollsIntoView: boolean }) {
+  const { document, trouble } = useMessage(props.path, id);
   return (
-    <li>
-      <details>
-        <summary>
-          <span class="sequence">
-            <span class="unseen">Sequence </span>#{sequence}
-          </span>
-          <bdi>{name ?? subject}</bdi>
-          <span class="soft">{formatBytes(bytes)}</span>
-          <span class="soft">
-            <Time at={time} />
-          </span>
-          <code>{text === null ? "binary" : text.slice(0, 200)}</code>
-        </summary>
-        <p class="soft">
-          Message {sequence} on <bdi>{subject}</bdi>
-        </p>
-        {headers.length > 0 && (
-          <dl>
-            {headers.map(([header, value], index) => (
-              <div key={index}>
-                <dt>{header}</dt>
-                <dd>{value}</dd>
-              </div>
-            ))}
-          </dl>
-        )}
-        {text !== null && <pre>{text}</pre>}
-        {children}
-      </details>
-    </li>
+    <section class="linked" aria-labelledby="linked-message">
+      <h3 id="linked-message">Linked message</h3>
+      <p class="soft">This message is not among the results shown below.</p>
+      <TroubleNote trouble={trouble} />
+      <ul class="contents">{document && <MessageItem {...props} message={document} isListed={false} isOpen />}</ul>
+      <button type="button" onClick={() => choose({ message: null })}>
+        Close
+      </button>
+    </section>
   );
 }
 

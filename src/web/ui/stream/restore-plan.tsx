@@ -74,6 +74,11 @@ export function RestorePlan({ plan: original, mayRestore, action = "Restore", on
             {steps.map((step) => (
               <li key={step}>{inOwnZone(step)}</li>
             ))}
+            {plan.revision && (
+              <li>
+                Value of revision {plan.revision.sequence}: <code>{plan.revision.preview}</code>
+              </li>
+            )}
           </ul>
         )}
         {warnings.length > 0 && (

@@ -1,5 +1,6 @@
 import { formatBytes, groupDigits } from "../../../text/text.ts";
 import { dayWords } from "../../../time/duration.ts";
+import { tryParseMoment } from "../../../time/moment.ts";
 import type { AlarmRow, StreamDocument } from "../../server/api.ts";
 import { problemsOf } from "../../server/documents/problems.ts";
 import { Mark, Pending, Time, TroubleNote } from "../parts/mark.tsx";
@@ -34,8 +35,12 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   if (!document) return <Pending trouble={trouble} title="Failed to load the stream." />;
   const { row, kind, backups, events, consumers, lostConsumers, momentsSince } = document;
   const { query } = place.value;
+  const typedTime = query.get("at") || null;
+  const moment = typedTime === null ? undefined : tryParseMoment(typedTime);
+  // A relative time would mean something else to each viewer of a link.
+  if (typedTime !== null && (!moment || moment.isRelative)) return <InvalidTime text={typedTime} />;
   // Without a chosen moment, the page follows the newest backup.
-  const chosen = query.get("at") ?? (document.isReleased ? row.safeUntil : null);
+  const chosen = moment?.time.toISOString() ?? (document.isReleased ? row.safeUntil : null);
   const at = chosen ?? row.safeUntil;
   // The list of messages holds still while somebody reads it, but not once a backup has what a restore brought back.
   const restored = events.filter((event) => event.kind === "restored" && event.at <= row.safeUntil).length;
@@ -44,7 +49,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
   const consumer = query.get("consumer") ?? undefined;
   const isRestoring = query.has("restore") && !isUndoing && consumer === undefined;
   const isPlanning = isRestoring || isUndoing || consumer !== undefined;
-  const pick = (time: string | null): void => choose({ at: time });
+  const pick = (time: string | null): void => choose({ at: time, message: null });
   return (
     <>
       <div class="title-bar">
@@ -101,7 +106,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
         <RetentionCard path={path} streamRetention={document.retention} revision={events.length} />
       </div>
       <MessageList
-        key={`${chosen} ${restored}`}
+        restoreCount={restored}
         path={path}
         row={row}
         mayRestore={mayRestore}
@@ -110,6 +115,23 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
         isNewest={chosen === null}
       />
     </>
+  );
+}
+
+function InvalidTime({ text }: { readonly text: string }) {
+  return (
+    <div class="card failure invalid-time" role="alert">
+      <h1 id="title">
+        <Mark state="wrong" />
+        Invalid time in the address
+      </h1>
+      <p>
+        <code>{text}</code> is not a date and time. Expected a value such as <code>2026-12-18T03:10:00Z</code>.
+      </p>
+      <button type="button" class="main" onClick={() => choose({ at: null, restore: null, consumer: null })}>
+        Show the latest backup
+      </button>
+    </div>
   );
 }
 

@@ -45,6 +45,8 @@ const steps = [
 ];
 /** So many pixels around an event belong to it. */
 const reach = 6;
+/** The default of Windows and macOS. */
+const doubleClickMs = 500;
 const seconds = (time: string): number => Date.parse(time) / 1_000;
 const timeOf = (value: number): string => new Date(value * 1_000).toISOString();
 
@@ -54,6 +56,7 @@ export class TimelineChart {
   readonly #chart: uPlot;
   readonly #end = new AbortController();
   readonly #size: ResizeObserver;
+  #pendingPick = 0;
   #shown: Shown = { points: [], events: [], at: "" };
 
   constructor(holder: HTMLElement, { onHover, onPick }: Listeners) {
@@ -101,8 +104,12 @@ export class TimelineChart {
       [[], []],
       holder,
     );
-    this.#chart.over.addEventListener("click", () => {
-      onPick(timeOf(this.#chart.posToVal(this.#chart.cursor.left ?? 0, "x")));
+    // A double click zooms out, and its first half is an ordinary click. So a click waits for a second press.
+    this.#chart.over.addEventListener("mousedown", () => clearTimeout(this.#pendingPick));
+    this.#chart.over.addEventListener("click", ({ detail: clickCount }) => {
+      if (clickCount > 1) return;
+      const time = timeOf(this.#chart.posToVal(this.#chart.cursor.left ?? 0, "x"));
+      this.#pendingPick = window.setTimeout(() => onPick(time), doubleClickMs);
     });
     this.#size = new ResizeObserver(() => this.#chart.setSize({ width: holder.clientWidth, height }));
     this.#size.observe(holder);
@@ -131,6 +138,7 @@ export class TimelineChart {
   }
 
   end(): void {
+    clearTimeout(this.#pendingPick);
     this.#end.abort();
     this.#size.disconnect();
     this.#chart.destroy();
