@@ -38,3 +38,16 @@ it("RP-131: after a repository is rolled back, an undo and a restore continue, b
   assert.match(await shared.ends(0, undefined, "log"), new RegExp(`verification.*\\bdamage\\b.*${newest}`, "s"));
   await shared.ends(0, undefined, "status");
 });
+
+it("a restore that fails on a damaged backup is in the log, unlike its dry run", async () => {
+  await using shared = await SharedRepository.start();
+  const place = await shared.place();
+  await write(place.url, numbered("order", 3));
+  await shared.backUp(place);
+  await rm(join(shared.address, "packs"), { recursive: true });
+  await place.api("STREAM.DELETE.ORDERS");
+  for (const words of ["restore latest --dry-run", "restore latest"]) await shared.json<"restore">(place, words);
+  const log = await shared.ends(0, undefined, "log --kind restore");
+  assert.equal(log.match(/UTC {2}restore/g)?.length, 1, log);
+  assert.match(log, /FAILED.*ORDERS/is);
+});
