@@ -1,4 +1,5 @@
 import { useEffect, useRef } from "preact/hooks";
+import { capitalized } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import type { OverviewDocument } from "../server/api.ts";
 import { problemsOf, unreadableTitle } from "../server/documents/problems.ts";
@@ -12,13 +13,14 @@ import { DrillList } from "./drills/drill-list.tsx";
 import { DrillReport } from "./drills/drill-report.tsx";
 import { isStale, maxAgeMs, useFreshness, useIsOlderThan } from "./freshness.ts";
 import { backgroundTicks, changes, subscribeToChanges } from "./live.ts";
+import { isKnownPath, NotFound } from "./not-found.tsx";
 import { Overview } from "./overview/overview.tsx";
 import { PageHeader, type SiteStatus } from "./page-header.tsx";
 import { StaleNotice } from "./parts/data-age.tsx";
 import { Pending, stateNames } from "./parts/mark.tsx";
 import { Problems } from "./parts/problem-table.tsx";
 import { RunningJobBanner } from "./parts/running-job.tsx";
-import { place, scrollBack } from "./place.ts";
+import { place } from "./place.ts";
 import { SettingsPage } from "./settings/settings-page.tsx";
 import { SignIn } from "./sign-in.tsx";
 import { StreamPage } from "./stream/stream-page.tsx";
@@ -27,7 +29,7 @@ import { mustSignIn, useDocument } from "./use-document.ts";
 
 export function App() {
   const { path } = place.value;
-  const [view, first = "", second = ""] = path;
+  const [view, first = "", second = ""] = isKnownPath(path) ? path : ["not-found"];
   // Other views need it for alarms, and for what this person may do.
   const {
     document: overview,
@@ -38,7 +40,7 @@ export function App() {
   // A hidden tab refreshes only the overview, so the status in its title must not depend on other documents.
   const isUnknown = useIsOlderThan(loadedAt, maxAgeMs) || trouble !== undefined || !hasContact.value;
   useEffect(subscribeToChanges, []);
-  usePlace(path, overview !== undefined);
+  useFocusOnNavigation(path);
   const siteStatus = mustSignIn.value ? undefined : describeStatus(overview, isUnknown);
   useTabTitle(path, overview?.site, siteStatus);
   if (mustSignIn.value?.needsToken) return <TokenSignIn refusal={mustSignIn.value} />;
@@ -65,6 +67,7 @@ export function App() {
             mayRestore={allow.includes("restore")}
           />
         )}
+        {view === "not-found" && <NotFound />}
         {view === "activity" && <ActivityPage />}
         {view === "settings" && <SettingsPage />}
         {view === "backups" && <BackupList />}
@@ -97,7 +100,7 @@ function describeStatus(overview: OverviewDocument | undefined, isUnknown: boole
 /** The state comes first, because a narrow tab shows only the start of its title. */
 function useTabTitle(path: readonly string[], site: string | undefined, siteStatus: SiteStatus | undefined): void {
   const [view, , stream] = path;
-  const viewName = stream ?? (view && capitalized(view));
+  const viewName = isKnownPath(path) ? (stream ?? (view && capitalized(view))) : "Page not found";
   const title = [siteStatus?.label, site, viewName, "Relight"].filter(Boolean).join(" · ");
   useEffect(() => {
     document.title = visibleText(title);
@@ -105,14 +108,11 @@ function useTabTitle(path: readonly string[], site: string | undefined, siteStat
 }
 
 /** A new view begins where a new page would. */
-function usePlace(path: readonly string[], isLoaded: boolean): void {
+function useFocusOnNavigation(path: readonly string[]): void {
   const isFirst = useRef(true);
   const key = path.join("/");
   useEffect(() => {
     if (!isFirst.current) document.getElementById("main")?.focus({ preventScroll: true });
     isFirst.current = false;
   }, [key]);
-  useEffect(scrollBack, [key, isLoaded]);
 }
-
-const capitalized = (word: string): string => word[0]?.toUpperCase() + word.slice(1);

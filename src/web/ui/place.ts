@@ -40,15 +40,55 @@ export function choose(change: Readonly<Record<string, string | null>>): void {
 
 // Views appear after their address has changed. So the page itself remembers how far each was scrolled.
 history.scrollRestoration = "manual";
-let noting = 0;
-addEventListener("scroll", () => {
-  clearTimeout(noting);
-  noting = window.setTimeout(() => history.replaceState({ top: scrollY }, ""), 150);
-});
-addEventListener("hashchange", () => {
-  clearTimeout(noting);
-  place.value = placeIn(location.hash);
-});
+const settleMs = 1_000;
+let saving = 0;
+/** Defined while the saved position is being restored. */
+let restoring: AbortController | undefined;
 
-/** Scrolls to where this view was left; a new one begins at its top. */
-export const scrollBack = (): void => scrollTo(0, (history.state as { readonly top: number } | null)?.top ?? 0);
+function saveScroll(): void {
+  // Until the content has loaded, the position is only as far as the short page can scroll.
+  if (!restoring) history.replaceState({ top: scrollY }, "");
+}
+
+addEventListener("scroll", () => {
+  clearTimeout(saving);
+  saving = window.setTimeout(saveScroll, 150);
+});
+// A link can be followed before the debounced save.
+addEventListener("click", saveScroll, { capture: true });
+addEventListener("hashchange", () => {
+  clearTimeout(saving);
+  place.value = placeIn(location.hash);
+  restoreScroll();
+});
+restoreScroll();
+
+/**
+ * Scrolls to where this history entry was left; a new one begins at its top. Content arrives in several steps, so the
+ * position is set again each time the page is resized, until the user takes over or the position has held for a while.
+ */
+function restoreScroll(): void {
+  restoring?.abort();
+  const top = (history.state as { readonly top: number } | null)?.top ?? 0;
+  scrollTo(0, top);
+  if (top === 0) return;
+  const controller = new AbortController();
+  restoring = controller;
+  const stop = (): void => controller.abort();
+  let settling = 0;
+  const apply = (): void => {
+    scrollTo(0, top);
+    clearTimeout(settling);
+    if (Math.abs(scrollY - top) < 1) settling = window.setTimeout(stop, settleMs);
+  };
+  const observer = new ResizeObserver(apply);
+  observer.observe(document.documentElement);
+  const { signal } = controller;
+  for (const type of ["wheel", "touchstart", "pointerdown", "keydown"])
+    addEventListener(type, stop, { signal, passive: true });
+  signal.addEventListener("abort", () => {
+    observer.disconnect();
+    clearTimeout(settling);
+    restoring = undefined;
+  });
+}

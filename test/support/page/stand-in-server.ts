@@ -26,6 +26,8 @@ export class StandInServer implements AsyncDisposable {
   readonly orders: { readonly to: string; readonly body: unknown }[] = [];
   answers: Answers;
   readonly #server: Server;
+  readonly #eventStreams = new Set<ServerResponse>();
+  #hold: { readonly urls: RegExp; readonly released: Promise<void> } | undefined;
 
   private constructor(answers: Answers) {
     this.answers = answers;
@@ -42,10 +44,30 @@ export class StandInServer implements AsyncDisposable {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}/`;
   }
 
+  /** Keeps matching requests and event streams open without a response, until the result is disposed of. */
+  hold(urls: RegExp): Disposable {
+    const { promise: released, resolve } = Promise.withResolvers<void>();
+    this.#hold = { urls, released };
+    const sockets = urls.test("/api/events") ? [...this.#eventStreams].map(({ socket }) => socket) : [];
+    for (const socket of sockets) socket?.cork();
+    return {
+      [Symbol.dispose]: () => {
+        this.#hold = undefined;
+        for (const socket of sockets) socket?.uncork();
+        resolve();
+      },
+    };
+  }
+
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const path = (request.url ?? "/").replace(/\?.*/, "");
     if (!path.startsWith("/api/")) return await respond(request, response, pageFile(path));
-    if (path === "/api/events") return this.events.add(response);
+    if (this.#hold?.urls.test(request.url ?? "")) await this.#hold.released;
+    if (response.closed) return;
+    if (path === "/api/events") {
+      this.#eventStreams.add(response.once("close", () => this.#eventStreams.delete(response)));
+      return this.events.add(response);
+    }
     const to = `${request.method} ${path.slice("/api/".length)}`;
     if (request.method !== "GET") this.orders.push({ to, body: await readJson(request) });
     const missing = new Refusal(404, { code: "USAGE", message: `there is no ${to}`, hint: "" });

@@ -1,6 +1,7 @@
 import type { PageState } from "../../server/api.ts";
 import { hasContact } from "../contact.ts";
 import { isStale } from "../freshness.ts";
+import { linkTo, place } from "../place.ts";
 import type { Trouble } from "../server.ts";
 import { fullTimeText, sentence, shortTimeText } from "../texts.ts";
 import { Advice } from "./advice.tsx";
@@ -93,8 +94,24 @@ export function Pending({
           <Prose text={sentence(trouble.message)} />
         </p>
         <Advice hint={trouble.hint} />
+        {(trouble.status === 404 || trouble.status === 400) && <WaysOn />}
       </div>
     </div>
+  );
+}
+
+/** Links that lead on from an address that shows nothing. */
+export function WaysOn() {
+  const isDrill = place.value.path[0] === "drills";
+  return (
+    <p class="actions">
+      <a class="button" href={linkTo([])}>
+        Go to the overview
+      </a>
+      <a class="button" href={linkTo([isDrill ? "drills" : "backups"])}>
+        {isDrill ? "List the drills" : "List the backups"}
+      </a>
+    </p>
   );
 }
 
