@@ -136,14 +136,19 @@ function startSteps(failed: readonly ServerHealth[]): readonly AdvisedStep[] {
   ].flatMap((text) => (text === undefined ? [] : [{ text }]));
 }
 
+/** The sentences to append about starting several servers with empty stores. */
+export function emptyStartOrder(view: View, failed: readonly ServerHealth[]): string {
+  if (failed.length === 1) return "";
+  return view.rules.emptyReplicasOutvote
+    ? " Restart one server at a time and wait for its replicas to catch up. Otherwise, two empty servers can elect " +
+        "a leader that has no data."
+    : " Leaders are elected only after all servers are online.";
+}
+
 function emptyStartStep(view: View, failed: readonly ServerHealth[], irreplaceable: readonly string[]): AdvisedStep {
   const isOne = failed.length === 1;
   const start = "move the store directory aside and restart under the same name.";
-  const orderOfSeveral = view.rules.emptyReplicasOutvote
-    ? " Restart one server at a time and wait for its replicas to catch up. Otherwise, two empty servers can elect " +
-      "a leader that has no data."
-    : " Leaders are elected only after all servers are online.";
-  const order = isOne ? "" : orderOfSeveral;
+  const order = emptyStartOrder(view, failed);
   if (irreplaceable.length > 0) {
     const names = nameList(failed.map(({ name }) => name));
     const streams = shortNameList(irreplaceable, 3);

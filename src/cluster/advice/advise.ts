@@ -8,9 +8,10 @@ import { decide } from "./decide.ts";
 
 /**
  * What a person should do next. A failed server comes first, and returns under its name unless the operator has chosen a
- * removal that can be done. null: there is nothing to do, or only one probe. Pure. See docs/design/cluster-plan.md.
+ * removal that can be done. null: there is nothing to do, or only one probe. `adviseFailed` words the advice for failed
+ * servers that cannot be removed. Pure. See docs/design/cluster-plan.md.
  */
-export function advise(request: PlanRequest): Advice | null {
+export function advise(request: PlanRequest, adviseFailed = adviseRestart): Advice | null {
   if (request.clusterState.earlier === null) return null;
   const plan = planWithDoubts(request);
   if (plan.outlook === "whole") return null;
@@ -19,5 +20,5 @@ export function advise(request: PlanRequest): Advice | null {
   const recovery = decide(view, request.words);
   const needsServer = recovery.plan.steps.some(({ kind, id }) => kind === "add-node" || id === "ask:meta");
   const isRemovalChosen = failed.every(({ byWord }) => byWord) && !needsServer;
-  return failed.length === 0 || isRemovalChosen ? adviseByPlan(view, plan, recovery) : adviseRestart(view, failed);
+  return failed.length === 0 || isRemovalChosen ? adviseByPlan(view, plan, recovery) : adviseFailed(view, failed);
 }

@@ -16,6 +16,7 @@
  * POST /api/backups                                  AgentDocument     asks the agent for a backup
  * GET  /api/agent                                    AgentDocument
  * GET  /api/cluster?gone=n1&gone=n2                  ClusterDocument   gone: servers that will not come back
+ * GET  /api/cluster-picture                          LiveClusterPicture
  * GET  /api/drills                                   DrillsDocument
  * GET  /api/drills/:id                               DrillDocument
  * POST /api/restore/plan    RestoreRequest              RestorePlanDocument

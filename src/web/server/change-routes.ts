@@ -115,11 +115,11 @@ function cluster({ query, services, signal }: Ask): Promise<ClusterDocument> {
   return services.recovery.plan(query.getAll("gone"), signal);
 }
 
-async function recover({ body, services, session }: Ask): Promise<JobDocument> {
+async function recover({ body, services, session, signal }: Ask): Promise<JobDocument> {
   const user = permittedUser(session, "recover");
   const { confirm } = body;
   const typed = Array.isArray(confirm) ? confirm.map(String) : [];
-  return await services.recovery.begin({ plan: text(body, "plan"), confirm: typed }, user);
+  return await services.recovery.begin({ plan: text(body, "plan"), confirm: typed }, user, signal);
 }
 
 function permittedUser({ user, allow }: Ask["session"], change: Change): string {

@@ -39,7 +39,11 @@ it("an open page stays true while things change behind it", async (t) => {
   await t.test("healthy servers do not hide a critical finding", async () => {
     const cluster = safe["GET cluster"] as ClusterDocument;
     const servers = cluster.servers.map((one) => ({ ...one, state: "safe" }));
-    server.answers = { ...safe, "GET cluster": { ...cluster, servers } };
+    server.answers = {
+      ...safe,
+      "GET cluster": { ...cluster, servers },
+      "GET cluster-picture": { servers, ageMs: 0, revision: 1 },
+    };
     await page.getByRole("link", { name: "Cluster" }).click();
     await page.getByRole("heading", { name: /^Critical: All \d servers are healthy. Some findings/ }).waitFor();
   });

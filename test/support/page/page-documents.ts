@@ -318,7 +318,7 @@ export const clusterDocument: ClusterDocument = {
     steps: [
       "Restart n3. If its disk is intact, no other step is needed.",
       "If the disk is lost or the server fails to start, move the store directory aside and restart under the same name.",
-      "Then refresh the cluster status.",
+      "Then continue on this page, which refreshes automatically.",
     ],
     work: null,
     otherwise: null,

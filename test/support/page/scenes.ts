@@ -25,7 +25,12 @@ export const shop: Answers = {
   },
   "GET jobs": { running: null },
   "GET jobs/7": made.restoreJob,
-  "GET cluster-picture": { servers: made.clusterDocument.servers, streams: made.clusterDocument.streams },
+  "GET cluster-picture": {
+    servers: made.clusterDocument.servers,
+    streams: made.clusterDocument.streams,
+    ageMs: 0,
+    revision: 1,
+  },
   "GET cluster": made.clusterDocument,
   "GET cluster?gone=n3": made.clusterWithoutServer,
   "POST recover": made.recoveryJob,

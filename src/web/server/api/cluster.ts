@@ -10,6 +10,14 @@ export interface ClusterPicture {
   readonly moreStreams?: number;
 }
 
+/** The latest probe, which all viewers share. */
+export interface LiveClusterPicture extends ClusterPicture {
+  /** The time since the probe began. */
+  readonly ageMs: number;
+  /** Changes when plans should be created again: with the health of a server or stream, and once a minute. */
+  readonly revision: number;
+}
+
 export interface ReplicaRow {
   /** "ACCOUNT/STREAM". */
   readonly name: string;
@@ -28,7 +36,7 @@ export interface ClusterDocument extends ClusterPicture {
   readonly advice?: ClusterAdvice;
   /** The same on the command line. */
   readonly command: string;
-  /** The order has to repeat it; null: there is nothing to do. */
+  /** The order has to repeat it. It stays the same while the plan does. null: there is nothing to do. */
   readonly plan: string | null;
   /** What has to be typed: the names of servers that are given up, or the cluster's. */
   readonly confirm: readonly string[];

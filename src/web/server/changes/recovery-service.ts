@@ -1,24 +1,20 @@
 import { randomBytes } from "node:crypto";
 import { type DecidedRecovery, recoveryCommand } from "../../../cluster/advice/advice.ts";
 import { advise } from "../../../cluster/advice/advise.ts";
+import { adviseReplacement } from "../../../cluster/advice/advise-replacement.ts";
 import { applyRecovery } from "../../../cluster/apply/apply-recovery.ts";
-import { type ClusterSession, observersOf } from "../../../cluster/apply/cluster-session.ts";
+import type { ClusterSession } from "../../../cluster/apply/cluster-session.ts";
 import { planRecovery } from "../../../cluster/apply/plan-recovery.ts";
 import type { RecoveryEvent } from "../../../cluster/apply/recovery-request.ts";
 import { siteOfCluster } from "../../../cluster/apply/site-of-cluster.ts";
-import { findLedgerPath } from "../../../cluster/ledger/find-ledger-path.ts";
-import { readLedgerFile } from "../../../cluster/ledger/ledger-file.ts";
-import { observeCluster } from "../../../cluster/observe/observe-cluster.ts";
 import type { ClusterPlan } from "../../../cluster/plan/cluster-plan.ts";
 import { noWords } from "../../../cluster/plan/plan-request.ts";
-import { clusterStateOf } from "../../../cluster/state/cluster-state.ts";
-import { emptyLedger } from "../../../cluster/state/ledger.ts";
 import { RelightError } from "../../../errors.ts";
 import { commandText, type SuggestedCommand, withFlags } from "../../../hints/shell-command.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { isEmptyReport } from "../../../restore/plan/loss-report.ts";
 import { type Clock, systemClock } from "../../../system/clock.ts";
-import type { ClusterDocument, ClusterPicture, ClusterStep, JobDocument, RecoverOrder } from "../api.ts";
+import type { ClusterDocument, ClusterStep, JobDocument, LiveClusterPicture, RecoverOrder } from "../api.ts";
 import {
   adviceDocument,
   clusterDocument,
@@ -26,14 +22,19 @@ import {
   stepDocument,
   stepText,
 } from "../documents/cluster-document.ts";
-import { clusterPicture } from "../documents/cluster-picture.ts";
+import { ClusterProbes } from "./cluster-probes.ts";
 import type { Jobs, RunningJob } from "./jobs.ts";
 import { planMs, type Servers } from "./servers.ts";
+import { SharedCalls } from "./shared-calls.ts";
 import { showSummary } from "./show-summary.ts";
 
 interface OpenPlan extends DecidedRecovery {
   readonly repository: Repository;
   readonly document: ClusterDocument;
+  /** As the viewer named them. */
+  readonly gone: readonly string[];
+  /** What the operator agrees to. Plans with equal terms have the same ID. */
+  readonly terms: string;
   /** When the plan expires, by the monotonic clock. */
   readonly until: number;
 }
@@ -50,8 +51,10 @@ export class RecoveryService {
   readonly #jobs: Jobs;
   readonly #clock: Clock;
   readonly #engine: typeof defaultEngine;
-  /** The newest plan. Only this one can be carried out. */
-  #open: OpenPlan | undefined;
+  readonly #probes: ClusterProbes;
+  readonly #planning = new SharedCalls<ClusterDocument>();
+  /** The plans that viewers may have open, by ID. One viewer's request never removes another's. */
+  readonly #open = new Map<string, OpenPlan>();
 
   constructor(
     repository: Repository,
@@ -65,20 +68,21 @@ export class RecoveryService {
     this.#jobs = jobs;
     this.#clock = clock;
     this.#engine = engine;
+    this.#probes = new ClusterProbes(servers, clock);
   }
 
-  /** Looks once, and so has something to show long before the plan. Throws what connecting throws. */
-  async picture(signal: AbortSignal): Promise<ClusterPicture> {
-    await using session = await this.#servers.openCluster(signal);
-    const server = (session.system ?? session.account?.connection)?.info;
-    if (!server?.cluster) return { servers: server ? standaloneDocument(server).servers : [] };
-    const probe = await observeCluster({ ...observersOf(session), signal });
-    const ledger = await readLedgerFile(await findLedgerPath(server.cluster));
-    return clusterPicture(clusterStateOf(probe, null), ledger ?? emptyLedger);
+  /** One probe, so there is something to show long before the plan. Throws what connecting throws. */
+  picture(signal: AbortSignal): Promise<LiveClusterPicture> {
+    return this.#probes.picture(signal);
   }
 
-  /** `gone`: servers that will not come back. It looks twice, 12 s apart. Throws what `planRecovery` throws. */
-  async plan(gone: readonly string[], signal: AbortSignal): Promise<ClusterDocument> {
+  /** `gone`: servers that will not come back. It probes twice, 12 s apart. Throws what `planRecovery` throws. */
+  plan(gone: readonly string[], signal: AbortSignal): Promise<ClusterDocument> {
+    const key = JSON.stringify([this.#probes.revision, gone]);
+    return this.#planning.run(key, signal, (shared) => this.#plan(gone, shared));
+  }
+
+  async #plan(gone: readonly string[], signal: AbortSignal): Promise<ClusterDocument> {
     const words = { ...noWords, gone };
     await using session = await this.#servers.openCluster(signal);
     const server = (session.system ?? session.account?.connection)?.info;
@@ -102,20 +106,29 @@ export class RecoveryService {
       onWait: () => {},
       onReading: () => {},
     });
-    const advice = advise(facts);
+    const advice = advise(facts, adviseReplacement);
     const recovery = advice?.recovery ?? { words, accept: [], plan: asked };
     const [cluster = "recover"] = clusterState.later.servers.flatMap((one) =>
       typeof one.cluster === "string" ? [one.cluster] : [],
     );
     const document: ClusterDocument = {
       ...clusterDocument({ clusterState, ledger, known: file.before, plan: recovery.plan }, this.#flags),
-      ...(advice && { advice: adviceDocument(advice, (command) => this.#complete(command)) }),
+      ...(advice && { advice: adviceDocument(advice, (command) => this.#complete(command), gone) }),
       command: this.#complete(recoveryCommand("apply", recovery)),
-      plan: advice?.recovery ? randomBytes(8).toString("hex") : null,
+      plan: null,
       confirm: gone.length > 0 ? gone : [cluster],
     };
-    this.#open = { ...recovery, repository, document, until: this.#clock.monotonic() + planMs };
-    return document;
+    return advice?.recovery ? this.#offer({ ...recovery, gone, repository, document }) : document;
+  }
+
+  /** Returns the document with the plan's ID. An unchanged plan keeps its ID, and its time limit starts again. */
+  #offer(plan: Omit<OpenPlan, "terms" | "until">): ClusterDocument {
+    const now = this.#clock.monotonic();
+    for (const [id, { until }] of this.#open) if (now > until) this.#open.delete(id);
+    const terms = describeTerms(plan, plan.document);
+    const [id = randomBytes(8).toString("hex")] = this.#open.entries().find(([, open]) => open.terms === terms) ?? [];
+    this.#open.set(id, { ...plan, terms, until: now + planMs });
+    return { ...plan.document, plan: id };
   }
 
   /** The page shows one site, and its servers may be another. */
@@ -124,18 +137,24 @@ export class RecoveryService {
     return site ? await siteOfCluster({ signal }, this.#repository, session, undefined) : this.#repository;
   }
 
-  /** Throws PLAN_OUTDATED, USAGE for a wrong confirmation, and what beginning a job throws. */
-  async begin({ plan, confirm }: RecoverOrder, user: string): Promise<JobDocument> {
-    const open = this.#open;
-    if (!open || open.document.plan !== plan || this.#clock.monotonic() > open.until) {
-      throw new RelightError("PLAN_OUTDATED", "the recovery plan is out of date", {
-        hint: "Refresh the cluster status to get a new plan.",
-      });
-    }
-    const { command, steps, confirm: wanted } = open.document;
+  /**
+   * Plans again first, and starts only if the plan is still the confirmed one. Throws PLAN_OUTDATED, USAGE for a wrong
+   * confirmation, and what planning and beginning a job throw.
+   */
+  async begin({ plan, confirm }: RecoverOrder, user: string, signal: AbortSignal): Promise<JobDocument> {
+    const confirmed = this.#open.get(plan);
+    if (!confirmed || this.#clock.monotonic() > confirmed.until) throw outdatedPlan("has expired or was already run");
+    const wanted = confirmed.document.confirm;
     if (wanted.some((word, index) => confirm[index] !== word)) {
       throw new RelightError("USAGE", `to confirm the recovery, type: ${wanted.join(", ")}`);
     }
+    const current = await this.#plan(confirmed.gone, signal);
+    // A colleague may have started the same plan in the meantime.
+    const open = this.#open.get(plan);
+    if (!open) throw outdatedPlan("has expired or was already run");
+    if (current.plan !== plan) throw outdatedPlan("has changed");
+    signal.throwIfAborted();
+    const { command, steps } = open.document;
     const job = this.#jobs.begin({
       user,
       kind: "recovery",
@@ -144,7 +163,7 @@ export class RecoveryService {
       steps: steps.map(({ text }) => text),
       work: (running, signal) => this.#recover(open, running, signal, user),
     });
-    this.#open = undefined;
+    this.#open.clear();
     return job;
   }
 
@@ -186,6 +205,18 @@ export class RecoveryService {
   #complete(command: SuggestedCommand): string {
     return commandText(withFlags(command, this.#flags));
   }
+}
+
+const outdatedPlan = (reason: string): RelightError =>
+  new RelightError("PLAN_OUTDATED", `the recovery plan ${reason}`, {
+    hint: "This request changed nothing. Review the new plan, and confirm again.",
+  });
+
+/** The decisions, actions and losses of a plan. Waits and explanations are left out, because they count seconds. */
+function describeTerms({ plan, words, accept }: DecidedRecovery, { advice }: ClusterDocument): string {
+  const actions = plan.steps.filter(({ kind }) => kind !== "wait");
+  const steps = actions.map((step) => [step.id, stepText(step), stepDocument(step).state]);
+  return JSON.stringify([words, accept, steps, advice?.losses, advice?.work]);
 }
 
 /** Shows the steps that were done, and then those of the present plan. */

@@ -10,6 +10,7 @@ import {
   whole,
 } from "../../../../test/support/sketch-situation.ts";
 import { advise } from "../../../cluster/advice/advise.ts";
+import { adviseReplacement } from "../../../cluster/advice/advise-replacement.ts";
 import { planCluster } from "../../../cluster/plan/plan-cluster.ts";
 import { commandText } from "../../../hints/shell-command.ts";
 import { adviceDocument, clusterDocument } from "./cluster-document.ts";
@@ -72,5 +73,27 @@ describe("the cluster's document", () => {
     const removal = steps.find(({ text }) => text === "Remove n3 from the cluster");
     assert.equal(removal?.state, "blocked");
     assert.match(removal?.note ?? "", /AUDIT/);
+  });
+});
+
+describe("the advice for a server that is permanently lost", () => {
+  const stepsOf = (situation: Situation): string => {
+    const advice = advise(sketchRequest(situation), adviseReplacement) ?? assert.fail("no advice");
+    return adviceDocument(advice, commandText, situation.words?.gone).steps.join(" ");
+  };
+
+  it("restarts only the servers that are not lost", () => {
+    const steps = stepsOf({ servers: ["n1", "n2", "!n3", "!n4", "n5"], streams: [whole()], words: { gone: ["n3"] } });
+    assert.match(steps, /^Keep n3 stopped\. Repair and restart n4, or treat it as permanently lost too\./);
+  });
+
+  it("asks for the same names where only they restore the quorum", () => {
+    const steps = stepsOf({
+      servers: ["n1", "!n2", "!n3"],
+
+      version: "2.12.0",
+      words: { gone: ["n2", "n3"] },
+    });
+    assert.match(steps, /^Replace n2 and n3 with new machines\. Use empty stores and the same server names/);
   });
 });

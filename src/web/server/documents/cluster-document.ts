@@ -49,16 +49,17 @@ export function clusterDocument(
 export function adviceDocument(
   { cause, losses, steps, otherwise, work, recovery, servers }: Advice,
   complete: (command: SuggestedCommand) => string,
+  gone: readonly string[] = [],
 ): ClusterAdvice {
   const byHand = steps.flatMap(({ text, command }) => (command ? [] : [text]));
   const givenUp = recovery ? [...recovery.accept, ...recovery.words.released] : [];
   const accepted = givenUp.length > 0 ? ` This accepts the data loss in ${shortNameList(givenUp, 3)}.` : "";
-  // For a failed server, the page has its own way to a removal.
-  const command = servers.length === 0 ? otherwise?.command : undefined;
+  // For a failed server, the page has its own way to a removal, until the operator has chosen it.
+  const command = servers.every((name) => gone.includes(name)) ? otherwise?.command : undefined;
   return {
     cause,
     losses,
-    steps: recovery === null ? [...byHand, "Then refresh the cluster status."] : byHand,
+    steps: recovery === null ? [...byHand, "Then continue on this page, which refreshes automatically."] : byHand,
     work: recovery && `The recovery will ${work ?? "not change any stream"}.${accepted}`,
     otherwise: otherwise && command ? { text: otherwise.text, command: complete(command) } : null,
   };

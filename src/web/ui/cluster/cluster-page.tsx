@@ -1,55 +1,43 @@
-import { useEffect, useState } from "preact/hooks";
+import { useEffect } from "preact/hooks";
 import { countText } from "../../../text/text.ts";
-import type { ClusterAdvice, ClusterDocument, ClusterPicture, JobDocument, RecoverOrder } from "../../server/api.ts";
+import type { ClusterPicture, ServerRow } from "../../server/api.ts";
+import { isStale } from "../freshness.ts";
 import { jobs } from "../live.ts";
-import { Command } from "../parts/command.tsx";
-import { Confirmation } from "../parts/confirmation.tsx";
 import { Mark, Pending, TroubleNote } from "../parts/mark.tsx";
-import { NotAllowed } from "../parts/not-allowed.tsx";
-import { JobProgress, Steps } from "../parts/steps.tsx";
+import { useRunningJob } from "../parts/running-job.tsx";
+import { JobProgress } from "../parts/steps.tsx";
 import { choose, place } from "../place.ts";
-import { callApi } from "../server.ts";
-import { inOwnZone } from "../texts.ts";
-import { useDocument } from "../use-document.ts";
 import { Findings } from "./findings.tsx";
+import { RecoveryPlan } from "./recovery-plan.tsx";
 import { ReplicaTable } from "./replica-table.tsx";
 import { ServerTable } from "./server-table.tsx";
+import { useClusterPicture, useClusterPlan } from "./use-cluster.ts";
 
 const duration = "This takes about 15 s …";
 
 export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
-  // A probe takes its time, so there is another one only when somebody asks, or has recovered the cluster.
-  const [looks, setLooks] = useState(0);
   const { query } = place.value;
   const job = query.get("job");
   const gone = (query.get("gone") ?? "").split(",").filter((name) => name !== "");
-  const wanted = new URLSearchParams(gone.map((name) => ["gone", name]));
-  const { document, trouble, isLoading } = useDocument<ClusterDocument>(`cluster?${wanted}`, looks);
   const state = jobs.value.get(job ?? "")?.state;
   useEffect(() => {
-    if (state !== "done") return;
-    choose({ gone: null });
-    setLooks((last) => last + 1);
+    if (state === "done") choose({ gone: null });
   }, [state]);
-  // While the plan for other servers is made, what was seen of them stays.
-  const [last, setLast] = useState(document);
-  if (document && document !== last) setLast(document);
-  const picture = useDocument<ClusterPicture>("cluster-picture", 0).document;
-  const shown: (ClusterPicture & Partial<ClusterDocument>) | undefined = document ?? last ?? picture;
-  const again = (
-    <button type="button" disabled={isLoading} onClick={() => setLooks(looks + 1)}>
-      Refresh
-    </button>
-  );
+  // Only one job runs at a time, so a colleague's job rules out a recovery too.
+  const isBusy = useRunningJob() !== undefined;
+  const picture = useClusterPicture();
+  const { document, trouble, isLoading, refresh, renew } = useClusterPlan(gone, picture.document?.revision, isBusy);
+  const shown: ClusterPicture | undefined = picture.document ?? document;
   if (!shown) {
-    return (
-      <>
-        <Pending trouble={trouble} title="Failed to check the cluster." text="Checking the cluster …" />
-        {trouble && <p class="headline">{again}</p>}
-      </>
-    );
+    return <Pending trouble={picture.trouble} title="Failed to check the cluster." text="Checking the cluster …" />;
   }
-  const { summary, findings = [], servers, streams = [] } = shown;
+  const { servers, streams = [] } = shown;
+  // A plan stays on screen during its refresh, unless a server has failed or returned since.
+  const isOvertaken = document && (isLoading || trouble) && failedNames(document.servers) !== failedNames(servers);
+  const current = isOvertaken ? undefined : document;
+  const findings = current?.findings ?? [];
+  // A refresh is retried automatically, and the notice above the page reports a lost contact.
+  const failure = [picture.trouble, trouble].find((error) => error?.code !== undefined || error?.status === 504);
   const healthy = servers.filter((server) => server.state === "safe").length;
   const isWhole = healthy === servers.length && healthy > 0;
   // Healthy servers can hold streams that are in danger.
@@ -64,17 +52,16 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
         <div>
           <h1 id="title">
             <Mark state={isWhole ? (worst ?? "safe") : "wrong"} />
-            {describeServers(healthy, servers.length)}
+            {isWhole && isStale.value ? "The cluster status is unknown." : describeServers(healthy, servers.length)}
             {isWhole && worst && " Some findings need your attention."}
           </h1>
-          <p role="status" class="soft">
-            {isLoading && (last ? `Refreshing. ${duration}` : "")}
-          </p>
         </div>
-        {again}
+        <button type="button" disabled={isLoading || isBusy} onClick={refresh}>
+          {isLoading && current ? "Refreshing the plan …" : "Refresh the plan"}
+        </button>
       </div>
       {job && <JobProgress id={job} />}
-      <TroubleNote trouble={trouble} />
+      <TroubleNote trouble={failure} />
       {streams.length > 0 && (
         <div class="card">
           <h2>Replicas</h2>
@@ -83,14 +70,17 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
       )}
       <section class="card flow" aria-labelledby="plan">
         <h2 id="plan">Next step</h2>
-        {document && !isLoading ? (
-          <RecoveryPlan cluster={document} mayRecover={mayRecover} isRunning={state === "running"} />
-        ) : (
-          <p class="soft">{trouble ? summary : `Checking the cluster and creating a plan. ${duration}`}</p>
+        {isBusy && <p class="soft">The next step will be shown when the running job has ended.</p>}
+        {current && <RecoveryPlan cluster={current} mayRecover={mayRecover} onRenew={renew} />}
+        {!isBusy && !current && (
+          <p class="soft">
+            {trouble ? "No plan is available." : `Checking the cluster and creating a plan. ${duration}`}
+          </p>
         )}
-        {servers
-          .filter(({ name, state }) => state !== "safe" || gone.includes(name))
-          .map(({ name }) => (
+        {/* A name from the address needs its checkbox even if the cluster does not know it. */}
+        {[...new Set([...servers.filter(({ state }) => state !== "safe").map(({ name }) => name), ...gone])]
+          .sort()
+          .map((name) => (
             <p key={name}>
               <label>
                 <input
@@ -117,68 +107,15 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
   );
 }
 
+const failedNames = (servers: readonly ServerRow[]): string =>
+  servers
+    .flatMap(({ name, state }) => (state === "wrong" ? [name] : []))
+    .sort()
+    .join();
+
 function describeServers(healthy: number, total: number): string {
   const unhealthy = total - healthy;
   if (unhealthy > 0 || total === 0)
     return `${unhealthy} of ${total} servers ${unhealthy === 1 ? "is" : "are"} unhealthy.`;
   return total === 1 ? "The server is healthy." : `All ${total} servers are healthy.`;
-}
-
-interface Props {
-  readonly cluster: ClusterDocument;
-  readonly mayRecover: boolean;
-  readonly isRunning: boolean;
-}
-
-/** What would make the cluster whole again. */
-function RecoveryPlan({ cluster: { summary, advice, steps, command, plan, confirm }, mayRecover, isRunning }: Props) {
-  const begin = async (typed: readonly string[]): Promise<void> => {
-    const order: RecoverOrder = { plan: plan ?? "", confirm: typed };
-    const { id } = await callApi<JobDocument>("recover", { method: "POST", body: order });
-    choose({ job: id });
-    scrollTo(0, 0);
-  };
-  return (
-    <>
-      {advice ? <NextStep advice={advice} /> : <p>{inOwnZone(summary)}</p>}
-      {/* Nobody should agree to steps that are folded away. */}
-      {plan !== null && <Steps steps={steps} />}
-      {plan === null && steps.length > 0 && (
-        <details>
-          <summary>Plan details</summary>
-          <Steps steps={steps} />
-        </details>
-      )}
-      {plan !== null && (
-        <>
-          {!mayRecover && <NotAllowed action="Cluster recovery" change="recover" />}
-          {mayRecover && !isRunning && (
-            <Confirmation key={plan} words={confirm} action="Recover the cluster" onConfirm={begin}>
-              <p>Some steps cannot be undone. Do not restart removed servers with their old disks.</p>
-            </Confirmation>
-          )}
-          <p>On the command line:</p>
-          <Command text={command} />
-        </>
-      )}
-      {advice?.otherwise && (
-        <>
-          <p>{advice.otherwise.text}:</p>
-          <Command text={advice.otherwise.command} />
-        </>
-      )}
-    </>
-  );
-}
-
-function NextStep({ advice: { cause, losses, steps, work } }: { readonly advice: ClusterAdvice }) {
-  return (
-    <>
-      <p>
-        <strong>{inOwnZone(cause)}.</strong> {inOwnZone(losses.join(" "))}
-      </p>
-      {steps.length > 0 && <Steps steps={steps.map((text) => ({ text, state: "planned", note: "" }))} />}
-      {work && <p>{work}</p>}
-    </>
-  );
 }

@@ -1,0 +1,53 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { ClusterDocument, LiveClusterPicture } from "../../server/api.ts";
+import { useFreshness, useIsOlderThan } from "../freshness.ts";
+import { type Loaded, useDocument } from "../use-document.ts";
+
+const pollMs = 1_500;
+/** An older probe does not show that the servers are alive. The page's clock adds up to a second. */
+const maxProbeAgeMs = 14_000;
+
+/** The latest probe of the cluster. It is polled while the tab is visible. */
+export function useClusterPicture(): Loaded<LiveClusterPicture> {
+  const [polls, setPolls] = useState(0);
+  const picture = useDocument<LiveClusterPicture>("cluster-picture", polls);
+  const { document: probe, loadedAt, trouble, isLoading } = picture;
+  useEffect(() => {
+    if (isLoading) return;
+    const timer = setInterval(() => document.hidden || setPolls((count) => count + 1), pollMs);
+    return () => clearInterval(timer);
+  }, [isLoading]);
+  const probedAt = probe && loadedAt && loadedAt - probe.ageMs;
+  useFreshness(probedAt, useIsOlderThan(probedAt, maxProbeAgeMs) || trouble !== undefined);
+  return picture;
+}
+
+interface ClusterPlan extends Loaded<ClusterDocument> {
+  readonly refresh: () => void;
+  /** Like `refresh`, but withdraws the current plan at once. */
+  readonly renew: () => Promise<void>;
+}
+
+/**
+ * The recovery plan with `gone` treated as permanently lost. It is created again when the cluster's `revision` changes.
+ * While a job is running (`isBusy`) there is no plan, and a new one is created afterwards.
+ */
+export function useClusterPlan(gone: readonly string[], revision: number | undefined, isBusy: boolean): ClusterPlan {
+  const [refreshes, setRefreshes] = useState(0);
+  // The first request is sent together with the first probe, and so already covers that revision.
+  const firstRevision = useRef(revision);
+  firstRevision.current ??= revision;
+  const turn = useRef("");
+  if (!isBusy) turn.current = `${refreshes} ${revision === firstRevision.current ? "" : revision}`;
+  const query = new URLSearchParams(gone.map((name) => ["gone", name]));
+  const plan = useDocument<ClusterDocument>(`cluster?${query}`, turn.current);
+  const withdrawn = useRef<ClusterDocument | undefined>(undefined);
+  if (isBusy) withdrawn.current = plan.document;
+  const refresh = (): void => setRefreshes((count) => count + 1);
+  useEffect(() => (isBusy ? refresh : undefined), [isBusy]);
+  const renew = async (): Promise<void> => {
+    withdrawn.current = plan.document;
+    refresh();
+  };
+  return { ...plan, document: plan.document === withdrawn.current ? undefined : plan.document, refresh, renew };
+}
