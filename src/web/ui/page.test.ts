@@ -269,7 +269,7 @@ describe("the page in a browser", () => {
       backups: { isRunning: false, isPaused: false, nextAt: null, last: { at, ok: true }, failure: null },
     };
     const backup = { id: "1", at, streams: 2, messages: 9, addedBytes: 1, isHeld: false, notes: [] };
-    const listed = { count: 1, backups: [backup], next: null };
+    const listed = { count: 1, backups: [backup], next: null, released: { count: 0, streams: [] } };
     await open("#/backups", { ...shop, "GET agent": agent, "POST backups": agent, "GET backups": listed });
     await role("button", "Back up now").click();
     await page.getByText("Backed up at").waitFor();
