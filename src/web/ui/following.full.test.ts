@@ -37,7 +37,9 @@ describe("the page of followed streams", () => {
     await eventually(() => page.goto(`${home}#token=${tokenIn(server.directory)}`), 500);
     await page.getByRole("link", { name: "KV_B" }).first().click();
     await page.getByText("Continuous backup since").waitFor();
-    await page.getByText("newest", { exact: true }).first().waitFor();
+    await page.getByText("newest", { exact: true }).first().click();
+    await page.getByRole("button", { name: "Show history" }).click();
+    await page.getByRole("list", { name: "Values of k" }).getByText("overwritten").waitFor();
     await page.goto(`${home}#/streams/%24G/KV_B?at=${moment}`);
     await page.getByText("overwritten", { exact: true }).first().waitFor();
     await page.goto(`${home}#/streams/%24G/SLOW`);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import type { Browser, Locator, Page } from "playwright-core";
 import { RawBucket } from "../../../test/support/bucket-clients.ts";
+import { eventually } from "../../../test/support/eventually.ts";
 import { openBrowser } from "../../../test/support/page/open-browser.ts";
 import { PageClient } from "../../../test/support/page-client.ts";
 import { publishAll } from "../../../test/support/publish.ts";
@@ -46,6 +47,8 @@ describe("the messages of a stream's page", () => {
   const button = (name: string): Locator => page.getByRole("button", { name, exact: true });
   const row = (text: string): Locator => page.locator(".contents summary", { hasText: text });
   const payload = (text: string | RegExp): Promise<void> => page.locator(".contents pre", { hasText: text }).waitFor();
+  /** The page's content security policy blocks `waitForFunction`. */
+  const waitUntil = (condition: string) => eventually(async () => assert.ok(await page.evaluate(condition), condition));
   const search = async (subject: string): Promise<void> => {
     await page.getByRole("searchbox", { name: "Subject" }).fill(subject);
     await button("Find").click();
@@ -67,7 +70,7 @@ describe("the messages of a stream's page", () => {
     await page.setViewportSize({ width: 390, height: 800 });
     await row("S.longlong").click();
     await payload(/^x{5000}$/);
-    await page.waitForFunction("document.documentElement.scrollWidth <= innerWidth");
+    await waitUntil("document.documentElement.scrollWidth <= innerWidth");
     await page.setViewportSize({ width: 1366, height: 768 });
   });
 
@@ -140,7 +143,7 @@ describe("the messages of a stream's page", () => {
     await page.goto(link);
     await page.getByRole("heading", { name: "Linked message" }).waitFor();
     await payload("68 00 69 00");
-    await page.waitForFunction("document.querySelector('.linked pre').getBoundingClientRect().bottom < innerHeight");
+    await waitUntil("document.querySelector('.linked pre').getBoundingClientRect().bottom < innerHeight");
   });
 
   it("explains an invalid time, and keeps the search on the way out", async () => {

@@ -310,7 +310,7 @@ describe("the page in a browser", () => {
     const chart = page.locator(".u-over");
     const { width = 0 } = (await chart.boundingBox()) ?? {};
     await chart.click({ position: { x: width / 2, y: 50 } });
-    await page.waitForFunction("location.hash.includes('at=')");
+    await page.waitForURL(/at=/);
     const at = await moment();
     // The timeline has 400 backups, one each 20 minutes.
     const hours = (Date.now() - Date.parse(at)) / 3_600_000;

@@ -68,5 +68,6 @@ export async function valuesDocument(
 async function openAt(repository: Repository, stream: string, moment: Moment): Promise<StreamReader> {
   const [state] = await findStreams(repository, { ...moment, streams: [stream] });
   if (!state) throw new RelightError("STREAM_NOT_FOUND", `stream ${stream} not found in the repository`);
-  return await StreamReader.open(repository, state);
+  // Continuous backup also has the values that were overwritten since the last snapshot.
+  return await StreamReader.openToRestore(repository, { ...state, withRemoved: true });
 }
