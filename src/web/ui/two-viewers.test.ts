@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, afterEach, before, describe, it } from "node:test";
 import type { Browser, Locator, Page } from "playwright-core";
 import { RawBucket } from "../../../test/support/bucket-clients.ts";
-import { waitTimeoutMs } from "../../../test/support/eventually.ts";
+import { eventually, waitTimeoutMs } from "../../../test/support/eventually.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { openBrowser } from "../../../test/support/page/open-browser.ts";
 import { noServers, PageClient } from "../../../test/support/page-client.ts";
@@ -13,7 +13,7 @@ import { RepositoryView } from "../../agent/repository-view.ts";
 import { readReleases } from "../../repository/snapshots/releases.ts";
 import { readUsers, userLine } from "../server/access/passwords.ts";
 import { WatchedFiles } from "../server/access/watched-files.ts";
-import type { JobDocument, RestorePlanDocument } from "../server/api.ts";
+import type { JobDocument, OverviewDocument, RestorePlanDocument } from "../server/api.ts";
 import { servePage, WebPage } from "../server/web-page.ts";
 
 describe("two signed-in users of one web UI", () => {
@@ -149,6 +149,28 @@ describe("two signed-in users of one web UI", () => {
     const first = await plan({ stream: "MORE" });
     await lose(scene, 2);
     await api.post("/api/restore", first, 409);
+  });
+
+  it("cannot confirm the undo of an incident whose stream has lost more", async () => {
+    const scenes = [await create("ONE"), await create("TWO"), await create("THREE")] as const;
+    for (const scene of scenes) await scene.publish(4);
+    await story.backUp();
+    for (const scene of scenes) await scene.createAgain();
+    await story.backUp();
+    const { alarms } = await eventually(async () => {
+      const overview = await api.get<OverviewDocument>("/api/overview");
+      assert.ok(overview.alarms.some(({ stream, incident }) => stream === "ONE" && incident));
+      return overview;
+    });
+    const request = { incident: alarms.find(({ stream }) => stream === "ONE")?.incident };
+    const first = await plan(request);
+    await lose(scenes[0], 2);
+    await api.post("/api/restore", first, 409);
+    const second = await plan(request);
+    await scenes[1].publish(1);
+    await story.backUp();
+    await run(second);
+    assert.deepEqual(await Promise.all(scenes.map(count)), [6, 5, 4]);
   });
 
   it("can confirm a plan while applications keep working", async () => {

@@ -22,7 +22,13 @@ export interface PlanEffect {
 export function planEffect({ stream, action, merge, keys }: RestorePlan): PlanEffect {
   return {
     stream,
-    method: [action, merge?.found, merge?.way, merge?.moved?.moves.map(({ name }) => name), keys !== undefined],
+    method: [
+      action,
+      merge?.found === "missing",
+      merge?.way,
+      merge?.moved?.moves.map(({ name }) => name),
+      keys !== undefined,
+    ],
     returning: merge?.returning.messages ?? 0,
     keys: new Set(keys?.keys.filter(isWrite).map(({ key }) => key)),
   };

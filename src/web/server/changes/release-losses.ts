@@ -63,9 +63,15 @@ function describeLosses({ entry, kept, consumers = [], backlogs = [], removed }:
     ...(removed ? [`${countText(removed, "message")} removed without an alarm`] : []),
   ];
   return [
-    ...kept.map(({ takenAt, messages, reason }) => {
-      const record = entry.losses?.findLast(({ backupAt }) => backupAt === takenAt);
-      return { stream, text: record ? lossText(record) : reason, backup: { at: takenAt, messages } };
+    ...kept.map(({ takenAt, messages, reason }, index) => {
+      // A run gives an unchanged backup a later time, and the loss is recorded under that one.
+      const newer = kept[index - 1]?.takenAt;
+      const record = entry.losses?.findLast(({ backupAt }) => backupAt >= takenAt && (!newer || backupAt < newer));
+      return {
+        stream,
+        text: record ? lossText(record) : reason,
+        backup: { at: record?.backupAt ?? takenAt, messages },
+      };
     }),
     ...others.map((text) => ({ stream, text })),
   ];

@@ -4,11 +4,9 @@ import { Flag } from "../../../hints/flag.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import { lostStreams } from "../../../maintenance/overview/lost-streams.ts";
-import { consumerAccidentText } from "../../../repository/losses/consumer-accident.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { readSites } from "../../../repository/sites/site-list.ts";
-import { accidentText, isLaterLimit } from "../../../restore/choose/accident.ts";
-import { type ChosenBackups, limitsWithoutRoom, selectBackups } from "../../../restore/choose/choose-backups.ts";
+import { type ChosenBackups, selectBackups } from "../../../restore/choose/choose-backups.ts";
 import { acrossSites, chooseSites, isGuarded } from "../../../restore/choose/choose-sites.ts";
 import { defaultNotesDirectory } from "../../../restore/journal/pending/note-files.ts";
 import { type RestoredFrom, restoreWords } from "../../../restore/journal/pending/pending-restore.ts";
@@ -17,16 +15,17 @@ import type { Choices } from "../../../restore/plan/choices.ts";
 import { lacksWantedData } from "../../../restore/plan/loss-report.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import { addressLines } from "../../../restore/plan/stream-address.ts";
-import { restoreFromRepository } from "../../../restore/restore-from-repository.ts";
+import { type RepositoryRestore, restoreFromRepository } from "../../../restore/restore-from-repository.ts";
 import type { RestoreEvent, SourcesRequest } from "../../../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import { repositorySources } from "../../../source/repository-source.ts";
 import { type Clock, systemClock } from "../../../system/clock.ts";
-import { countText, nameList, shortNameList } from "../../../text/text.ts";
+import { countText, shortNameList } from "../../../text/text.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument } from "../api.ts";
 import { withoutDenials } from "./denied-plans.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
 import { OpenPlans, planOutdated } from "./open-plans.ts";
+import { foundTexts, plannedOf } from "./plan-document.ts";
 import { findDeviation, hasSameLosses, limitToConfirmedKeys, type PlanEffect, planEffect } from "./plan-effects.ts";
 import {
   jobTitle,
@@ -39,9 +38,9 @@ import {
   targetKeys,
   toBackupRequest,
 } from "./restore-request.ts";
-import { describePlan, jobSteps, keptKeys, resultText, showEvent } from "./restore-steps.ts";
+import { resultText, showEvent } from "./restore-steps.ts";
 import type { Servers } from "./servers.ts";
-import { severalPlan, severalResult, showResult, showStream } from "./several-streams.ts";
+import { severalResult, showResult, showStream } from "./several-streams.ts";
 import { showSummary } from "./show-summary.ts";
 
 /** A plan that can still be ordered. */
@@ -135,29 +134,29 @@ export class RestoreService implements AsyncDisposable {
     await using session = await this.#servers.openAccount(request.account, signal);
     const repository = await this.#towards(session, request, { signal, dryRun: true });
     const options = this.#optionsOf(request, { dryRun: true, isReadOnly: true });
-    if (request.isUndo) {
+    const dryRun = async (from: Pick<RepositoryRestore, "backups" | "selected">) => {
+      const run = await restoreFromRepository({ signal }, session, repository, { ...from, options });
+      for (const result of run.results) if (!result.plan && "error" in result) throw result.error;
+      return {
+        chosen: run.chosen,
+        deviation: findDeviation(
+          effects,
+          run.results.flatMap(({ plan }) => plan ?? []),
+        ),
+      };
+    };
+    // A later loss may be only in backups that are newer than the plan.
+    if (request.isUndo || request.incident) {
       const backups = toBackupRequest(request);
-      const selected = await selectBackups(this.#repository, backups);
-      const { chosen: current } = await restoreFromRepository({ signal }, session, repository, {
-        backups,
-        selected,
-        options,
-      });
-      if (!hasSameLosses(chosen, current))
+      const current = await dryRun({ backups, selected: await selectBackups(this.#repository, backups) });
+      if (request.incident && current.deviation) throw planOutdated(current.deviation);
+      if (!hasSameLosses(chosen, current.chosen))
         throw planOutdated(`the losses of ${request.stream} have changed since the plan was created`);
     }
-    const deviationWith = async (backups: ChosenBackups): Promise<string | undefined> => {
-      const { results } = await restoreFromRepository({ signal }, session, repository, { backups, options });
-      for (const result of results) if (!result.plan && "error" in result) throw result.error;
-      return findDeviation(
-        effects,
-        results.flatMap(({ plan }) => plan ?? []),
-      );
-    };
-    const deviation = await deviationWith(chosen);
+    const { deviation } = await dryRun({ backups: chosen });
     if (deviation === undefined) return open;
     const limited = limitToConfirmedKeys(chosen, effects);
-    if (!limited || (await deviationWith(limited))) throw planOutdated(deviation);
+    if (!limited || (await dryRun({ backups: limited })).deviation) throw planOutdated(deviation);
     const note = "Note: entries that were first changed after the plan was created were not reverted.";
     return { ...open, chosen: limited, notes: [note] };
   }
@@ -316,74 +315,4 @@ export class RestoreService implements AsyncDisposable {
     const ifExists = requestedIfExists(request);
     return shellCommand`relight restore latest ${requestedKeys(request)} --at ${at} --as ${as} --if-exists ${ifExists} ${{ typed }}`;
   }
-}
-
-const foundTexts = ({ accidents, consumerAccident }: ChosenBackups): readonly string[] =>
-  consumerAccident
-    ? [`${consumerAccidentText(consumerAccident)}.`]
-    : accidents.map((one, at) =>
-        at === 0
-          ? `${accidentText(one)}.`
-          : `${isLaterLimit(one, accidents) ? "Later" : "Earlier"}, ${accidentText(one)}. That loss requires a separate undo.`,
-      );
-
-/** What a dry run has found. Throws its error if the only stream has no plan. */
-function plannedOf(
-  results: readonly StreamRestoreResult[],
-  request: PlanRequest,
-  chosen: ChosenBackups,
-): Pick<RestorePlanDocument, "steps" | "warnings" | "refusals" | "appends"> & { readonly jobSteps: readonly string[] } {
-  const { account, stream } = request;
-  const names = requestedNames(request);
-  if (names.length > 1) return { ...severalPlan(results, account), jobSteps: names };
-  const [result] = results;
-  const plan = result?.plan;
-  if (!plan)
-    throw result && "error" in result
-      ? result.error
-      : new RelightError("INTERNAL", `no plan was created for ${stream}`);
-  return {
-    appends: plan.merge?.mayAppend || request.append ? (request.append ?? plan.merge?.way === "append") : undefined,
-    refusals: refusalsOf(plan, chosen),
-    ...describePlan(plan, account, stream),
-    jobSteps: jobSteps(plan, account),
-  };
-}
-
-function refusalsOf(plan: RestorePlan, chosen: ChosenBackups): RestorePlanDocument["refusals"] {
-  const limits = limitsWithoutRoom(chosen, plan);
-  if (plan.action !== "skip") return plan.refusals;
-  if (chosen.choices.consumer) {
-    return [
-      {
-        text: "The consumer has not skipped or repeated any messages",
-        hint: "To redeliver messages, select an earlier point in time.",
-      },
-    ];
-  }
-  if (limits.length > 0) {
-    const hint = `Raise ${nameList(limits)}, or restore the backup under another name.`;
-    return [{ text: `Restoring the lost messages would exceed the limits of ${plan.stream}`, hint }];
-  }
-  const differing = plan.keys && !chosen.choices.endsLoss && keptKeys(plan.keys);
-  if (differing) return [differing];
-  if (plan.keys?.revision)
-    return [{ text: `"${plan.keys.revision.key}" already has this value`, hint: "Select another revision." }];
-  if (plan.keys && chosen.request.at) {
-    return [
-      {
-        text: "Nothing has changed since the selected point in time",
-        hint: "Select an earlier point in time or value.",
-      },
-    ];
-  }
-  const hint = "Select an earlier point in time or backup, and merge it into the stream.";
-  if (!chosen.choices.endsLoss && (chosen.unproven || plan.merge?.consumed))
-    return [
-      { text: `Cannot determine whether the messages missing from ${plan.stream} were acknowledged or purged`, hint },
-    ];
-  const kept = plan.merge?.removedAgain.length ? " that its limits allow" : "";
-  return chosen.choices.endsLoss
-    ? []
-    : [{ text: `${plan.stream} already contains every message in this backup${kept}`, hint }];
 }

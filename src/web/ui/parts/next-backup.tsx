@@ -67,8 +67,8 @@ export function NextBackup() {
       </p>
       {isOnList && !document.mayBackUp && (
         <p class="soft">
-          The web UI is read-only. To back up now, run <code>relight backup</code>, or add <code>allow: [backup]</code>{" "}
-          under <code>web</code> in the configuration file.
+          The web UI is read-only. To back up now, run <code>relight backup</code>, or set <code>users_file</code> and{" "}
+          <code>allow: [backup]</code> under <code>web</code> in the configuration file.
         </p>
       )}
       <TroubleNote trouble={trouble} />
