@@ -34,7 +34,7 @@ const order: Readonly<Record<string, string>> = {
   source: "merge compare tail",
   system: "workers files",
   web: "ui server",
-  "web/server": "activity changes documents access http",
+  "web/server": "activity changes documents access http api",
   "web/ui": "overview activity settings backups stream cluster drills parts",
 };
 

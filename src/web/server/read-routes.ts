@@ -148,6 +148,7 @@ async function stream({ words: [account = "", name = ""], view }: Ask): Promise<
   await view.refresh();
   const key = keyOf({ account, stream: name });
   const current = view.overview().streams.find((one) => keyOf(one) === key);
+  if (!current) await view.refreshHistories();
   const released = current ? undefined : await findReleased(view, key);
   const row = current ?? released?.row;
   const entry =

@@ -2,11 +2,19 @@
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { judgedFacts } from "../../../maintenance/overview/judged-facts.ts";
 import { overviewOf } from "../../../maintenance/overview/overview.ts";
+import type { Repository } from "../../../repository/repository.ts";
 import { keyOf, splitKey } from "../../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../../repository/snapshots/snapshot.ts";
 import { matchStreams } from "../../../source/select-streams.ts";
 import type { BackedUpStream, ReleasedStreams, StreamRow, StreamsAtDocument } from "../api.ts";
-import type { PageView } from "../page-view.ts";
+import type { StreamHistories } from "../stream-histories.ts";
+
+interface View {
+  readonly repository: Repository;
+  readonly facts: RepositoryFacts;
+  readonly histories: StreamHistories;
+  readonly now: Date;
+}
 
 /** A site that creates a stream for each tenant may have thousands. */
 const maxReleased = 50;
@@ -20,14 +28,14 @@ function named(
 }
 
 /** The streams that a restore to that time can select. Throws what `matchStreams` throws. */
-export async function streamsAt({ repository, facts }: PageView, at: Date): Promise<StreamsAtDocument> {
+export async function streamsAt({ repository, facts }: View, at: Date): Promise<StreamsAtDocument> {
   const { states, expired } = await matchStreams(repository, { snapshot: "latest", at, streams: [] });
   const entries = states.map(({ entry }) => entry).sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
   return { streams: entries.map((entry) => named(facts, entry)), expired: expired.length };
 }
 
 /** The streams that the last snapshot no longer lists, and that still have backups. */
-export function releasedStreams({ facts, histories }: PageView): ReleasedStreams {
+export function releasedStreams({ facts, histories }: View): ReleasedStreams {
   const listed = new Set(facts.streams.map(keyOf));
   const streams = histories.keys
     .filter((key) => !listed.has(key))
@@ -38,10 +46,9 @@ export function releasedStreams({ facts, histories }: PageView): ReleasedStreams
 
 /** The last backup of a released stream, with a row for its page. Throws the store's errors. */
 export async function findReleased(
-  view: PageView,
+  view: View,
   key: string,
 ): Promise<{ readonly entry: StreamEntry; readonly row: StreamRow } | undefined> {
-  await view.refreshHistories();
   const { repository, histories, facts, now } = view;
   const id = histories.pointsOf(key).at(-1)?.snapshot;
   if (id === undefined || facts.streams.some((entry) => keyOf(entry) === key)) return undefined;
