@@ -107,6 +107,7 @@ describe("the routes that change something", () => {
         merge: true,
         isUndo: true,
         key: undefined,
+        revision: undefined,
         consumer: undefined,
         ...scope,
       });

@@ -13,6 +13,7 @@ export const shop: Answers = {
   "GET streams/APP/ORDERS/retention": retention,
   "GET activity": activity,
   "GET backups": backups,
+  "GET backups/streams": { streams: troubled.streams, expired: 0 },
   "GET settings": settings,
   "GET session": { user: "alice", allow: ["restore"] },
   "POST restore/plan": made.restorePlan,

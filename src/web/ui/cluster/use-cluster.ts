@@ -41,6 +41,8 @@ export function useClusterPlan(gone: readonly string[], revision: number | undef
   if (!isBusy) turn.current = `${refreshes} ${revision === firstRevision.current ? "" : revision}`;
   const query = new URLSearchParams(gone.map((name) => ["gone", name]));
   const plan = useDocument<ClusterDocument>(`cluster?${query}`, turn.current);
+  // If both failed, the first successful probe is a reason to plan again. Revisions start at 1.
+  if (plan.trouble) firstRevision.current ??= 0;
   const withdrawn = useRef<ClusterDocument | undefined>(undefined);
   if (isBusy) withdrawn.current = plan.document;
   const refresh = (): void => setRefreshes((count) => count + 1);
