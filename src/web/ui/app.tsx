@@ -8,6 +8,7 @@ import { BackupList } from "./backups/backup-list.tsx";
 import { IncidentPage } from "./backups/incident-page.tsx";
 import { RestorePage } from "./backups/restore-page.tsx";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
+import { showsFailedServer } from "./cluster/use-cluster.ts";
 import { hasContact } from "./contact.ts";
 import { DrillList } from "./drills/drill-list.tsx";
 import { DrillReport } from "./drills/drill-report.tsx";
@@ -92,6 +93,7 @@ export function App() {
 
 function describeStatus(overview: OverviewDocument | undefined, isUnknown: boolean): SiteStatus | undefined {
   if (isUnknown) return { state: "wrong", label: "Unknown" };
+  if (showsFailedServer.value) return { state: "wrong", label: stateNames.wrong };
   if (!overview) return undefined;
   const state = overview.state === "safe" && overview.notices.length > 0 ? "late" : overview.state;
   return { state, label: stateNames[state] };

@@ -112,6 +112,7 @@ it("the cluster page with two users", async (t) => {
     change({ ...degraded, servers: ["n1", "n2", "!n3"] });
     for (const page of [ann, bob]) await page.getByRole("heading", { name: "1 of 3 servers is unhealthy" }).waitFor();
     await ann.getByText("Restart n3. If its disk").waitFor();
+    await ann.getByRole("banner").getByText("Critical").waitFor();
   });
 
   await t.test("does not advise restarting a server that is permanently lost", async () => {

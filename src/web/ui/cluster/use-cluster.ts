@@ -1,3 +1,4 @@
+import { signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { ClusterDocument, LiveClusterPicture } from "../../server/api.ts";
 import { useFreshness, useIsOlderThan } from "../freshness.ts";
@@ -6,6 +7,9 @@ import { type Loaded, useDocument } from "../use-document.ts";
 const pollMs = 1_500;
 /** An older probe does not show that the servers are alive. The page's clock adds up to a second. */
 const maxProbeAgeMs = 14_000;
+
+/** Whether the open cluster page shows a failed server. The agent raises its alarm only later. */
+export const showsFailedServer = signal(false);
 
 /** The latest probe of the cluster. It is polled while the tab is visible. */
 export function useClusterPicture(): Loaded<LiveClusterPicture> {
@@ -17,6 +21,13 @@ export function useClusterPicture(): Loaded<LiveClusterPicture> {
     const timer = setInterval(() => document.hidden || setPolls((count) => count + 1), pollMs);
     return () => clearInterval(timer);
   }, [isLoading]);
+  const hasFailedServer = probe?.servers.some(({ state }) => state === "wrong") ?? false;
+  useEffect(() => {
+    showsFailedServer.value = hasFailedServer;
+    return () => {
+      showsFailedServer.value = false;
+    };
+  }, [hasFailedServer]);
   const probedAt = probe && loadedAt && loadedAt - probe.ageMs;
   useFreshness(probedAt, useIsOlderThan(probedAt, maxProbeAgeMs) || trouble !== undefined);
   return picture;
