@@ -6,7 +6,7 @@ import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { UndoScene } from "../../../test/support/undo-scene.ts";
 import { releaseStream } from "../../maintenance/release/release-stream.ts";
 import type { ActivityDocument } from "./activity/activity-log.ts";
-import type { JobDocument, RestorePlanDocument } from "./api.ts";
+import type { JobDocument, OverviewDocument, ReleasePlanDocument, RestorePlanDocument } from "./api.ts";
 
 it("the page offers an older backup's own streams, and a deleted stream after its loss is accepted", async () => {
   await using story = await RepositoryStory.start("2.15");
@@ -59,4 +59,29 @@ it("the page offers an older backup's own streams, and a deleted stream after it
   const plan = await client.post<RestorePlanDocument>("/api/restore/plan", (await planRequest).postDataJSON());
   assert.equal((await client.ended(await client.post<JobDocument>("/api/restore", plan))).state, "done");
   assert.deepEqual(await orders.texts(), texts);
+});
+
+it("accepting a loss does not list an earlier one that was undone as open", async () => {
+  await using story = await RepositoryStory.start("2.15");
+  const { nc, session } = story.server;
+  const orders = await new UndoScene("ORDERS", session, story.repository).create();
+  const loseAll = async (count: number): Promise<void> => {
+    await orders.publish(count);
+    await story.backUp();
+    await nc.request("$JS.API.STREAM.PURGE.ORDERS");
+    await story.backUp();
+  };
+  await loseAll(20);
+  await using client = await PageClient.ofStory(story, ["restore"]);
+  const account = (await client.get<OverviewDocument>("/api/overview")).streams[0]?.account;
+  const stream = { account, stream: "ORDERS" };
+  const plan = await client.post<RestorePlanDocument>("/api/undo/plan", stream);
+  assert.equal((await client.ended(await client.post<JobDocument>("/api/restore", plan))).state, "done");
+  await loseAll(5);
+  const { losses } = await client.post<ReleasePlanDocument>("/api/release/plan", stream);
+  assert.deepEqual(
+    losses.filter(({ isClosed }) => !isClosed).map(({ backup }) => backup?.messages),
+    [25],
+  );
+  assert.ok(losses.length > 1);
 });

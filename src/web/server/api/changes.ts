@@ -66,6 +66,8 @@ export interface ReleasedLoss {
   /** "ACCOUNT/STREAM" */
   readonly stream: string;
   readonly text: string;
+  /** It is no open loss, but the backup before an earlier loss or restore. The release gives that up too. */
+  readonly isClosed?: boolean | undefined;
   /** The last backup before the loss, which retention may then delete. */
   readonly backup?: { readonly at: string; readonly messages: number } | undefined;
 }

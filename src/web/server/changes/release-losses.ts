@@ -3,6 +3,8 @@ import { RelightError } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import { streamsToRelease } from "../../../maintenance/overview/lost-streams.ts";
 import { planReleases, type ReleasePlan, releaseStreams } from "../../../maintenance/release/release-stream.ts";
+import type { LossStatus } from "../../../repository/losses/loss-status.ts";
+import { readLossStatus } from "../../../repository/losses/read-loss-status.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import { lossText } from "../../../repository/snapshots/loss-record.ts";
@@ -23,9 +25,9 @@ export async function releaseJob(
   order: ReleaseOrder,
 ): Promise<Omit<JobOrder, "user">> {
   const { incident } = order;
-  const { keys, plans, document } = await readRelease(repository, order);
+  const { keys, plans, document, describe } = await readRelease(repository, order);
   const requireConfirmed = (current: readonly ReleasePlan[]): void => {
-    if (digestOf(current.flatMap(describeLosses)) === order.plan) return;
+    if (digestOf(current.flatMap(describe)) === order.plan) return;
     throw new RelightError("PLAN_OUTDATED", "the open losses have changed since they were listed", {
       hint: "Nothing was released. Review the current losses, then confirm again.",
     });
@@ -48,14 +50,22 @@ export async function releaseJob(
 async function readRelease(repository: Repository, { incident, account, stream = "" }: ReleaseRequest) {
   const keys = await streamsToRelease(repository, incident ?? true, incident ? [] : [`${account}/${stream}`]);
   const plans = await planReleases(repository, keys);
-  const losses = plans.flatMap(describeLosses);
+  const statusOf = await readLossStatus(
+    repository,
+    plans.map(({ entry }) => entry),
+  );
+  const describe = (plan: ReleasePlan): readonly ReleasedLoss[] => describeLosses(plan, statusOf(plan.entry));
+  const losses = plans.flatMap(describe);
   const confirm = incident || keys.length > 1 ? countText(keys.length, "stream") : stream;
   const document: ReleasePlanDocument = { losses, confirm, plan: digestOf(losses) };
-  return { keys, plans, document };
+  return { keys, plans, document, describe };
 }
 
 /** It leaves out the counts that ordinary traffic changes, because the digest covers every word. */
-function describeLosses({ entry, kept, consumers = [], backlogs = [], removed }: ReleasePlan): readonly ReleasedLoss[] {
+function describeLosses(
+  { entry, isGone, kept, consumers = [], backlogs = [], removed }: ReleasePlan,
+  status: LossStatus,
+): readonly ReleasedLoss[] {
   const stream = keyOf(entry);
   const others = [
     ...consumers.map((name) => `consumer "${name}" lost its position`),
@@ -66,11 +76,15 @@ function describeLosses({ entry, kept, consumers = [], backlogs = [], removed }:
     ...kept.map(({ takenAt, messages, reason }, index) => {
       // A run gives an unchanged backup a later time, and the loss is recorded under that one.
       const newer = kept[index - 1]?.takenAt;
-      const record = entry.losses?.findLast(({ backupAt }) => backupAt >= takenAt && (!newer || backupAt < newer));
+      const isOfBackup = ({ backupAt }: { readonly backupAt: string }): boolean =>
+        backupAt >= takenAt && (!newer || backupAt < newer);
+      const record = entry.losses?.findLast(isOfBackup);
+      const isOpen = (isGone && index === 0) || status.losses.some(isOfBackup);
       return {
         stream,
         text: record ? lossText(record) : reason,
         backup: { at: record?.backupAt ?? takenAt, messages },
+        ...(!isOpen && { isClosed: true }),
       };
     }),
     ...others.map((text) => ({ stream, text })),

@@ -105,7 +105,8 @@ function Release({ request }: { readonly request: ReleaseRequest }) {
   );
 }
 
-function LossList({ losses }: { readonly losses: readonly ReleasedLoss[] }) {
+function LossList({ losses: all }: { readonly losses: readonly ReleasedLoss[] }) {
+  const { losses = [], closed = [] } = Object.groupBy(all, ({ isClosed }) => (isClosed ? "closed" : "losses"));
   return (
     <>
       <p>
@@ -123,6 +124,23 @@ function LossList({ losses }: { readonly losses: readonly ReleasedLoss[] }) {
           </li>
         ))}
       </ul>
+      {closed.length > 0 && (
+        <>
+          <p>These backups were kept for earlier losses or restores, and will be released too:</p>
+          <ul class="released" aria-label="Earlier backups to release">
+            {closed.map(({ stream, backup }, index) => (
+              <li key={index}>
+                {stream}
+                {backup && (
+                  <>
+                    : <Time at={backup.at} isFull />, {countText(backup.messages, "message")}
+                  </>
+                )}
+              </li>
+            ))}
+          </ul>
+        </>
+      )}
     </>
   );
 }
