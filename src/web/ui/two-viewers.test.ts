@@ -115,6 +115,8 @@ describe("two signed-in users of one web UI", () => {
     try {
       await confirm(alice, "SHARED");
       await bob.getByText(/Running: Undo data loss in SHARED\. Started by alice/).waitFor();
+      // Race: Bob's event can arrive before Alice's response, which opens the job on her page.
+      await alice.waitForURL(/job=/);
       await alice.goto(`${address}#/backups`);
       await alice.reload();
       await alice.getByRole("link", { name: "Show progress" }).click();
