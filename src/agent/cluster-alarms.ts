@@ -21,6 +21,9 @@ function codeFields({ subject, name }: ClusterFault): Pick<Alarm, "code" | "subj
   return subject === "stream" ? { code: "stream-group", subject: name } : {};
 }
 
+/** A fault that the last probe has shown. It may not have raised an alarm yet. */
+export type SeenFault = Pick<Alarm, "text" | "hint" | "streams">;
+
 /** Turns probes of a cluster into alarms. Times are those of `clock.monotonic()`. */
 export class ClusterAlarms {
   #red: ReadonlyMap<string, { readonly fault: ClusterFault; readonly since: number }> = new Map();
@@ -50,6 +53,12 @@ export class ClusterAlarms {
     this.#sight = sight;
     this.#seenAt = now;
     for (const key of sight.faults.flatMap(({ streams = [] }) => streams)) this.#failedAt.set(key, now);
+  }
+
+  /** Empty while the cluster is unreachable, which the agent reports as an outage. */
+  get seenFaults(): readonly SeenFault[] {
+    const causes = this.#sight?.faults.filter(({ isConsequence }) => !isConsequence) ?? [];
+    return this.#sight?.isCluster ? causes.map((fault) => this.#wordsOf({ ...fault, advice: undefined })) : [];
   }
 
   loseSight(reason: string, now = this.#clock.monotonic()): void {

@@ -14,7 +14,7 @@ import { timestamp } from "../system/timestamp.ts";
 import { agentClusterArgs } from "./agent-hint-args.ts";
 import { AgentLedger } from "./agent-ledger.ts";
 import { agentLogins } from "./agent-logins.ts";
-import { ClusterAlarms } from "./cluster-alarms.ts";
+import { ClusterAlarms, type SeenFault } from "./cluster-alarms.ts";
 import { clusterSight } from "./cluster-faults.ts";
 import type { JobContext } from "./job-context.ts";
 
@@ -45,6 +45,10 @@ export class ClusterWatch {
   /** What has been wrong for a while. `raised`: the cluster's alarms so far. */
   alarms(raised: readonly Alarm[]): readonly Alarm[] {
     return this.#alarms.open(raised);
+  }
+
+  get seenFaults(): readonly SeenFault[] {
+    return this.#alarms.seenFaults;
   }
 
   /** Ends when the signal is aborted. Never throws: what cannot be reached is an alarm, too. */

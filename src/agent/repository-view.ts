@@ -15,6 +15,7 @@ import type { Clock } from "../system/clock.ts";
 import { type Context, clockOf } from "../system/context.ts";
 import { endsWithin } from "../system/ends-within.ts";
 import { timeText } from "../text/text.ts";
+import type { SeenFault } from "./cluster-alarms.ts";
 import { silentStore } from "./store-faults.ts";
 
 /** The repository is read again after this time, because other processes may write to it. */
@@ -49,6 +50,8 @@ export class RepositoryView {
   facts: RepositoryFacts = noFacts;
   /** Set while this process does the agent's work. Alarms name these as their causes. */
   failures: WorkFailures | undefined;
+  /** Set while this process watches the cluster. */
+  clusterFaults: (() => readonly SeenFault[]) | undefined;
   /** Set while this process follows streams: why those have not moved that are behind just now. */
   unmoved: (() => RepositoryFacts["unmoved"]) | undefined;
   /** The last failure that this process has logged. */

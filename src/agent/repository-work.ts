@@ -50,6 +50,7 @@ export class RepositoryWork {
   /** Begins to watch and to send alarms, which goes on until the signal is aborted. Never throws. */
   async start(): Promise<void> {
     const watching = this.#watch?.run();
+    this.#context.view.clusterFaults = () => this.#watch?.seenFaults ?? [];
     const unfinished = new UnfinishedWatch(this.#context).run();
     const recording = this.#context.settings.copies.map((copy) => this.#copies.recordStreamRules(copy));
     // If the store failed, the last agent may have sent alarms that it could not record. Those that still hold before
@@ -63,6 +64,7 @@ export class RepositoryWork {
   /** Resolves some time after the signal is aborted. */
   async ended(): Promise<void> {
     this.#context.view.storedBytes = undefined;
+    this.#context.view.clusterFaults = undefined;
     await Promise.all(this.#loops);
   }
 

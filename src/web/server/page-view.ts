@@ -108,6 +108,7 @@ export class PageView {
       address: this.repository.store.address,
       trouble: this.#trouble,
       histories: this.histories,
+      clusterFaults: this.#view.clusterFaults?.(),
     });
   }
 
@@ -174,6 +175,7 @@ export class PageView {
       abandoned.length,
       merging.length,
       outage?.since,
+      this.#view.clusterFaults?.().length || "",
       ...reports,
     ].join(" ");
   }

@@ -79,8 +79,11 @@ it("two users see a frozen agent and a dead server through a TLS proxy, and reco
   for (const page of [ann, bob]) await page.getByRole("link", { name: "Cluster", exact: true }).click();
   await bothSee("All 3 servers are healthy");
   await ann.getByText("Checking the cluster and").waitFor({ state: "hidden" });
+  const overview = await open("bob", 1366, 768);
+  await overview.getByRole("heading", { name: /2 streams are protected/ }).waitFor();
   await cluster.wipe("n1");
   await Promise.all([
+    within(45_000, "dead server on the overview", overview.getByRole("heading", { name: /n1/ }).waitFor()),
     within(16_000, "dead server no longer healthy", bothSee("servers are healthy", "hidden")),
     within(30_000, "dead server reported", bothSee("1 of 3 servers is unhealthy")),
   ]);

@@ -14,6 +14,8 @@ export interface HeadlineFacts {
   readonly alarms: readonly Pick<Alarm, "id" | "kind" | "account" | "accountName" | "stream">[];
   readonly isUnreadable?: boolean;
   readonly outage?: Outage | undefined;
+  /** Faults of the cluster that have no alarm yet. */
+  readonly clusterFaults?: readonly Notice[];
   readonly total: OverviewTotal | null;
   /** Streams with which nothing is wrong. */
   readonly safe: number;
@@ -52,6 +54,7 @@ export function headline(facts: HeadlineFacts): readonly string[] {
     unseen = [],
     refused = [],
     unmatched = [],
+    clusterFaults = [],
   } = facts;
   if (facts.isUnreadable) return [unreadableTitle, "The status shown may be out of date."];
   const [worst] = alarms;
@@ -68,6 +71,7 @@ export function headline(facts: HeadlineFacts): readonly string[] {
   const good = isWhole && !alarms.some(({ kind }) => kind === "expiring") ? "protected" : "backed up on schedule";
   return [
     ...(worst ? [titleOf(worst, alarms)] : []),
+    ...clusterFaults.map(({ title }) => title),
     ...[...outageNotices(facts), ...refusalNotices(facts)].flatMap(({ title, text, hint }) => [title, text, hint]),
     ...coverageNotices(facts).flatMap(({ title, text }) => (text ? [title, text] : [title])),
     ...(total && safe > 0 ? [`${counted(safe, "stream is", "streams are")} ${good}.`] : []),
@@ -81,7 +85,13 @@ export function headline(facts: HeadlineFacts): readonly string[] {
 export const listNotices = (facts: HeadlineFacts): readonly Notice[] =>
   facts.isUnreadable
     ? []
-    : [...outageNotices(facts), ...refusalNotices(facts), ...coverageNotices(facts), ...restoreNotices(facts)];
+    : [
+        ...(facts.clusterFaults ?? []),
+        ...outageNotices(facts),
+        ...refusalNotices(facts),
+        ...coverageNotices(facts),
+        ...restoreNotices(facts),
+      ];
 
 /** Why the totals may understate the RPO and the RTO. Undefined if they are reliable. Pure. */
 export function totalCaveat({ isUnreadable, mayNotRestore, withoutBackup, unseen }: HeadlineFacts): string | undefined {

@@ -153,3 +153,14 @@ it("warns that NATS is unreachable, without an alarm, in place of an incomplete 
     assert.doesNotMatch(headline.join(" "), /protected|incomplete/);
   }
 });
+
+it("is not green while the agent sees a dead server whose alarm is still waiting", () => {
+  const facts = { ...noFacts, streams: [entry, { ...entry, stream: "ELSEWHERE" }] };
+  const clusterFaults = [{ text: "server n1 is unhealthy: no response", hint: "Restart it.", streams: ["APP/ORDERS"] }];
+  assert.equal(overviewDocument({ ...source, facts, now: new Date() }).state, "safe");
+  const { state, headline, streams, notices } = overviewDocument({ ...source, facts, now: new Date(), clusterFaults });
+  assert.deepEqual(
+    [state, headline[0], notices.length, streams.map((row) => `${row.stream} ${row.state}`)],
+    ["late", "Server n1 is unhealthy: no response.", 1, ["ELSEWHERE safe", "ORDERS late"]],
+  );
+});

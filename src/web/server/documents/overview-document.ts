@@ -1,3 +1,4 @@
+import type { SeenFault } from "../../../agent/cluster-alarms.ts";
 import type { RelightError } from "../../../errors.ts";
 import { withCure } from "../../../hints/released-field.ts";
 import type { Whereabouts } from "../../../hints/suggested-commands.ts";
@@ -12,8 +13,9 @@ import { isUnfinished } from "../../../maintenance/overview/unfinished-alarms.ts
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import { shardText } from "../../../repository/snapshots/shard.ts";
 import { isUnlisted } from "../../../repository/snapshots/snapshot.ts";
+import { capitalized } from "../../../text/text.ts";
 import { newestTime } from "../../../time/newest-time.ts";
-import type { AlarmRow, OverviewDocument, SessionDocument, StreamRow } from "../api.ts";
+import type { AlarmRow, Notice, OverviewDocument, SessionDocument, StreamRow } from "../api.ts";
 import { copyRows } from "./copy-rows.ts";
 import { type HeadlineFacts, headline, listNotices, retiredHeadline, totalCaveat } from "./headline.ts";
 import { restorableStreams } from "./restorable-streams.ts";
@@ -38,7 +40,11 @@ export interface OverviewSource {
   /** Why the facts may be old. */
   readonly trouble: RelightError | undefined;
   readonly histories: Histories;
+  /** Their alarm waits for a minute, in case a server only restarts. Meanwhile the page must not be green. */
+  readonly clusterFaults?: readonly SeenFault[] | undefined;
 }
+
+const faultNotice = ({ text, hint }: SeenFault): Notice => ({ title: `${capitalized(text)}.`, hint });
 
 /** Pure. */
 export function overviewDocument(source: OverviewSource): Omit<OverviewDocument, keyof SessionDocument> {
@@ -50,7 +56,9 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     .toSorted((a, b) => alarmRank(a) - alarmRank(b))
     .map((alarm): AlarmRow => ({ ...withCure(alarm), state: alarmSeverity(alarm) }));
   const isUnreadable = trouble !== undefined;
-  const streams = buildStreamRows({ facts, overview, alarms, isUnreadable }, histories, now);
+  const faults = alarms.some(({ kind }) => kind === "cluster") ? [] : (source.clusterFaults ?? []);
+  const down = new Set(faults.flatMap(({ streams = [] }) => streams));
+  const streams = buildStreamRows({ facts, overview, alarms, isUnreadable, down }, histories, now);
   const shards = shardRows(facts, overview, alarms);
   const stopped = shards.filter(({ isRunning }) => !isRunning);
   const withoutBackup = labelStreams(facts, [...streamsWithoutBackup(facts), ...streamsLeftOut(facts)]).sort();
@@ -63,7 +71,8 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const [worst] = alarms;
   const retired = worst || trouble ? undefined : facts.standing?.retired;
   const unmatched = unmatchedIncludes(facts);
-  const isWhole = total !== null && !outage && [withoutBackup, stopped, unseen, refused, unmatched].flat().length === 0;
+  const isWhole =
+    total !== null && !outage && [withoutBackup, stopped, unseen, refused, unmatched, faults].flat().length === 0;
   const stateWithoutAlarms = isWhole || retired ? "safe" : "late";
   const headlineFacts: HeadlineFacts = {
     now,
@@ -71,6 +80,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     total,
     isUnreadable,
     outage,
+    clusterFaults: faults.map(faultNotice),
     withoutBackup,
     unseen,
     refused,

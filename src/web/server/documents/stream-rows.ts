@@ -68,6 +68,8 @@ export interface RowInput {
   readonly overview: RepositoryOverview;
   readonly alarms: readonly AlarmRow[];
   readonly isUnreadable: boolean;
+  /** The streams that do not work in the cluster, and have no alarm yet. */
+  readonly down?: ReadonlySet<string>;
 }
 
 type StreamStatus = Pick<StreamRow, "state" | "note">;
@@ -108,6 +110,7 @@ function streamClassifier({
   overview,
   alarms,
   isUnreadable,
+  down,
 }: RowInput): (stream: StreamOverview) => StreamStatus {
   const faults = faultsOf(
     alarms.filter((alarm) => !isTailRestore(alarm)),
@@ -127,7 +130,9 @@ function streamClassifier({
     if (fault === "history" && !stream.isPresent) return { ...kinds.history, note: "deleted" };
     if (fault) return kinds[fault];
     // A backup that cannot be read is not safe, however new it is.
-    return isUnreadable ? unreadable : lastBackupStatus(stream, facts, failedAt);
+    if (isUnreadable) return unreadable;
+    if (down?.has(keyOf(stream))) return { ...kinds.cluster, state: "late" };
+    return lastBackupStatus(stream, facts, failedAt);
   };
   return (stream) => {
     const key = keyOf(stream);
