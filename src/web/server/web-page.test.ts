@@ -89,7 +89,10 @@ describe("the page's server", () => {
     const reader = (body as ReadableStream<Uint8Array>).getReader();
     await publishAll(nc, orders(151, 1));
     await story.backUp();
-    assert.match(Buffer.from((await reader.read()).value ?? []).toString(), /^event: overview\n/);
+    let text: string;
+    do text = Buffer.from((await reader.read()).value ?? []).toString();
+    while (text === "event: heartbeat\ndata: {}\n\n");
+    assert.match(text, /^event: overview\n/m);
     assert.equal((await ask<OverviewDocument>("/api/overview")).streams[2]?.messages, 151);
   });
 

@@ -70,7 +70,7 @@ describe("a web UI that is running", () => {
         await change(alice);
         front.events.send("after", 2);
         assert.deepEqual([await statusOf(ofAlice), await statusOf(ofBob), await signIn("bob")], [200, 401, undefined]);
-        assert.deepEqual((await events.text()).match(/^event: .*/gm), ["event: before"]);
+        assert.deepEqual((await events.text()).match(/^event: (?!heartbeat).*/gm), ["event: before"]);
 
         await change(`${await userLine("alice", "another password")}\n${bob}`);
         assert.deepEqual(
