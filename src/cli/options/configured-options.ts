@@ -26,6 +26,6 @@ export const isConfigured = (command: Command, name: string): boolean =>
 export const withoutConfigured = <Flags extends object>(command: Command, flags: Flags): Partial<Flags> =>
   Object.fromEntries(Object.entries(flags).filter(([name]) => !isConfigured(command, name))) as Partial<Flags>;
 
-/** Whether `--copy` or `--to-copy` was typed. An empty name counts, or an unset variable would select the main repository. */
+/** An empty name counts too. Otherwise `--copy "$UNSET"` would select the main repository. */
 export const namesCopy = (command: Command): boolean =>
   ["copy", "toCopy"].some((name) => command.optsWithGlobals()[name] !== undefined);

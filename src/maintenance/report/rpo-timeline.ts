@@ -52,7 +52,7 @@ export class RpoTimeline {
   addRun({ started, finished, isChained }: SweptRun, state: RunState): void {
     const exists = state !== RunState.absent;
     const existed = this.#state !== undefined && this.#state !== RunState.absent;
-    // A stream was deleted or created at an unknown time since the last run, and only had something to lose in part of it.
+    // If the stream was created or deleted since the last run, it had data at risk for an unknown part of that interval.
     if (!isChained || !exists || !existed) this.#possiblePoint = Math.max(this.#possiblePoint, finished);
     if (existed || this.#state === undefined) this.#judgeUntil(finished);
     else this.#skipUntil(finished, exists);

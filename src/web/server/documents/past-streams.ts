@@ -6,8 +6,9 @@ import type { Repository } from "../../../repository/repository.ts";
 import { keyOf, splitKey } from "../../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../../repository/snapshots/snapshot.ts";
 import { matchStreams } from "../../../source/select-streams.ts";
-import type { BackedUpStream, ReleasedStreams, StreamRow, StreamsAtDocument } from "../api.ts";
+import type { ReleasedStreams, StreamRow, StreamsAtDocument } from "../api.ts";
 import type { StreamHistories } from "../stream-histories.ts";
+import { namedStream } from "./stream-rows.ts";
 
 interface View {
   readonly repository: Repository;
@@ -19,19 +20,11 @@ interface View {
 /** A site that creates a stream for each tenant may have thousands. */
 const maxReleased = 50;
 
-function named(
-  { site }: RepositoryFacts,
-  { account, stream }: Pick<StreamEntry, "account" | "stream">,
-): BackedUpStream {
-  const accountName = site?.names.nameOf(account) ?? account;
-  return { account, stream, ...(accountName !== account && { accountName }) };
-}
-
 /** The streams that a restore to that time can select. Throws what `matchStreams` throws. */
 export async function streamsAt({ repository, facts }: View, at: Date): Promise<StreamsAtDocument> {
   const { states, expired } = await matchStreams(repository, { snapshot: "latest", at, streams: [] });
   const entries = states.map(({ entry }) => entry).sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
-  return { streams: entries.map((entry) => named(facts, entry)), expired: expired.length };
+  return { streams: entries.map((entry) => namedStream(facts, entry)), expired: expired.length };
 }
 
 /** The streams that the last snapshot no longer lists, and that still have backups. */
@@ -39,7 +32,7 @@ export function releasedStreams({ facts, histories }: View): ReleasedStreams {
   const listed = new Set(facts.streams.map(keyOf));
   const streams = histories.keys
     .filter((key) => !listed.has(key))
-    .map((key) => ({ ...named(facts, splitKey(key)), at: histories.pointsOf(key).at(-1)?.at ?? "" }))
+    .map((key) => ({ ...namedStream(facts, splitKey(key)), at: histories.pointsOf(key).at(-1)?.at ?? "" }))
     .sort((a, b) => b.at.localeCompare(a.at));
   return { count: streams.length, streams: streams.slice(0, maxReleased) };
 }
@@ -62,5 +55,7 @@ export async function findReleased(
     now,
   ).streams;
   const status = { isPresent: false, lossMs: 0, state: "late", note: "deleted", trend: [] } as const;
-  return overview && { entry, row: { ...overview, ...named(facts, entry), ...status, bytes: histories.bytesOf(key) } };
+  return (
+    overview && { entry, row: { ...overview, ...namedStream(facts, entry), ...status, bytes: histories.bytesOf(key) } }
+  );
 }

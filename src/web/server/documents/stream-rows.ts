@@ -9,7 +9,7 @@ import { isUnfinished } from "../../../maintenance/overview/unfinished-alarms.ts
 import { restoresSince } from "../../../repository/restores/restore-records.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import { dayMs } from "../../../time/duration.ts";
-import type { AlarmRow, BackupPoint, PageState, StreamRow } from "../api.ts";
+import type { AlarmRow, BackedUpStream, BackupPoint, PageState, StreamRow } from "../api.ts";
 
 /** Worst first: what is lost already, then what could be, then what is only due. */
 const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly note: string }>> = {
@@ -84,6 +84,12 @@ export const hasFailedQuietly = ({ note }: StreamRow): boolean => note === unans
 export const alarmedStreamKeys = (alarms: readonly AlarmRow[]): ReadonlySet<string> =>
   new Set(alarms.map(({ account, stream }) => `${account}/${stream}`));
 
+/** Adds the account's name if the account is a key. Pure. */
+export function namedStream({ site }: RepositoryFacts, { account, stream }: BackedUpStream): BackedUpStream {
+  const accountName = site?.names.nameOf(account) ?? account;
+  return { account, stream, ...(accountName !== account && { accountName }) };
+}
+
 /** Pure. */
 export function buildStreamRows(input: RowInput, histories: Histories, now: Date): readonly StreamRow[] {
   const { facts, overview } = input;
@@ -92,11 +98,10 @@ export function buildStreamRows(input: RowInput, histories: Histories, now: Date
   const restoresAfter = restoresSince(facts.restores.filter(({ isElsewhere }) => !isElsewhere));
   const rows = overview.streams.map((stream): StreamRow => {
     const key = keyOf(stream);
-    const accountName = facts.site?.names.nameOf(stream.account) ?? stream.account;
     return {
       ...stream,
       ...classify(stream),
-      ...(accountName !== stream.account && { accountName }),
+      ...namedStream(facts, stream),
       restoredMessages: restoresAfter({ ...stream, takenAt: stream.safeUntil }).at(-1)?.after.messages,
       bytes: histories.bytesOf(key),
       trend: trendOf(histories.pointsOf(key), times),
