@@ -9,6 +9,7 @@ import { randomPart, type Shard } from "../../repository/snapshots/shard.ts";
 import { clockOf, type EndlessContext } from "../../system/context.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { freeMemory } from "../../system/free-memory.ts";
+import { sum } from "../../system/sum.ts";
 import { shortNameList, timeText } from "../../text/text.ts";
 import { ReadingTurns } from "./reading-turns.ts";
 
@@ -242,8 +243,6 @@ function compressedEarly(segment: LogSegment): LogSegment {
     return segment;
   }
 }
-
-const sum = (numbers: readonly number[]): number => numbers.reduce((total, value) => total + value, 0);
 
 const messageBytes = ({ segments }: Change<LogSegment>): number => sum(segments.map(({ bytes }) => bytes));
 

@@ -10,6 +10,7 @@ import { addressForms } from "../../repository/store/store-kinds.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { exitCodeOf, resultErrors } from "../../results/exit-code-of.ts";
 import { type CopiedSnapshotJson, copiedSnapshotJson } from "../../results/repository-json.ts";
+import { sum } from "../../system/sum.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import type { Destination, TargetFlags } from "../options/copy-destinations.ts";
 import { flagOption } from "../options/flag-option.ts";
@@ -109,8 +110,6 @@ export function registerCopy(parent: Command): void {
     }),
   );
 }
-
-const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0);
 
 /** Throws USAGE if there is none. */
 function destinationsOf({ to, destinations = [] }: Flags): readonly Destination[] {

@@ -7,6 +7,7 @@ import { shellCommand, suggested } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
 import type { UsableBackup } from "../../maintenance/verify/intact-backups.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { keyOfRevision } from "../../restore/choose/choose-revision.ts";
 import type { ChosenSites } from "../../restore/choose/choose-sites.ts";
 import type { PendingRestoresOptions } from "../../restore/journal/pending/pending-restores.ts";
 import { flagsOfRestores } from "../../restore/plan/choices.ts";
@@ -115,9 +116,7 @@ export function registerUndo(parent: Command): void {
 
 function checkFlags(stream: string | undefined, flags: Flags): void {
   const { at, key, cancel, consumer, missed, tail, append, liftMaxAge } = flags;
-  if (flags.revision !== undefined && key?.length !== 1) {
-    throw new RelightError("USAGE", `${Flag.revision} requires exactly one ${Flag.key}`);
-  }
+  if (flags.revision !== undefined) keyOfRevision(key ?? []);
   if (missed && consumer === undefined) {
     throw new RelightError("USAGE", `${Flag.missed} requires ${Flag.consumer}`, {
       hint: hintWith`List the consumers that missed messages: ${suggested`relight undo`}`,

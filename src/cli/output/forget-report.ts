@@ -6,6 +6,7 @@ import type { LongerRules } from "../../maintenance/retention/longer-rules.ts";
 import type { StreamSummary } from "../../maintenance/retention/summarize-streams.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { ForgetJson } from "../../results/retention-json.ts";
+import { sum } from "../../system/sum.ts";
 import { countText, groupDigits, shortNameList } from "../../text/text.ts";
 import { printNotice, printWarning } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
@@ -58,8 +59,6 @@ export function renderForgetReport({ snapshots, streams, goneStreams }: ForgetRe
     ...explainExtraBackups(streams, goneStreams),
   ].join("");
 }
-
-const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0);
 
 const listStreams = (streams: readonly StreamSummary[]): string => shortNameList(streams.map(keyOf), 2);
 

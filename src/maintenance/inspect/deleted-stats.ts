@@ -2,6 +2,7 @@
 //
 // Messages that a record or the log references can be counted: each stream's latest state says which ones still exist.
 // Pack contents that nothing references ("unlisted") can only be measured in bytes.
+
 import type { Change } from "../../repository/log/change.ts";
 import { withFollowed } from "../../repository/log/latest-followed.ts";
 import { type LogName, listLog } from "../../repository/log/log-names.ts";
@@ -16,6 +17,7 @@ import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entri
 import { type StreamEntry, wasMissing } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { inParallel, readAhead } from "../../system/in-parallel.ts";
+import { sum } from "../../system/sum.ts";
 import { type DeletedCount, DeletedMessages } from "./deleted-messages.ts";
 
 /** A message counts as deleted once the last backup or the log shows its deletion. */
@@ -161,5 +163,3 @@ export class DeletedCounter {
     return messages;
   }
 }
-
-const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);

@@ -31,9 +31,7 @@ export async function chooseRevision(
   latest: StreamState,
   { keys = [], revision }: RevisionRequest,
 ): Promise<{ readonly state: StreamState; readonly bucket: Choices["bucket"] }> {
-  const [name] = keys;
-  if (name === undefined || keys.length > 1)
-    throw new RelightError("USAGE", `${Flag.revision} requires exactly one ${Flag.key}`);
+  const name = keyOfRevision(keys);
   const { stream } = latest.entry;
   const wanted = { id: parseMessageId(revision), name };
   const matches: { message: ArchivedMessage; state: StreamState }[] = await findMessages(
@@ -82,4 +80,10 @@ function preview(message: ArchivedMessage): string {
   if (!message.subject.startsWith("$O.")) return previewPayload(message.payload);
   const { digest, options } = objectDescription(message) ?? {};
   return options?.link ? "a link to another object" : `object with digest ${visibleText(String(digest).slice(0, 60))}`;
+}
+
+/** A revision belongs to one key. Throws USAGE. */
+export function keyOfRevision([key, ...others]: readonly string[]): string {
+  if (key !== undefined && others.length === 0) return key;
+  throw new RelightError("USAGE", `${Flag.revision} requires exactly one ${Flag.key}`);
 }

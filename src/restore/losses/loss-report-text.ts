@@ -1,4 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
+import { sum } from "../../system/sum.ts";
 import { countText, groupDigits, nameList, shortNameList, timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import {
@@ -43,8 +44,6 @@ export const lossReportLines = (report: PlainLossReport): readonly string[] =>
 
 const nameOf = ({ account, stream }: Pick<DataBack, "account" | "stream">): string =>
   account ? `${account}/${stream}` : stream;
-
-const sum = (counts: readonly number[]): number => counts.reduce((all, count) => all + count, 0);
 
 function backItems(all: readonly DataBack[]): readonly ReportItem[] {
   const back = all.filter(({ count }) => count > 0);
