@@ -9,6 +9,7 @@ import { LossReader } from "../../repository/losses/read-losses.ts";
 import { listReports } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readRestores, type TailOfBackup } from "../../repository/restores/restore-records.ts";
+import { lastBackups } from "../../repository/retention/backup-histories.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
 import { mayHaveLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -22,6 +23,7 @@ import { Accidents } from "../choose/find-accidents.ts";
 import { notedOfLoss } from "../choose/restored-parts.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import type { RestoreLog } from "../job/restore-log.ts";
+import type { JudgedLoss } from "./report-losses.ts";
 
 /** What the repository had when a job began. */
 export type KnownBackups =
@@ -34,6 +36,8 @@ interface ReadBackups {
   readonly entries: ReadonlyMap<string, StreamEntry>;
   readonly accidents: Accidents;
   readonly losses: LossReader;
+  /** Unlike `entries`, it includes released streams. The first call reads every snapshot. */
+  readonly readLastBackups: () => ReturnType<typeof lastBackups>;
 }
 
 /** The calls of one recovery share a log, and so read the repository once. */
@@ -64,7 +68,12 @@ export async function readKnownBackups(
       newestEntries(repository),
       Accidents.open(repository, session),
     ]);
-    return { repository, account, entries, accidents, losses: new LossReader(repository) };
+    let reading: ReturnType<typeof lastBackups> | undefined;
+    const readLastBackups: ReadBackups["readLastBackups"] = () => {
+      reading ??= repository.snapshots().then((names) => lastBackups(repository, names));
+      return reading;
+    };
+    return { repository, account, entries, accidents, losses: new LossReader(repository), readLastBackups };
   };
   const backups = alreadyRead.get(log) ?? (await read().catch(ignoring()));
   if (backups) alreadyRead.set(log, backups);
@@ -175,6 +184,30 @@ export async function findTargetLosses(
   if (!last || losses.length === 0) return [];
   const isSpareCopy = !search.before && (await areSpareCopies(repository, [last], await listReports(repository)));
   return isSpareCopy ? [] : losses;
+}
+
+/**
+ * The accepted deletion of a stream that was restored from an earlier point in time than its last backup. A release
+ * removes the stream from the newest snapshots, so {@link findLosses} misses it, and the period that the later backups
+ * cover would be reported as unrecoverable. Throws the store's errors.
+ */
+export async function findReleasedDeletion(
+  backups: KnownBackups,
+  { entry, chosenAt }: StreamState,
+): Promise<JudgedLoss | undefined> {
+  if (backups.kind !== "read" || chosenAt === undefined || backups.entries.has(keyOf(entry))) return undefined;
+  const last = (await backups.readLastBackups()).get(keyOf(entry))?.entry;
+  if (!last?.vanishedAt || last.takenAt <= entry.takenAt || last.takenAt <= chosenAt) return undefined;
+  const { repository } = backups;
+  const [restored, deleted] = await Promise.all([
+    repository.readRecord(entry.record),
+    repository.readRecord(last.record),
+  ]);
+  // The backups of a later stream with the same name do not cover this one.
+  if (restored.created !== deleted.created) return undefined;
+  const { takenAt: backup, vanishedAt: seenAt } = last;
+  const audit = last.losses?.findLast(({ backupAt }) => backupAt === backup)?.audit;
+  return { backup, notBefore: backup, seenAt, audit, isRead: false, verdict: "given-up" };
 }
 
 /** What the state of a stream alone shows. Its gaps are not listed, so only a purge up to a sequence counts. */

@@ -13,7 +13,7 @@ import { emptyReport, joinReports, type LossReport, lacksWantedData, uncheckedRe
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import type { Missing } from "./count-missing.ts";
-import { findLosses, findTargetLosses, type KnownBackups, type Loss } from "./find-losses.ts";
+import { findLosses, findReleasedDeletion, findTargetLosses, type KnownBackups, type Loss } from "./find-losses.ts";
 import { type LeftHistory, leftHistory, lossOfHistory } from "./left-history.ts";
 import { countLeftInBackup, type LeftInBackup } from "./left-in-backup.ts";
 import { type ComparedLoss, LossComparer } from "./loss-comparer.ts";
@@ -175,12 +175,18 @@ export class LossCheck implements LossReview {
   ): Promise<LossReport> {
     const { plan, sources, returned: restoredCount } = ended;
     const unreadable = await countUnreadable(sources);
+    // It is only reported. A stored comparison could reopen the loss.
+    const { repositoryBackup, isLocal } = origin;
+    const releasedDeletion =
+      repositoryBackup && isLocal && !comparison.streamBeforeRestore
+        ? await findReleasedDeletion(this.#backups, repositoryBackup.state).catch(ignoring())
+        : undefined;
     return reportLosses({
       ...ended,
       // A merge counts its messages when it plans, before it finds that some are damaged.
       returned: plan.merge ? Math.max(0, restoredCount - unreadable) : restoredCount,
       before: comparison.streamBeforeRestore,
-      losses: comparison.priorLosses,
+      losses: releasedDeletion ? [releasedDeletion] : comparison.priorLosses,
       isRecorded,
       leftInSource: comparison.omitted,
       left: comparison.left,
