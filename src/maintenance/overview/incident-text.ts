@@ -1,4 +1,5 @@
 import { clientText } from "../../repository/snapshots/loss-record.ts";
+import { sum } from "../../system/sum.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import type { Alarm } from "./alarm.ts";
 
@@ -13,6 +14,14 @@ export function incidentText(alarms: readonly IncidentAlarm[]): string {
   );
   const sorted = [...new Set(names)].sort();
   return `${countText(sorted.length, "stream")} ${whatHappened(alarms)}: ${shortNameList(sorted, 3)}`;
+}
+
+/** "2 losses, 700 messages in total", of one stream's loss alarms. Only audit events count messages. Pure. */
+export function repeatedLossText(losses: readonly Pick<Alarm, "audit">[]): string {
+  const counts = losses.flatMap(({ audit }) => audit?.messages ?? []);
+  const bound = counts.length < losses.length ? "at least " : "";
+  const total = counts.length > 0 ? `, ${bound}${countText(sum(counts), "message")} in total` : "";
+  return `${losses.length} losses${total}`;
 }
 
 function whatHappened(alarms: readonly IncidentAlarm[]): string {

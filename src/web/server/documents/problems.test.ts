@@ -59,5 +59,19 @@ it("tells the history of a tail from a loss that the same stream has too", () =>
 it("describes the newest loss of a stream, which its Undo restores", () => {
   const lost = (since: string): AlarmRow => ({ ...late("A", since), kind: "history", text: `purged at ${since}` });
   const [problem] = problemsOf([lost("09:00"), lost("09:02"), lost("09:01")]);
-  assert.deepEqual([problem?.details, problem?.since], [["purged at 09:02"], "09:02"]);
+  assert.deepEqual([problem?.details, problem?.since], [["3 losses. Latest: purged at 09:02"], "09:02"]);
+});
+
+it("adds up the purges of a stream", () => {
+  const purged = (at: string, messages?: number): AlarmRow => ({
+    ...late("A", at),
+    kind: "history",
+    text: `purged at ${at}`,
+    ...(messages && { audit: { kind: "purge", at, messages, client: {} } }),
+  });
+  const summary = (...losses: AlarmRow[]) => problemsOf(losses)[0]?.details[0];
+  const [first, second] = [purged("09:00", 500), purged("09:01", 200)];
+  assert.equal(summary(first), "purged at 09:00");
+  assert.equal(summary(first, second), "2 losses, 700 messages in total. Latest: purged at 09:01");
+  assert.equal(summary(first, purged("09:02")), "2 losses, at least 500 messages in total. Latest: purged at 09:02");
 });

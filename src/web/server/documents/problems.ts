@@ -1,5 +1,5 @@
 import { type AlarmKind, isTailRestore } from "../../../maintenance/overview/alarm.ts";
-import { incidentText } from "../../../maintenance/overview/incident-text.ts";
+import { incidentText, repeatedLossText } from "../../../maintenance/overview/incident-text.ts";
 import { countText } from "../../../text/text.ts";
 import type { AlarmRow, ErrorDocument, Notice, PageState } from "../api.ts";
 
@@ -146,6 +146,8 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
   const goneFirst = byTime.toSorted((a, b) => Number(isGone(b)) - Number(isGone(a)));
   const described = isOfOneLoss ? goneFirst.slice(0, 1) : group;
   const details = incident ? [incidentText(group)] : [...new Set(goneFirst.map(detailOf))];
+  const losses = isOfOneLoss && !group.some(isGone) ? byTime.filter((alarm) => !isTailRestore(alarm)) : [];
+  if (losses.length > 1) details[0] = `${repeatedLossText(losses)}. Latest: ${details[0]}`;
   // A fold takes as much room as one detail.
   const shown = details.length > 2 ? 1 : 2;
   const audits = described.flatMap(({ audit }) => audit ?? []);
