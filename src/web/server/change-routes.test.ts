@@ -64,7 +64,6 @@ describe("the routes that change something", () => {
     assert.deepEqual(await post("recover", { plan: "p", confirm: "C" }, ["recover"]), [
       { plan: "p", confirm: [] },
       "ann",
-      undefined,
     ]);
     assert.deepEqual(await post("release", { ...stream, plan: "p", confirm: "x" }, ["restore"]), [
       { account: "APP", stream: "S", plan: "p", confirm: "x" },

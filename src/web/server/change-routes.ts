@@ -111,15 +111,15 @@ async function backUp(ask: Ask): Promise<AgentDocument> {
   return await agentDocument(ask);
 }
 
-function cluster({ query, services, signal }: Ask): Promise<ClusterDocument> {
-  return services.recovery.plan(query.getAll("gone"), signal);
+function cluster({ query, services, session, signal }: Ask): Promise<ClusterDocument> {
+  return services.recovery.plan(query.getAll("gone"), { user: session.user, signal });
 }
 
-async function recover({ body, services, session, signal }: Ask): Promise<JobDocument> {
+async function recover({ body, services, session }: Ask): Promise<JobDocument> {
   const user = permittedUser(session, "recover");
   const { confirm } = body;
   const typed = Array.isArray(confirm) ? confirm.map(String) : [];
-  return await services.recovery.begin({ plan: text(body, "plan"), confirm: typed }, user, signal);
+  return services.recovery.begin({ plan: text(body, "plan"), confirm: typed }, user);
 }
 
 function permittedUser({ user, allow }: Ask["session"], change: Change): string {

@@ -7,7 +7,7 @@ import { BackupScene } from "../../../../test/support/backup-scene.ts";
 import { MemoryJetStream } from "../../../../test/support/memory-jetstream/memory-jetstream.ts";
 import { MergeScene } from "../../../../test/support/memory-jetstream/merge-scene.ts";
 import { ReadableServer } from "../../../../test/support/readable-server.ts";
-import { degraded, healed } from "../../../../test/support/scripted-cluster.ts";
+import { degraded, healed, lostR1 } from "../../../../test/support/scripted-cluster.ts";
 import { backup, remembered, sketchRequest } from "../../../../test/support/sketch-situation.ts";
 import { TestClock } from "../../../../test/support/test-clock.ts";
 import type { ApplyRequest } from "../../../cluster/apply/apply-recovery.ts";
@@ -236,9 +236,10 @@ describe("a cluster recovery in the web UI", () => {
     const { jobs } = newServices(repository);
     const applied: ApplyRequest[] = [];
     const clock = new TestClock();
+    const cluster = { situation };
     const service = new RecoveryService(repository, servers, jobs, clock, {
       async planRecovery({ words }) {
-        const facts = { ...sketchRequest(situation), words };
+        const facts = { ...sketchRequest(cluster.situation), words };
         return {
           ...facts,
           facts,
@@ -251,11 +252,32 @@ describe("a cluster recovery in the web UI", () => {
         return { status, summary: "", left: [], lossReport: emptyReport } as unknown as RecoveryOutcome;
       },
     });
-    const plan = async (...gone: string[]) => (await service.plan(gone, signal)).plan;
-    const run = (plan: string | null, ...confirm: string[]) =>
-      finished(jobs, service.begin({ plan: plan ?? assert.fail("no plan"), confirm }, "ann", signal));
-    return { applied, clock, plan, run };
+    const plan = async (...gone: string[]) => (await service.plan(gone, { user: "ann", signal })).plan;
+    const run = async (plan: string | null, ...confirm: string[]) =>
+      await finished(jobs, Promise.resolve(service.begin({ plan: plan ?? assert.fail("no plan"), confirm }, "ann")));
+    return { applied, clock, cluster, jobs, service, plan, run };
   }
+
+  it("is a running job from its confirmation on, and changes nothing if the plan has changed", async () => {
+    const { applied, cluster, jobs, service, plan } = setUp();
+    const order = { plan: (await plan("n3")) ?? assert.fail("no plan"), confirm: ["n3"] };
+    cluster.situation = { ...lostR1, backups: [backup("ONE")] };
+    const { id } = service.begin(order, "ann");
+    assert.equal(jobs.running?.id, id);
+    await jobs.end();
+    const { state, text } = jobs.get(id);
+    assert.deepEqual([state, text, applied], ["failed", "the recovery plan has changed", []]);
+  });
+
+  it("can be confirmed by each user who has requested it, and by nobody else", async () => {
+    const { service, plan, run } = setUp();
+    const id = (await plan("n3")) ?? assert.fail("no plan");
+    for (const user of [null, "bob"]) assert.equal((await service.plan(["n3"], { user, signal })).plan, id);
+    const order = { plan: id, confirm: ["n3"] };
+    assert.throws(() => service.begin(order, "eve"), outdated);
+    assert.equal((await run(id, "n3")).state, "done");
+    assert.throws(() => service.begin(order, "bob"), outdated);
+  });
 
   it("runs only the steps of the confirmed plan, and only once", async () => {
     const { applied, plan, run } = setUp();

@@ -1,4 +1,4 @@
-import { randomBytes } from "node:crypto";
+import { hash } from "node:crypto";
 import { type DecidedRecovery, recoveryCommand } from "../../../cluster/advice/advice.ts";
 import { advise } from "../../../cluster/advice/advise.ts";
 import { adviseReplacement } from "../../../cluster/advice/advise-replacement.ts";
@@ -24,19 +24,22 @@ import {
 } from "../documents/cluster-document.ts";
 import { ClusterProbes } from "./cluster-probes.ts";
 import type { Jobs, RunningJob } from "./jobs.ts";
-import { planMs, type Servers } from "./servers.ts";
+import { OpenPlans, planOutdated, type Viewer } from "./open-plans.ts";
+import type { Servers } from "./servers.ts";
 import { SharedCalls } from "./shared-calls.ts";
 import { showSummary } from "./show-summary.ts";
 
 interface OpenPlan extends DecidedRecovery {
   readonly repository: Repository;
-  readonly document: ClusterDocument;
   /** As the viewer named them. */
   readonly gone: readonly string[];
-  /** What the operator agrees to. Plans with equal terms have the same ID. */
-  readonly terms: string;
-  /** When the plan expires, by the monotonic clock. */
-  readonly until: number;
+  readonly document: ClusterDocument;
+}
+
+/** `document.plan` is the ID of `runnable`, or null without one. */
+interface PlanResult {
+  readonly document: ClusterDocument;
+  readonly runnable?: OpenPlan;
 }
 
 /** The calls that probe and change a cluster. Tests replace them. */
@@ -49,12 +52,10 @@ export class RecoveryService {
   readonly #repository: Repository;
   readonly #servers: Servers;
   readonly #jobs: Jobs;
-  readonly #clock: Clock;
   readonly #engine: typeof defaultEngine;
   readonly #probes: ClusterProbes;
-  readonly #planning = new SharedCalls<ClusterDocument>();
-  /** The plans that viewers may have open, by ID. One viewer's request never removes another's. */
-  readonly #open = new Map<string, OpenPlan>();
+  readonly #planning = new SharedCalls<PlanResult>();
+  readonly #plans: OpenPlans<OpenPlan>;
 
   constructor(
     repository: Repository,
@@ -66,7 +67,7 @@ export class RecoveryService {
     this.#repository = repository;
     this.#servers = servers;
     this.#jobs = jobs;
-    this.#clock = clock;
+    this.#plans = new OpenPlans(clock);
     this.#engine = engine;
     this.#probes = new ClusterProbes(servers, clock);
   }
@@ -77,16 +78,18 @@ export class RecoveryService {
   }
 
   /** `gone`: servers that will not come back. It probes twice, 12 s apart. Throws what `planRecovery` throws. */
-  plan(gone: readonly string[], signal: AbortSignal): Promise<ClusterDocument> {
+  async plan(gone: readonly string[], { user, signal }: Viewer): Promise<ClusterDocument> {
     const key = JSON.stringify([this.#probes.revision, gone]);
-    return this.#planning.run(key, signal, (shared) => this.#plan(gone, shared));
+    const { document, runnable } = await this.#planning.run(key, signal, (shared) => this.#plan(gone, shared));
+    if (runnable && document.plan !== null && user !== null) this.#plans.add(document.plan, user, runnable);
+    return document;
   }
 
-  async #plan(gone: readonly string[], signal: AbortSignal): Promise<ClusterDocument> {
+  async #plan(gone: readonly string[], signal: AbortSignal): Promise<PlanResult> {
     const words = { ...noWords, gone };
     await using session = await this.#servers.openCluster(signal);
     const server = (session.system ?? session.account?.connection)?.info;
-    if (server && !server.cluster) return standaloneDocument(server);
+    if (server && !server.cluster) return { document: standaloneDocument(server) };
     const repository = await this.#repositoryOf(session, signal);
     const {
       clusterState,
@@ -118,17 +121,9 @@ export class RecoveryService {
       plan: null,
       confirm: gone.length > 0 ? gone : [cluster],
     };
-    return advice?.recovery ? this.#offer({ ...recovery, gone, repository, document }) : document;
-  }
-
-  /** Returns the document with the plan's ID. An unchanged plan keeps its ID, and its time limit starts again. */
-  #offer(plan: Omit<OpenPlan, "terms" | "until">): ClusterDocument {
-    const now = this.#clock.monotonic();
-    for (const [id, { until }] of this.#open) if (now > until) this.#open.delete(id);
-    const terms = describeTerms(plan, plan.document);
-    const [id = randomBytes(8).toString("hex")] = this.#open.entries().find(([, open]) => open.terms === terms) ?? [];
-    this.#open.set(id, { ...plan, terms, until: now + planMs });
-    return { ...plan.document, plan: id };
+    if (!advice?.recovery) return { document };
+    const offered = { ...document, plan: planId(recovery, document) };
+    return { document: offered, runnable: { ...recovery, gone, repository, document: offered } };
   }
 
   /** The page shows one site, and its servers may be another. */
@@ -138,33 +133,36 @@ export class RecoveryService {
   }
 
   /**
-   * Plans again first, and starts only if the plan is still the confirmed one. Throws PLAN_OUTDATED, USAGE for a wrong
-   * confirmation, and what planning and beginning a job throw.
+   * The job starts at once, so that everybody sees it and no other job can start during its check. Throws PLAN_OUTDATED,
+   * USAGE for a wrong confirmation, and LOCKED.
    */
-  async begin({ plan, confirm }: RecoverOrder, user: string, signal: AbortSignal): Promise<JobDocument> {
-    const confirmed = this.#open.get(plan);
-    if (!confirmed || this.#clock.monotonic() > confirmed.until) throw outdatedPlan("has expired or was already run");
-    const wanted = confirmed.document.confirm;
+  begin({ plan, confirm }: RecoverOrder, user: string): JobDocument {
+    const confirmed = this.#plans.get(plan, user);
+    const { command, steps, confirm: wanted } = confirmed.document;
     if (wanted.some((word, index) => confirm[index] !== word)) {
       throw new RelightError("USAGE", `to confirm the recovery, type: ${wanted.join(", ")}`);
     }
-    const current = await this.#plan(confirmed.gone, signal);
-    // A colleague may have started the same plan in the meantime.
-    const open = this.#open.get(plan);
-    if (!open) throw outdatedPlan("has expired or was already run");
-    if (current.plan !== plan) throw outdatedPlan("has changed");
-    signal.throwIfAborted();
-    const { command, steps } = open.document;
     const job = this.#jobs.begin({
       user,
       kind: "recovery",
       command,
       what: "Cluster recovery",
       steps: steps.map(({ text }) => text),
-      work: (running, signal) => this.#recover(open, running, signal, user),
+      work: async (running, signal) => {
+        running.show({ text: "Checking that the plan is still current. This takes about 15 s …" });
+        return await this.#recover(await this.#recheck(confirmed, signal), running, signal, user);
+      },
     });
-    this.#open.clear();
+    this.#plans.drop(() => true);
     return job;
+  }
+
+  /** Plans again against the cluster as it is now. Throws PLAN_OUTDATED, and what planning throws. */
+  async #recheck(confirmed: OpenPlan, signal: AbortSignal): Promise<OpenPlan> {
+    const { document, runnable } = await this.#plan(confirmed.gone, signal);
+    if (!runnable || document.plan !== confirmed.document.plan) throw planOutdated("the recovery plan has changed");
+    signal.throwIfAborted();
+    return runnable;
   }
 
   async #recover(
@@ -207,16 +205,14 @@ export class RecoveryService {
   }
 }
 
-const outdatedPlan = (reason: string): RelightError =>
-  new RelightError("PLAN_OUTDATED", `the recovery plan ${reason}`, {
-    hint: "This request changed nothing. Review the new plan, and confirm again.",
-  });
-
-/** The decisions, actions and losses of a plan. Waits and explanations are left out, because they count seconds. */
-function describeTerms({ plan, words, accept }: DecidedRecovery, { advice }: ClusterDocument): string {
+/**
+ * A digest of what the operator agrees to, so an unchanged plan keeps its ID: the decisions, actions and losses. Waits
+ * and explanations are left out, because they count seconds.
+ */
+function planId({ plan, words, accept }: DecidedRecovery, { advice, confirm }: ClusterDocument): string {
   const actions = plan.steps.filter(({ kind }) => kind !== "wait");
   const steps = actions.map((step) => [step.id, stepText(step), stepDocument(step).state]);
-  return JSON.stringify([words, accept, steps, advice?.losses, advice?.work]);
+  return hash("sha256", JSON.stringify([words, accept, confirm, steps, advice?.losses, advice?.work]));
 }
 
 /** Shows the steps that were done, and then those of the present plan. */

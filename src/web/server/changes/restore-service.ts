@@ -24,7 +24,7 @@ import { countText, shortNameList } from "../../../text/text.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument } from "../api.ts";
 import { withoutDenials } from "./denied-plans.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
-import { OpenPlans, planOutdated } from "./open-plans.ts";
+import { OpenPlans, planOutdated, type Viewer } from "./open-plans.ts";
 import { foundTexts, plannedOf } from "./plan-document.ts";
 import { findDeviation, hasSameLosses, limitToConfirmedKeys, type PlanEffect, planEffect } from "./plan-effects.ts";
 import {
@@ -57,13 +57,6 @@ interface OpenPlan {
 interface CheckedPlan extends OpenPlan {
   /** For the job's result. */
   readonly notes?: readonly string[];
-}
-
-/** Who asks for a plan. */
-export interface Viewer {
-  /** null: not signed in, and so unable to run the plan. */
-  readonly user: string | null;
-  readonly signal: AbortSignal;
 }
 
 /** Plans undos and restores as `relight restore --dry-run` does, and carries them out. */

@@ -32,7 +32,11 @@ import type { Ask } from "../../server/read-routes.ts";
 
 /** Sign-in, routes, the service and the planner are real. The probes are simulated, and recoveries are only recorded. */
 async function serveCluster(resources: AsyncDisposableStack) {
-  const cluster = { situation: { servers: three, streams: [whole()] } as Situation, revision: 1 };
+  const cluster = {
+    situation: { servers: three, streams: [whole()] } as Situation,
+    revision: 1,
+    probing: Promise.resolve(),
+  };
   const applied: ApplyRequest[] = [];
   const { repository } = new MergeScene();
   const jobs = new Jobs({
@@ -49,6 +53,7 @@ async function serveCluster(resources: AsyncDisposableStack) {
     systemClock,
     {
       async planRecovery({ words }) {
+        await cluster.probing;
         const facts = { ...sketchRequest(cluster.situation), words };
         return {
           ...facts,
@@ -129,8 +134,15 @@ it("the cluster page with two users", async (t) => {
     await confirmation(ann).fill("n3");
     // No probe has seen this yet.
     cluster.situation = { ...lostR1, backups: [backup("ONE")] };
-    await recover(ann);
-    await ann.getByRole("button", { name: "Create a new plan" }).click();
+    const probe = Promise.withResolvers<void>();
+    cluster.probing = probe.promise;
+    try {
+      await recover(ann);
+      for (const page of [ann, bob]) await page.getByText("when the running job has ended").waitFor();
+    } finally {
+      probe.resolve();
+    }
+    await ann.getByText("the recovery plan has changed").waitFor();
     await ann.getByText("Restore APP/ONE from the backup").waitFor();
     assert.equal(await confirmation(ann).inputValue(), "");
     assert.equal(await ann.getByText("--without-spare").count(), 0);

@@ -17,19 +17,13 @@ interface Props {
 /** What would make the cluster whole again. */
 export function RecoveryPlan({ cluster, mayRecover, onRenew }: Props) {
   const { summary, advice, steps, command, plan, confirm } = cluster;
-  const [isStarting, setStarting] = useState(false);
   const [firstPlan, setFirstPlan] = useState(plan);
   if (firstPlan === null && plan !== null) setFirstPlan(plan);
   const begin = async (typed: readonly string[]): Promise<void> => {
     const order: RecoverOrder = { plan: plan ?? "", confirm: typed };
-    setStarting(true);
-    try {
-      const { id } = await callApi<JobDocument>("recover", { method: "POST", body: order });
-      choose({ job: id });
-      scrollTo(0, 0);
-    } finally {
-      setStarting(false);
-    }
+    const { id } = await callApi<JobDocument>("recover", { method: "POST", body: order });
+    choose({ job: id });
+    scrollTo(0, 0);
   };
   return (
     <>
@@ -53,7 +47,6 @@ export function RecoveryPlan({ cluster, mayRecover, onRenew }: Props) {
           {mayRecover && (
             <Confirmation key={plan} words={confirm} action="Recover the cluster" onConfirm={begin} onRenew={onRenew}>
               <p>Some steps cannot be undone. Do not restart removed servers with their old disks.</p>
-              {isStarting && <p role="status">Checking that the plan is still current. This takes about 15 s …</p>}
             </Confirmation>
           )}
           <p>On the command line:</p>
