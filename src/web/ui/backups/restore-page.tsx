@@ -1,4 +1,4 @@
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { countText } from "../../../text/text.ts";
 import type { BackedUpStream, RestoreRequest, StreamRow, StreamsAtDocument } from "../../server/api.ts";
 import { listAccounts } from "../account-list.ts";
@@ -59,24 +59,13 @@ function RestoreForm({ streams, expired = 0, at, mayRestore }: FormProps) {
   // A stream's name cannot contain a space.
   const selected = new Set(query.get("streams")?.split(" "));
   const chosen = ofAccount.map(({ stream }) => stream).filter((stream) => selected.has(stream));
-  // Unlike the selection, this is not in the address: a shared link must not arm a replacement.
-  const [replace, setReplace] = useState(false);
-  const [plan, setPlan] = useState<Plan>();
-  const { run, isRunning, trouble } = useAction();
+  const replace = query.get("mode") === "replace";
+  const [planCount, setPlanCount] = useState(0);
   const found = ofAccount.filter((row) => row.stream.toLowerCase().includes(text.toLowerCase()));
-  const select = (names: readonly string[]): void => {
-    choose({ streams: [...new Set(names)].join(" ") });
-    setPlan(undefined);
-  };
-  const makePlan = async (): Promise<void> => {
-    const [stream = "", ...others] = chosen;
-    const body: RestoreRequest = { account, stream, others, at, as: null, replace, merge: !replace };
-    setPlan(await requestPlan("restore", body));
-  };
-  const disarm = (): void => {
-    select([]);
-    setReplace(false);
-  };
+  const select = (names: readonly string[]): void => choose({ streams: [...new Set(names)].join(" "), step: null });
+  const [first, ...others] = chosen;
+  const request: RestoreRequest | undefined =
+    first === undefined ? undefined : { account, stream: first, others, at, as: null, replace, merge: !replace };
   return (
     <div class="several">
       <div class="headline">
@@ -95,21 +84,20 @@ function RestoreForm({ streams, expired = 0, at, mayRestore }: FormProps) {
       {job && <JobProgress id={job} />}
       <form
         class="card"
-        onChange={() => setPlan(undefined)}
         onSubmit={(event) => {
           event.preventDefault();
-          void run(makePlan);
+          choose({ step: "plan" });
+          setPlanCount(planCount + 1);
         }}
       >
-        {/* A plan that is on its way must not arrive for another choice. */}
-        <fieldset class="request" disabled={isRunning}>
+        <fieldset class="request">
           <p class="actions">
             {accounts.length > 1 && (
               <select
                 aria-label="Account"
                 value={account}
                 onChange={({ currentTarget }) => {
-                  choose({ account: currentTarget.value, streams: null });
+                  choose({ account: currentTarget.value, streams: null, step: null });
                 }}
               >
                 {accounts.map(([id, name]) => (
@@ -152,28 +140,43 @@ function RestoreForm({ streams, expired = 0, at, mayRestore }: FormProps) {
           </fieldset>
           <fieldset aria-label="Restore mode">
             <label>
-              <input type="radio" name="way" checked={!replace} onChange={() => setReplace(false)} />
+              <input type="radio" name="way" checked={!replace} onChange={() => choose({ mode: null, step: null })} />
               Merge into the existing streams (keeps current messages)
             </label>
             <label>
-              <input type="radio" name="way" checked={replace} onChange={() => setReplace(true)} />
+              <input
+                type="radio"
+                name="way"
+                checked={replace}
+                onChange={() => choose({ mode: "replace", step: null })}
+              />
               Replace the existing streams (deletes newer messages)
             </label>
             <p class="soft">Missing streams are created in both modes.</p>
           </fieldset>
           <button type="submit" class="main" disabled={chosen.length === 0}>
-            {isRunning
-              ? "Planning …"
-              : `Show the plan${chosen.length > 0 ? ` for ${countText(chosen.length, "stream")}` : ""}`}
+            Show the plan{chosen.length > 0 && ` for ${countText(chosen.length, "stream")}`}
           </button>
         </fieldset>
-        <TroubleNote trouble={trouble} />
       </form>
-      {plan && (
-        <div class="card">
-          <RestorePlan plan={plan} mayRestore={mayRestore} onBegun={disarm} />
-        </div>
+      {request && query.get("step") === "plan" && (
+        // The key discards a plan that arrives for an earlier choice.
+        <PlanCard key={`${planCount} ${JSON.stringify(request)}`} request={request} mayRestore={mayRestore} />
       )}
+    </div>
+  );
+}
+
+/** Plans once. An address leads at most to this plan: running it always takes a typed confirmation. */
+function PlanCard({ request, mayRestore }: { readonly request: RestoreRequest; readonly mayRestore: boolean }) {
+  const [plan, setPlan] = useState<Plan>();
+  const { run, trouble } = useAction();
+  useEffect(() => void run(async () => setPlan(await requestPlan("restore", request))), []);
+  return (
+    <div class="card">
+      <TroubleNote trouble={trouble} />
+      {!plan && !trouble && <p role="status">Planning …</p>}
+      {plan && <RestorePlan plan={plan} mayRestore={mayRestore} onBegun={() => choose({ streams: null })} />}
     </div>
   );
 }
