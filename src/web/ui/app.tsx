@@ -64,7 +64,7 @@ export function App() {
             key={`${first}/${second}`}
             account={first}
             stream={second}
-            alarms={overview?.alarms ?? []}
+            alarms={overview?.trouble && overview.alarms.length === 0 ? undefined : overview?.alarms}
             mayRestore={allow.includes("restore")}
           />
         )}

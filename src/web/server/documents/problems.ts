@@ -7,6 +7,8 @@ import type { AlarmRow, ErrorDocument, Notice, PageState } from "../api.ts";
 export interface Problem {
   /** Stays the same while it lasts. */
   readonly id: string;
+  /** The IDs of its alarms, or `id` if it has none. Unlike `id`, they survive when a loss joins an incident. */
+  readonly memberIds: readonly string[];
   readonly state: PageState;
   /** "repository": it cannot be read. "notice": there is no alarm. Otherwise the kind of the worst alarm. */
   readonly kind: AlarmKind | "repository" | "notice";
@@ -115,6 +117,7 @@ export function problemsOf(alarms: readonly AlarmRow[], trouble?: ErrorDocument 
   const caused = problems.find(({ cause }) => cause === trouble.message);
   const unreadable: Problem = {
     id: "repository",
+    memberIds: ["repository"],
     state: "wrong",
     kind: "repository",
     title: unreadableTitle,
@@ -153,6 +156,7 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
   const audits = described.flatMap(({ audit }) => audit ?? []);
   return {
     id,
+    memberIds: group.map((alarm) => alarm.id),
     incident,
     ...(group.every(isTailRestore) && { isTail: true }),
     ...(worst.unreachableAccount && { unreachableAccount: true }),
@@ -196,6 +200,7 @@ function describeScope(alarms: readonly AlarmRow[]): string | undefined {
 /** Pure. */
 export const noticeProblem = ({ title, text, hint }: Notice): Problem => ({
   id: title,
+  memberIds: [title],
   state: "late",
   kind: "notice",
   title,

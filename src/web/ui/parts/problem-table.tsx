@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { countText, shortNameList } from "../../../text/text.ts";
 import type { Problem } from "../../server/documents/problems.ts";
 import { adviceOf } from "../advice.ts";
-import { linkTo } from "../place.ts";
+import { choose, linkTo, place } from "../place.ts";
 import { sentence } from "../texts.ts";
 import { Advice } from "./advice.tsx";
 import { AcceptLoss, LossCommands, lossActions } from "./loss-actions.tsx";
@@ -13,11 +13,43 @@ import { Prose } from "./prose.tsx";
 const maxInitialRows = 10;
 const columns = ["Severity", "Stream", "What happened", "When", "Who", "Action"];
 
-/** The open problems, worst first. Renders nothing if there are none. */
+/**
+ * The address names the expanded row (`details`) and the row with the open form (`accept`), each by one of its alarms.
+ * `accepting` is the number of streams that the form covered when it was opened.
+ */
+type Panel = "details" | "accept";
+
+const closedForm = { accept: null, accepting: null } as const;
+
+function openPanel({ memberIds }: Problem): Panel | undefined {
+  return (["accept", "details"] as const).find((panel) => memberIds.includes(place.value.query.get(panel) ?? ""));
+}
+
+/** The open problems, worst first. Renders no table if there are none. */
 export function Problems({ problems }: { readonly problems: readonly Problem[] }) {
+  // While the repository cannot be read, a missing alarm says nothing about the loss.
+  const isLossClosed =
+    place.value.query.has("accept") &&
+    !problems.some((problem) => problem.kind === "repository" || openPanel(problem) === "accept");
+  return (
+    <>
+      {isLossClosed && (
+        <p class="note late" role="status">
+          The loss that you selected is no longer open. <a href={linkTo(["activity"])}>Activity</a> shows whether it was
+          undone or accepted.{" "}
+          <button type="button" onClick={() => choose(closedForm)}>
+            Dismiss
+          </button>
+        </p>
+      )}
+      {problems.length > 0 && <ProblemTable problems={problems} />}
+    </>
+  );
+}
+
+function ProblemTable({ problems }: { readonly problems: readonly Problem[] }) {
   const [showsAll, setShowsAll] = useState(false);
-  if (problems.length === 0) return null;
-  const shown = showsAll ? problems : problems.slice(0, maxInitialRows);
+  const shown = problems.filter((problem, index) => showsAll || index < maxInitialRows || openPanel(problem));
   return (
     <section class="card">
       <h2>{countText(problems.length, "open problem")}</h2>
@@ -44,11 +76,25 @@ export function Problems({ problems }: { readonly problems: readonly Problem[] }
   );
 }
 
-type Panel = "details" | "accept";
-
 function ProblemRow({ problem }: { readonly problem: Problem }) {
   const { kind, state, title, details, folded, cause, hint, about, scope, actors = [] } = problem;
-  const [panel, setPanel] = useState<Panel | undefined>(kind === "repository" ? "details" : undefined);
+  // An unreadable repository starts expanded, whatever the address says.
+  const [isRepositoryExpanded, setRepositoryExpanded] = useState(kind === "repository");
+  const panel = isRepositoryExpanded ? "details" : openPanel(problem);
+  const streamCount = problem.incident?.streams ?? 1;
+  const setPanel = (target: Panel | undefined): void => {
+    const [id = null] = problem.memberIds;
+    if (kind === "repository") {
+      setRepositoryExpanded(target !== undefined);
+      return;
+    }
+    choose({
+      ...(panel === "accept" && closedForm),
+      ...(panel === "details" && { details: null }),
+      ...(target === "accept" && { accept: id, accepting: String(streamCount) }),
+      ...(target === "details" && { details: id }),
+    });
+  };
   const loss = lossActions(problem);
   const view = loss ? undefined : adviceOf(hint).view;
   const time = problem.requestedAt ?? problem.since;
@@ -105,8 +151,9 @@ function ProblemRow({ problem }: { readonly problem: Problem }) {
       {panel && (
         <tr class="expanded">
           <td colSpan={columns.length}>
-            {panel === "accept" && loss ? (
-              <AcceptLoss loss={loss} />
+            {panel === "accept" && <ScopeChange streamCount={streamCount} />}
+            {panel === "accept" && loss?.releaseCommand ? (
+              <AcceptLoss key={streamCount} loss={loss} />
             ) : (
               <div class="problem">
                 <Paragraphs texts={[...details, ...causes]} />
@@ -123,6 +170,19 @@ function ProblemRow({ problem }: { readonly problem: Problem }) {
         </tr>
       )}
     </tbody>
+  );
+}
+
+/** Warns that the form covers other streams than when it was opened. */
+function ScopeChange({ streamCount }: { readonly streamCount: number }) {
+  if (Number(place.value.query.get("accepting") ?? streamCount) === streamCount) return null;
+  return (
+    <p class="note late" role="status">
+      {streamCount > 1
+        ? `This loss is now part of an incident with ${countText(streamCount, "stream")}.`
+        : "The incident now affects only this stream."}{" "}
+      Review the losses before you accept them.
+    </p>
   );
 }
 

@@ -22,8 +22,8 @@ import { UndoPanel } from "./undo-panel.tsx";
 interface Props {
   readonly account: string;
   readonly stream: string;
-  /** Of all streams. */
-  readonly alarms: readonly AlarmRow[];
+  /** Of all streams. Undefined while they are unknown. */
+  readonly alarms: readonly AlarmRow[] | undefined;
   readonly mayRestore: boolean;
 }
 
@@ -87,7 +87,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
         />
       )}
       <TroubleNote trouble={trouble} />
-      {!isUndoing && (
+      {!isUndoing && alarms && (
         <Problems
           problems={problemsOf(
             alarms.filter((alarm) => alarm.account === account && (alarm.stream ?? stream) === stream),
