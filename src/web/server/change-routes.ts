@@ -94,9 +94,10 @@ function releaseRequest(body: Ask["body"]): ReleaseRequest {
 }
 
 async function runningJob({ services: { jobs } }: Ask): Promise<JobsDocument> {
-  if (!jobs.running) return { running: null };
+  const { lastRecovery } = jobs;
+  if (!jobs.running) return { running: null, lastRecovery };
   const { id, what, user, startedAt } = jobs.running;
-  return { running: { id, what, user, startedAt } };
+  return { running: { id, what, user, startedAt }, lastRecovery };
 }
 
 async function backUp(ask: Ask): Promise<AgentDocument> {

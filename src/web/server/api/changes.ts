@@ -114,4 +114,6 @@ export interface JobDocument {
 export interface JobsDocument {
   /** One job runs at a time. */
   readonly running: Pick<JobDocument, "id" | "what" | "user" | "startedAt"> | null;
+  /** The ID of the last cluster recovery that succeeded since Relight started. */
+  readonly lastRecovery?: string | undefined;
 }

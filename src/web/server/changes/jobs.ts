@@ -32,6 +32,7 @@ export class Jobs {
   readonly #jobs = new Map<string, RunningJob>();
   /** Resolves when all jobs have ended, and their entries are stored. */
   #recorded: Promise<unknown> = Promise.resolve();
+  #lastRecovery: string | undefined;
 
   constructor(options: JobsOptions) {
     this.#options = options;
@@ -48,6 +49,11 @@ export class Jobs {
 
   get running(): JobDocument | undefined {
     return this.#jobs.values().find(({ document }) => document.state === "running")?.document;
+  }
+
+  /** The ID of the last cluster recovery that succeeded. */
+  get lastRecovery(): string | undefined {
+    return this.#lastRecovery;
   }
 
   /** Throws LOCKED while a job runs. */
@@ -76,12 +82,13 @@ export class Jobs {
     return job.document;
   }
 
-  async #run({ what, command, work }: JobOrder, job: RunningJob, operation: Operation): Promise<void> {
+  async #run({ kind, what, command, work }: JobOrder, job: RunningJob, operation: Operation): Promise<void> {
     operation.web = { what, command, text: "" };
     operation.begin();
     try {
       const text = await work(job, this.#options.signal);
       operation.web = { what, command, text };
+      if (kind === "recovery") this.#lastRecovery = job.document.id;
       job.end("done", text);
     } catch (thrown) {
       const { code, message, hint } = asRelightError(thrown);

@@ -42,7 +42,10 @@ async function serveCluster(resources: AsyncDisposableStack) {
   const jobs = new Jobs({
     signal: new AbortController().signal,
     repository,
-    onChange: (job) => front.events.send("job", job),
+    onChange(job) {
+      front.events.send("job", job);
+      if (job.state !== "running") front.events.send("overview", {});
+    },
   });
   resources.defer(() => jobs.end());
   const session = { system: { info: { cluster: "C" } }, async [Symbol.asyncDispose]() {} } as unknown as ClusterSession;
@@ -156,11 +159,23 @@ it("the cluster page with two users", async (t) => {
     await confirmation(bob).waitFor();
     await bob.getByLabel("Treat n3 as permanently lost").uncheck();
     await bob.getByText("Restart n3. If its disk").waitFor();
+    await bob.getByLabel("Treat n3 as permanently lost").check();
+    await confirmation(bob).waitFor();
     await recover(ann);
     await ann.getByText("Recovered.").first().waitFor();
     assert.deepEqual(
       applied.map(({ occasion }) => occasion),
       ["ann started the recovery from the web UI"],
     );
+  });
+
+  await t.test("clears everybody's lost servers after a recovery, also in an older address", async () => {
+    const lostBox = (page: Page) => page.getByRole("checkbox", { name: "Treat n3 as permanently lost", checked: true });
+    for (const page of [ann, bob]) await lostBox(page).waitFor({ state: "detached" });
+    await bob.getByLabel("Treat n3 as permanently lost").check();
+    await bob.reload();
+    await confirmation(bob).waitFor();
+    await bob.goto(`${url}?gone=n3&after=start`);
+    await bob.waitForURL(url);
   });
 });

@@ -1,30 +1,25 @@
-import { useEffect } from "preact/hooks";
 import { countText } from "../../../text/text.ts";
 import type { ClusterPicture, ServerRow } from "../../server/api.ts";
 import { isStale } from "../freshness.ts";
-import { jobs } from "../live.ts";
 import { Mark, Pending, TroubleNote } from "../parts/mark.tsx";
-import { useRunningJob } from "../parts/running-job.tsx";
+import { useJobs } from "../parts/running-job.tsx";
 import { JobProgress } from "../parts/steps.tsx";
-import { choose, place } from "../place.ts";
+import { place } from "../place.ts";
 import { Findings } from "./findings.tsx";
 import { RecoveryPlan } from "./recovery-plan.tsx";
 import { ReplicaTable } from "./replica-table.tsx";
 import { ServerTable } from "./server-table.tsx";
-import { useClusterPicture, useClusterPlan } from "./use-cluster.ts";
+import { useClusterPicture, useClusterPlan, useLostServers } from "./use-cluster.ts";
 
 const duration = "This takes about 15 s …";
 
 export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
   const { query } = place.value;
   const job = query.get("job");
-  const gone = (query.get("gone") ?? "").split(",").filter((name) => name !== "");
-  const state = jobs.value.get(job ?? "")?.state;
-  useEffect(() => {
-    if (state === "done") choose({ gone: null });
-  }, [state]);
+  const jobs = useJobs();
+  const { gone, setGone } = useLostServers(jobs);
   // Only one job runs at a time, so a colleague's job rules out a recovery too.
-  const isBusy = useRunningJob() !== undefined;
+  const isBusy = Boolean(jobs?.running);
   const picture = useClusterPicture();
   const { document, trouble, isLoading, refresh, renew } = useClusterPlan(gone, picture.document?.revision, isBusy);
   const shown: ClusterPicture | undefined = picture.document ?? document;
@@ -44,8 +39,6 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
   const worst = [...findings.map(({ severity }) => severity), ...streams.map((one) => one.state)].find(
     (one) => one !== "safe",
   );
-  const setGone = (name: string, isGone: boolean): void =>
-    choose({ gone: [...gone.filter((one) => one !== name), ...(isGone ? [name] : [])].join(",") });
   return (
     <>
       <div class="title-bar">

@@ -1,7 +1,8 @@
 import { signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { ClusterDocument, LiveClusterPicture } from "../../server/api.ts";
+import type { ClusterDocument, JobsDocument, LiveClusterPicture } from "../../server/api.ts";
 import { useFreshness, useIsOlderThan } from "../freshness.ts";
+import { choose, place } from "../place.ts";
 import { type Loaded, useDocument } from "../use-document.ts";
 
 const pollMs = 1_500;
@@ -31,6 +32,34 @@ export function useClusterPicture(): Loaded<LiveClusterPicture> {
   const probedAt = probe && loadedAt && loadedAt - probe.ageMs;
   useFreshness(probedAt, useIsOlderThan(probedAt, maxProbeAgeMs) || trouble !== undefined);
   return picture;
+}
+
+interface LostServers {
+  readonly gone: readonly string[];
+  readonly setGone: (name: string, isGone: boolean) => void;
+}
+
+/**
+ * The servers that this viewer treats as permanently lost. Anybody's recovery clears the choice, because a replacement
+ * may take a lost server's name. The address records the last recovery before the choice (`after`), so this also
+ * works for a tab that was hidden or closed while the recovery ran.
+ */
+export function useLostServers(jobs: JobsDocument | undefined): LostServers {
+  const { query } = place.value;
+  const gone = (query.get("gone") ?? "").split(",").filter((name) => name !== "");
+  const after = query.get("after");
+  const lastRecovery = jobs && (jobs.lastRecovery ?? "start");
+  useEffect(() => {
+    if (gone.length === 0 || lastRecovery === undefined || after === lastRecovery) return;
+    // A restart of Relight forgets the recoveries, and is no reason to clear the choice.
+    const isRecovered = after !== null && jobs?.lastRecovery !== undefined;
+    choose(isRecovered ? { gone: null, after: null } : { after: lastRecovery });
+  }, [gone.length, after, lastRecovery]);
+  const setGone = (name: string, isGone: boolean): void => {
+    const names = [...gone.filter((other) => other !== name), ...(isGone ? [name] : [])];
+    choose({ gone: names.join(","), after: names.length > 0 ? (lastRecovery ?? null) : null });
+  };
+  return { gone, setGone };
 }
 
 interface ClusterPlan extends Loaded<ClusterDocument> {

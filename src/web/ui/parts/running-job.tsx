@@ -4,15 +4,15 @@ import { linkTo, place } from "../place.ts";
 import { useDocument } from "../use-document.ts";
 import { Time } from "./mark.tsx";
 
-export function useRunningJob(): NonNullable<JobsDocument["running"]> | undefined {
+export function useJobs(): JobsDocument | undefined {
   // The first event of a job adds to `jobs`, and its end counts as a change.
   const { document, trouble } = useDocument<JobsDocument>("jobs", changes.value + jobs.value.size);
-  return trouble ? undefined : (document?.running ?? undefined);
+  return trouble ? undefined : document;
 }
 
 /** Tells every viewer, on every page, which job is running and who started it. */
 export function RunningJobBanner() {
-  const job = useRunningJob();
+  const job = useJobs()?.running;
   if (!job || place.value.query.get("job") === job.id) return null;
   return (
     <p class="note late running-job" role="status">
