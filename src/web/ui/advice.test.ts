@@ -19,4 +19,7 @@ it("chooses a control by the code, and never by a flag in the text", () => {
 
 it("writes the times in a server's text as the page writes its own", () => {
   assert.equal(inOwnZone("since 2020-12-18 03:10:00 UTC, so"), `since ${fullTimeText("2020-12-18T03:10:00Z")}, so`);
+  assert.equal(inOwnZone("last seen 2020-12-18T03:10:00.5Z."), `last seen ${fullTimeText("2020-12-18T03:10:00Z")}.`);
+  for (const typed of ["pass --at 2020-12-18T03:10:00Z", "a time such as 2020-12-18T03:10:00Z"])
+    assert.equal(inOwnZone(typed), typed);
 });

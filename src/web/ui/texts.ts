@@ -1,3 +1,4 @@
+import { timeText } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
 
 /** A span for a table, as the headline counts it: "40 s", "4 min", "5 h". */
@@ -31,9 +32,13 @@ export const zoneName = (): string =>
 /** "2026-12-18 03:10:00 to 03:10:20 UTC" */
 const span = /(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) to (?:(\d{4}-\d\d-\d\d) )?(\d\d:\d\d:\d\d) UTC/g;
 
-/** The server writes times in UTC, and the page has one time zone. Not for the content of messages. */
+/** An RFC 3339 time in a sentence. The value of a flag and an example of input must stay as they can be typed. */
+const rfc3339 = /(?<=[\s(])(?<!--[\w-]+ |such as |for example,? )\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z(?!\.?\w)/g;
+
+/** Converts the times in a text of the server to the browser's time zone. `display-text.ts` applies it to all text. */
 export const inOwnZone = (text: string): string =>
   text
+    .replace(rfc3339, timeText)
     .replace(span, (_, day, from, endDay = day, to) => `${day} ${from} UTC to ${endDay} ${to} UTC`)
     .replace(/(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g, (_, day, clock) => {
       const time = `${day}T${clock}Z`;
@@ -42,6 +47,6 @@ export const inOwnZone = (text: string): string =>
 
 /** A text of the server as a sentence. Names and paths at its beginning keep their case. */
 export function sentence(text: string, { isContinued = false } = {}): string {
-  const ended = inOwnZone(text).replace(/(?<![.!?])$/, ".");
+  const ended = text.replace(/(?<![.!?])$/, ".");
   return isContinued ? ended : ended.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase());
 }

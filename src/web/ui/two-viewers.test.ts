@@ -176,6 +176,31 @@ describe("two signed-in users of one web UI", () => {
     assert.deepEqual(await Promise.all(scenes.map(count)), [6, 5, 4]);
   });
 
+  it("keep an open form when its loss joins an incident, and learn when the loss is closed", async () => {
+    const [first, second] = [await create("FIRST"), await create("JOINS")];
+    for (const scene of [first, second]) await scene.publish(4);
+    await story.backUp();
+    await first.createAgain();
+    await story.backUp();
+    await alice.goto(`${address}#/`);
+    const row = alice.locator(".problems tbody", { hasText: "FIRST" });
+    await row.getByRole("button", { name: "Details" }).click();
+    await alice.reload();
+    await row.getByText("Undo restores the missing messages").waitFor();
+    await row.getByRole("button", { name: "Accept the loss" }).click();
+    await alice.getByLabel("Type FIRST to confirm").waitFor();
+
+    await second.createAgain();
+    await story.backUp();
+    await alice.getByText("This loss is now part of an incident with 2 streams").waitFor();
+    await alice.getByText("2 losses will be accepted").waitFor();
+    await bob.goto(alice.url());
+    await confirm(bob, "2 streams", "Accept and clear the alarm");
+    await alice.getByText("The loss that you selected is no longer open").waitFor();
+    await button(alice, "Dismiss").click();
+    await alice.waitForURL(`${address}#/`);
+  });
+
   it("can confirm a plan while applications keep working", async () => {
     const limited = await create("LIMITED", { max_msgs: 40 });
     const queue = await create("QUEUE", { retention: "workqueue" });
@@ -222,6 +247,32 @@ describe("two signed-in users of one web UI", () => {
     await alice.goBack();
     await button(alice, "Next").waitFor();
     await assert.rejects(story.server.session.api.streamInfo("SECOND"));
+  });
+
+  it("keep the mode and the plan of a restore of multiple streams after Reload", async () => {
+    await alice.goto(`${address}#/restore`);
+    for (const name of ["WIZARD", "MORE"]) await alice.getByRole("checkbox", { name }).check();
+    await alice.getByLabel("Replace the existing streams").check();
+    await button(alice, "Show the plan for 2 streams").click();
+    const command = alice.locator(".plan .command", { hasText: /MORE.*WIZARD.*replace/ });
+    await command.waitFor();
+    await alice.getByLabel("to confirm").fill("2 streams");
+    await alice.reload();
+    await command.waitFor();
+    assert.equal(await alice.getByLabel("to confirm").inputValue(), "");
+    await alice.getByLabel("Merge into the existing streams").check();
+    await alice.locator(".plan").waitFor({ state: "detached" });
+  });
+
+  it("read the warning above the messages in their own time zone", async () => {
+    const scene = await create("ZONE");
+    await scene.publish(1);
+    await story.backUp();
+    await open(alice, "ZONE", `?at=${await story.moment()}`);
+    const warning = await alice.getByText("Approximate result").innerText();
+    const lastBackup = await alice.locator(".facts time").first().innerText();
+    assert.ok(warning.includes(`${lastBackup}. Messages`), `${warning} should name ${lastBackup}`);
+    assert.doesNotMatch(warning, /UTC/);
   });
 
   it("can close a job that the server no longer knows", async () => {

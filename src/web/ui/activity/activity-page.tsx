@@ -4,7 +4,7 @@ import type { PageState } from "../../server/api.ts";
 import { Badge, Time, TroubleNote } from "../parts/mark.tsx";
 import { choose, linkTo, place } from "../place.ts";
 import { apiUrl } from "../server.ts";
-import { inOwnZone, sentence } from "../texts.ts";
+import { sentence } from "../texts.ts";
 import { useDocument } from "../use-document.ts";
 
 const kindNames: Readonly<Record<ActivityRow["kind"], string>> = {
@@ -125,7 +125,7 @@ function ActivityLine({
       </td>
       <td class="number">{durationMs === undefined ? "–" : formatSeconds(durationMs / 1_000)}</td>
       <td class="what">
-        {kind === "drill" ? <a href={linkTo(["drills", id])}>{text}</a> : inOwnZone(text)}
+        {kind === "drill" ? <a href={linkTo(["drills", id])}>{text}</a> : text}
         {user && <span class="soft"> by {user}</span>}
         {errors.map((error) => (
           <p key={error} class={results[result].state}>

@@ -1,7 +1,6 @@
 import type { ClusterFinding } from "../../server/api.ts";
 import { Advice } from "../parts/advice.tsx";
 import { Mark } from "../parts/mark.tsx";
-import { inOwnZone } from "../texts.ts";
 
 /** What is wrong with a cluster, each with what to do. */
 export function Findings({ findings }: { readonly findings: readonly ClusterFinding[] }) {
@@ -12,7 +11,7 @@ export function Findings({ findings }: { readonly findings: readonly ClusterFind
           <Mark state={severity} />
           <div class="problem">
             <strong>{text}</strong>
-            {evidence && <p class="soft">{inOwnZone(evidence)}</p>}
+            {evidence && <p class="soft">{evidence}</p>}
             <Advice hint={hint} />
           </div>
         </li>

@@ -6,7 +6,6 @@ import { NotAllowed } from "../parts/not-allowed.tsx";
 import { Steps } from "../parts/steps.tsx";
 import { choose } from "../place.ts";
 import { callApi } from "../server.ts";
-import { inOwnZone } from "../texts.ts";
 
 interface Props {
   readonly cluster: ClusterDocument;
@@ -32,7 +31,7 @@ export function RecoveryPlan({ cluster, mayRecover, onRenew }: Props) {
           The plan has changed. Review it before you continue.
         </p>
       )}
-      {advice ? <NextStep advice={advice} /> : <p>{inOwnZone(summary)}</p>}
+      {advice ? <NextStep advice={advice} /> : <p>{summary}</p>}
       {/* Nobody should agree to steps that are folded away. */}
       {plan !== null && <Steps steps={steps} />}
       {plan === null && steps.length > 0 && (
@@ -67,7 +66,7 @@ function NextStep({ advice: { cause, losses, steps, work } }: { readonly advice:
   return (
     <>
       <p>
-        <strong>{inOwnZone(cause)}.</strong> {inOwnZone(losses.join(" "))}
+        <strong>{cause}.</strong> {losses.join(" ")}
       </p>
       {steps.length > 0 && <Steps steps={steps.map((text) => ({ text, state: "planned", note: "" }))} />}
       {work && <p>{work}</p>}

@@ -2,7 +2,6 @@ import { countText, shortNameList } from "../../../text/text.ts";
 import { visibleText } from "../../../text/visible-text.ts";
 import type { OverviewDocument } from "../../server/api.ts";
 import { Advice } from "../parts/advice.tsx";
-import { inOwnZone } from "../texts.ts";
 
 /** Changes that an undo can take back, but that raise no alarm. */
 export function Notes({ notes }: Pick<OverviewDocument, "notes">) {
@@ -14,7 +13,7 @@ export function Notes({ notes }: Pick<OverviewDocument, "notes">) {
       </summary>
       {notes.map(({ text, hint }) => (
         <div key={text}>
-          <p>{inOwnZone(visibleText(text))}.</p>
+          <p>{visibleText(text)}.</p>
           <Advice hint={hint} />
         </div>
       ))}

@@ -1,6 +1,5 @@
 import { adviceOf } from "../advice.ts";
 import { linkTo, place } from "../place.ts";
-import { inOwnZone } from "../texts.ts";
 import { Command } from "./command.tsx";
 import { Prose } from "./prose.tsx";
 
@@ -10,7 +9,7 @@ export function Advice({ hint, code }: { readonly hint: string; readonly code?: 
   return (
     <>
       <p>
-        <Prose text={inOwnZone(text)} />
+        <Prose text={text} />
       </p>
       {command && <Command text={command} />}
       {view && place.value.path[0] !== view.path && <a href={linkTo([view.path])}>Open {view.name}</a>}

@@ -2,7 +2,6 @@ import type { ComponentChildren } from "preact";
 import type { ClusterStep, JobDocument } from "../../server/api.ts";
 import { jobs } from "../live.ts";
 import { choose, linkTo, place } from "../place.ts";
-import { inOwnZone } from "../texts.ts";
 import { type Loaded, useDocument } from "../use-document.ts";
 import { Command } from "./command.tsx";
 import { Time, TroubleNote } from "./mark.tsx";
@@ -25,9 +24,9 @@ export function Steps({ steps }: { readonly steps: readonly ClusterStep[] }) {
             {signs[state] || index + 1}
           </span>
           <div>
-            {inOwnZone(text)}
+            {text}
             {state !== "planned" && <span class="unseen"> ({state})</span>}
-            {note && <p class="soft">{inOwnZone(note)}</p>}
+            {note && <p class="soft">{note}</p>}
           </div>
         </li>
       ))}
@@ -63,7 +62,7 @@ function Summary({ parts }: { readonly parts: NonNullable<JobDocument["summary"]
           {items.length === 0 && <dd class="soft">None.</dd>}
           {items.map(({ text, command }) => (
             <dd key={text}>
-              {inOwnZone(text)}
+              {text}
               {command && <Command text={command} />}
             </dd>
           ))}
@@ -116,7 +115,7 @@ export function JobProgress({ id, lead }: JobProps) {
         ) : (
           job.text.split("\n").map((line, at) => (
             <p key={line} class={job.state === "done" ? `note ${at === 0 ? "safe" : "late"}` : "soft"}>
-              {inOwnZone(line)}
+              {line}
             </p>
           ))
         )}

@@ -2,7 +2,6 @@ import { useState } from "preact/hooks";
 import { groupDigits } from "../../../text/text.ts";
 import type { ConsumerRow, StreamDocument } from "../../server/api.ts";
 import { choose } from "../place.ts";
-import { inOwnZone } from "../texts.ts";
 
 const shownAtFirst = 10;
 
@@ -26,7 +25,7 @@ export function ConsumerTable({ consumers, lost, hasMoment }: Props) {
       <h2 id="consumers">Consumers</h2>
       {lost.slice(0, isWhole ? undefined : shownAtFirst).map(({ name, text }) => (
         <p key={name} class="note late">
-          {inOwnZone(text)}.{" "}
+          {text}.{" "}
           <button type="button" aria-label={`Reset ${name}`} onClick={() => plan(name, false)}>
             Reset consumer
           </button>

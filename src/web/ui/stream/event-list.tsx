@@ -1,7 +1,6 @@
 import { useState } from "preact/hooks";
 import type { StreamEvent } from "../../server/api.ts";
 import { Mark, Time } from "../parts/mark.tsx";
-import { inOwnZone } from "../texts.ts";
 import { eventKinds } from "./moments.ts";
 
 interface Props {
@@ -25,7 +24,7 @@ export function EventList({ events, onPick }: Props) {
             <Time at={at} />
             <span>
               {eventKinds[kind].name}
-              <span class="soft">: {inOwnZone(text)}</span>
+              <span class="soft">: {text}</span>
             </span>
             {before && (
               <button type="button" onClick={() => onPick(before)}>

@@ -66,7 +66,7 @@ function MessageDetails({ message, isListed, ...place }: Omit<Props, "isOpen" | 
           {headers.map(([header, value], index) => (
             <div key={index}>
               <dt>{header}</dt>
-              <dd>{value}</dd>
+              <dd data-verbatim>{value}</dd>
             </div>
           ))}
         </dl>

@@ -48,7 +48,8 @@ export function MomentChoice({ backups, at, isNewest, onPick, onValidity }: Prop
       <button type="button" disabled={isNewest} onClick={() => onPick(null)}>
         Latest
       </button>
-      <p id="moment-understood">
+      {/* This echo of the input names both zones on purpose. */}
+      <p id="moment-understood" data-verbatim>
         {!isValid
           ? `Enter a time such as ${momentExamples}.`
           : `${momentText(typed?.time ?? new Date(at))}. ${typed?.doubt ?? ""}`}

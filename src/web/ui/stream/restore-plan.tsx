@@ -8,7 +8,7 @@ import { Badge } from "../parts/mark.tsx";
 import { NotAllowed } from "../parts/not-allowed.tsx";
 import { choose, place } from "../place.ts";
 import { callApi } from "../server.ts";
-import { inOwnZone, sentence } from "../texts.ts";
+import { sentence } from "../texts.ts";
 import type { Plan } from "./request-plan.ts";
 import { noChoices } from "./restore-address.ts";
 
@@ -52,7 +52,7 @@ export function RestorePlan({ plan: original, mayRestore, action = "Restore", on
   return (
     <div class="plan">
       {plan.found?.map((text) => (
-        <p key={text}>{inOwnZone(text)}</p>
+        <p key={text}>{text}</p>
       ))}
       <h3 ref={title} tabIndex={-1}>
         {refusals.length > 0 ? `This ${action.toLowerCase()} is not possible` : "Planned changes"}
@@ -72,7 +72,7 @@ export function RestorePlan({ plan: original, mayRestore, action = "Restore", on
         {refusals.length === 0 && (
           <ul>
             {steps.map((step) => (
-              <li key={step}>{inOwnZone(step)}</li>
+              <li key={step}>{step}</li>
             ))}
             {plan.revision && (
               <li>

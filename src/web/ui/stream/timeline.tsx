@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { groupDigits } from "../../../text/text.ts";
 import type { BackupPoint, StreamEvent, StreamRow } from "../../server/api.ts";
-import { fullTimeText, inOwnZone } from "../texts.ts";
+import { fullTimeText } from "../texts.ts";
 import { eventKinds } from "./moments.ts";
 import { type Hovered, TimelineChart } from "./timeline-chart.ts";
 
@@ -61,7 +61,7 @@ export function Timeline({ row, backups, events, at, onPick }: Props) {
         {hovered
           ? `${fullTimeText(hovered.at)}: ${groupDigits(hovered.messages)} messages`
           : "Click to select a point in time. Drag to zoom in, and double-click to zoom out."}
-        {event && ` · ${eventKinds[event.kind].name}: ${inOwnZone(event.text)}`}
+        {event && ` · ${eventKinds[event.kind].name}: ${event.text}`}
       </figcaption>
     </figure>
   );
