@@ -14,7 +14,7 @@ import { RepositoryView } from "../../agent/repository-view.ts";
 import { readReleases } from "../../repository/snapshots/releases.ts";
 import { readUsers } from "../server/access/passwords.ts";
 import { WatchedFiles } from "../server/access/watched-files.ts";
-import type { JobDocument, OverviewDocument, RestorePlanDocument } from "../server/api.ts";
+import type { JobDocument, MessagesDocument, OverviewDocument, RestorePlanDocument } from "../server/api.ts";
 import { servePage, WebPage } from "../server/web-page.ts";
 
 describe("two signed-in users of one web UI", () => {
@@ -268,10 +268,13 @@ describe("two signed-in users of one web UI", () => {
     const scene = await create("ZONE");
     await scene.publish(1);
     await story.backUp();
-    await open(alice, "ZONE", `?at=${await story.moment()}`);
+    const at = await story.moment();
+    const { warnings } = await api.get<MessagesDocument>(`/api/streams/%24G/ZONE/messages?at=${at}`);
+    const [, day, clock] = /(\S+) (\S+) UTC/.exec(warnings.join()) ?? [];
+    const inTokyo = new Date(`${day}T${clock}Z`).toLocaleTimeString("en-GB", { timeZone: "Asia/Tokyo" });
+    await open(alice, "ZONE", `?at=${at}`);
     const warning = await alice.getByText("Approximate result").innerText();
-    const lastBackup = await alice.locator(".facts time").first().innerText();
-    assert.ok(warning.includes(`${lastBackup}. Messages`), `${warning} should name ${lastBackup}`);
+    assert.ok(warning.includes(inTokyo), `${warning} should name ${inTokyo}`);
     assert.doesNotMatch(warning, /UTC/);
   });
 
