@@ -12,7 +12,7 @@ import { readRestores, type TailOfBackup } from "../../repository/restores/resto
 import { lastBackups } from "../../repository/retention/backup-histories.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { AuditEvidence } from "../../repository/snapshots/loss-record.ts";
-import { mayHaveLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { mayHaveLoss, observedAt, type StreamEntry, wasPresent } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, repositoryStates } from "../../source/repository-source.ts";
@@ -197,7 +197,7 @@ export async function findReleasedDeletion(
 ): Promise<JudgedLoss | undefined> {
   if (backups.kind !== "read" || chosenAt === undefined || backups.entries.has(keyOf(entry))) return undefined;
   const last = (await backups.readLastBackups()).get(keyOf(entry))?.entry;
-  if (!last?.vanishedAt || last.takenAt <= entry.takenAt || last.takenAt <= chosenAt) return undefined;
+  if (!last || wasPresent(last) || last.takenAt <= entry.takenAt || last.takenAt <= chosenAt) return undefined;
   const { repository } = backups;
   const [restored, deleted] = await Promise.all([
     repository.readRecord(entry.record),
@@ -205,9 +205,9 @@ export async function findReleasedDeletion(
   ]);
   // The backups of a later stream with the same name do not cover this one.
   if (restored.created !== deleted.created) return undefined;
-  const { takenAt: backup, vanishedAt: seenAt } = last;
+  const backup = last.takenAt;
   const audit = last.losses?.findLast(({ backupAt }) => backupAt === backup)?.audit;
-  return { backup, notBefore: backup, seenAt, audit, isRead: false, verdict: "given-up" };
+  return { backup, notBefore: backup, seenAt: observedAt(last), audit, isRead: false, verdict: "given-up" };
 }
 
 /** What the state of a stream alone shows. Its gaps are not listed, so only a purge up to a sequence counts. */
