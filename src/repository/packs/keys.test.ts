@@ -5,7 +5,7 @@ import { inTemporaryDirectory } from "../../../test/support/temporary-directory.
 import { isRelightError } from "../../errors.ts";
 import { Repository } from "../repository.ts";
 import { DiskStore } from "../store/disk/disk-store.ts";
-import { keyKind, lockKeys, newKeyPair, unlockKeys, unwrapDataKey, wrapDataKey } from "./keys.ts";
+import { keyKind, lockKeys, newKeyPair, unlockKeys } from "./keys.ts";
 
 describe("the keys of a repository", () => {
   it("RP-20: are stored in a standard age file, which opens with its password and no other", async () => {
@@ -18,15 +18,6 @@ describe("the keys of a repository", () => {
     assert.equal(await unlockKeys(file, { password: "Secret" }), undefined);
     assert.equal(await unlockKeys(file, { identities: [keys.catalogue[0]?.identity as string] }), undefined);
     assert.equal(keyKind(file), "password");
-  });
-
-  it("RP-21: a data key that this process has unwrapped stays closed to other keys", async () => {
-    const owner = await newKeyPair();
-    const other = await newKeyPair();
-    const dataKey = new Uint8Array(32).fill(7);
-    const wrapped = await wrapDataKey(dataKey, owner);
-    for (let read = 0; read < 2; read++) assert.deepEqual(await unwrapDataKey(wrapped, [owner, other]), dataKey);
-    await assert.rejects(unwrapDataKey(wrapped, [{ recipient: owner.recipient }, other]), { code: "WRONG_KEY" });
   });
 
   it("RP-21: a write-only key opens the catalogue but no messages", async () => {

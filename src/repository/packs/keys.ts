@@ -1,9 +1,9 @@
-import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
+import { randomBytes, scrypt } from "node:crypto";
 import { buffer } from "node:stream/consumers";
 import { promisify } from "node:util";
-import type { Decrypter, Identity, Recipient } from "age-encryption";
+import type { Identity, Recipient } from "age-encryption";
 import { RelightError } from "../../errors.ts";
-import { cached } from "./cached.ts";
+import { ageOpen, ageSeal } from "./age-cipher.ts";
 import { seenPassword } from "./seen-password.ts";
 
 /** One age key. The public half encrypts; the secret half, `identity`, also decrypts. */
@@ -119,54 +119,6 @@ export async function unlockKeys(file: Uint8Array, unlock: Unlock): Promise<Name
   throw new RelightError("REPOSITORY_DAMAGED", "a key file contains no valid keys");
 }
 
-/** The data key of an object, encrypted with age. */
-export async function wrapDataKey(key: Uint8Array, { recipient }: KeyPair): Promise<Uint8Array> {
-  const encrypter = new (await age()).Encrypter();
-  encrypter.addRecipient(recipient);
-  return await gathered(encrypter.encrypt(streamed(key)));
-}
-
-/** What this process has learnt with one set of secret keys. */
-interface Unwrapper {
-  /** Importing a secret key costs as much as using it. */
-  readonly decrypter: Promise<Decrypter>;
-  /** By their wrapped form. Unwrapping one takes 3 ms, and retention reads each snapshot several times. */
-  readonly dataKeys: Map<string, Uint8Array>;
-}
-
-/** By their secret keys, so that nobody gets a data key that they could not unwrap. */
-const unwrappers = new Map<string, Unwrapper>();
-const maxUnwrappers = 8;
-/** More than the snapshots that the default retention keeps. */
-const maxDataKeys = 5_000;
-
-async function newDecrypter(identities: readonly string[]): Promise<Decrypter> {
-  const decrypter = new (await age()).Decrypter();
-  for (const identity of identities) decrypter.addIdentity(identity);
-  return decrypter;
-}
-
-/** Throws WRONG_KEY if none of the keys can decrypt the data key. */
-export async function unwrapDataKey(wrapped: Uint8Array, keys: readonly KeyPair[]): Promise<Uint8Array> {
-  const identities = keys.flatMap(({ identity }) => identity ?? []);
-  const unwrapper = cached(unwrappers, identities.join(), maxUnwrappers, () => ({
-    decrypter: newDecrypter(identities),
-    dataKeys: new Map(),
-  }));
-  const decrypter = await unwrapper.decrypter;
-  const text = Buffer.from(wrapped).toString("latin1");
-  try {
-    // A copy, because a pooled buffer would keep its whole pool alive.
-    const dataKey =
-      unwrapper.dataKeys.get(text) ?? new Uint8Array(await gathered(decrypter.decrypt(streamed(wrapped))));
-    return cached(unwrapper.dataKeys, text, maxDataKeys, () => dataKey);
-  } catch (error) {
-    throw new RelightError("WRONG_KEY", "none of the available keys can decrypt this repository object", {
-      cause: error,
-    });
-  }
-}
-
 /** Without streams the library loads Node's `fetch`, which takes 25 ms. */
 const streamed = (bytes: Uint8Array): ReadableStream<Uint8Array> =>
   new ReadableStream({
@@ -210,8 +162,7 @@ function passwordRecipient(password: string): Recipient {
     async wrapFileKey(fileKey) {
       const salt = randomBytes(16);
       const key = await wrappingKey(password, salt, workFactor);
-      const closing = createCipheriv("chacha20-poly1305", key, Buffer.alloc(12), { authTagLength: 16 });
-      const body = Buffer.concat([closing.update(fileKey), closing.final(), closing.getAuthTag()]);
+      const body = ageSeal(key, fileKey);
       const { Stanza } = await age();
       return [new Stanza(["scrypt", salt.toString("base64").replaceAll("=", ""), `${workFactor}`], body)];
     },
@@ -229,15 +180,7 @@ function passwordIdentity(password: string, header: string): Identity {
     async unwrapFileKey(stanzas) {
       const [stanza] = stanzas;
       if (!deriving || stanza === undefined || stanzas.length > 1 || stanza.args.join(" ") !== line) return null;
-      const opening = createDecipheriv("chacha20-poly1305", await deriving, Buffer.alloc(12), { authTagLength: 16 });
-      opening.setAuthTag(stanza.body.subarray(-16));
-      const fileKey = opening.update(stanza.body.subarray(0, -16));
-      try {
-        opening.final();
-        return fileKey;
-      } catch {
-        return null;
-      }
+      return ageOpen(await deriving, stanza.body) ?? null;
     },
   };
 }

@@ -3,7 +3,8 @@ import { crc32 } from "node:zlib";
 import { RelightError } from "../../errors.ts";
 import { freeMemory } from "../../system/free-memory.ts";
 import { decompress } from "./compress.ts";
-import { type KeyPair, unwrapDataKey, wrapDataKey } from "./keys.ts";
+import { unwrapDataKey, wrapDataKey } from "./data-keys.ts";
+import type { KeyPair } from "./keys.ts";
 
 const cipher = "aes-256-gcm";
 const tagBytes = 16;
