@@ -3,6 +3,7 @@
 // sets how often a comparison with the CLI is repeated. --build path/bin/relight.js measures another build.
 // The cases on-2.x run the server in a network namespace, which needs root. --loopback runs it beside the clients.
 // --release d20d8b36 builds that commit from git, and lets it take turns with this build in the usual cases.
+
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -14,6 +15,7 @@ import { buildIfStale } from "../package/build-if-stale.ts";
 import { agent } from "./repository/agent.ts";
 import { Bench, type BenchCase, type Ratio, ratioLine, releaseMeans } from "./repository/bench.ts";
 import { besideRestic } from "./repository/beside-restic.ts";
+import { catalogue, farCatalogue, wideCatalogue } from "./repository/catalogue.ts";
 import { fromS3, noDownload } from "./repository/from-s3.ts";
 import { incremental } from "./repository/incremental.ts";
 import { manyStreams } from "./repository/many-streams.ts";
@@ -43,6 +45,9 @@ const cases: ReadonlyMap<string, BenchCase> = new Map([
   ["many-streams", manyStreams],
   ["incremental", incremental],
   ["agent", agent],
+  ["catalogue", catalogue],
+  ["far-catalogue", farCatalogue],
+  ["wide-catalogue", wideCatalogue],
 ]);
 
 const { values, positionals } = parseArgs({

@@ -136,8 +136,9 @@ export class Bench {
   }
 
   /** Runs restic, and prints nothing. Throws if it fails. */
-  async restic(args: readonly string[]): Promise<Run> {
-    return await this.#measure([await findRestic(), "--cache-dir", join(this.scratch, "cache"), ...args], {});
+  async restic(args: readonly string[], { hasCache = true } = {}): Promise<Run> {
+    const cache = hasCache ? ["--cache-dir", join(this.scratch, "cache")] : ["--no-cache"];
+    return await this.#measure([await findRestic(), ...cache, ...args], {});
   }
 
   /** Runs `relight`, and prints what it took. Throws if it fails. */
@@ -178,7 +179,8 @@ export class Bench {
       RELIGHT_CACHE: join(this.scratch, program ? "code-of-release" : "code"),
       TMPDIR: this.#temporary,
     };
-    const env = { ...Object.fromEntries(kept), ...home, RELIGHT_PASSWORD: password, RESTIC_PASSWORD: password };
+    const passwords = { RELIGHT_PASSWORD: password, RESTIC_PASSWORD: password, RESTIC_FROM_PASSWORD: password };
+    const env = { ...Object.fromEntries(kept), ...home, ...passwords };
     const before = serverCpu();
     let pid = 0;
     let temporary = 0;
