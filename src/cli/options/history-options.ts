@@ -5,7 +5,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { currentDate } from "../../system/context.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
-import { wildcardExpression } from "../../text/wildcard.ts";
+import { wildcardMatcher } from "../../text/wildcard.ts";
 import { shownNames } from "../output/shown-names.ts";
 import type { RepositoryFlags } from "./repository-options.ts";
 
@@ -32,10 +32,10 @@ export function checkPeriod({ since, until }: HistoryFlags): void {
 export function streamFilter(typed: readonly string[], known: readonly StreamName[]): (stream: StreamName) => boolean {
   const selected = new Set<string>();
   for (const name of typed) {
-    const pattern = wildcardExpression(streamMeant(name, known));
+    const fits = wildcardMatcher(streamMeant(name, known));
     const spellings = ({ account, stream }: StreamName): readonly string[] =>
       name.includes("/") ? [account, shownNames().nameOf(account)].map((shown) => `${shown}/${stream}`) : [stream];
-    const matches = known.filter((stream) => spellings(stream).some((spelling) => pattern.test(spelling)));
+    const matches = known.filter((stream) => spellings(stream).some(fits));
     if (matches.length === 0) {
       throw new RelightError("STREAM_NOT_FOUND", `no record of stream ${name} found${didYouMean(name, known)}`, {
         hint: `Check the name, or pass an earlier time to ${Flag.since}.`,

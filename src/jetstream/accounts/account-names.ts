@@ -1,6 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
-import { wildcardExpression } from "../../text/wildcard.ts";
+import { wildcardMatcher } from "../../text/wildcard.ts";
 import { accountKey } from "./account-key.ts";
 import { accountIdentity, type SiteAccount, splitIdentity } from "./site.ts";
 
@@ -103,12 +103,12 @@ export class AccountNames {
       const slash = name.lastIndexOf("/");
       const { account, domain } = splitIdentity(name.slice(0, Math.max(0, slash)));
       if (account === "*" || !account.includes("*") || this.byKey === undefined) return this.streamOf(name);
-      const fits = wildcardExpression(account);
-      const fitsStream = wildcardExpression(name.slice(slash + 1));
+      const fits = wildcardMatcher(account);
+      const fitsStream = wildcardMatcher(name.slice(slash + 1));
       const found = [...this.#labels].flatMap(([id, label]) =>
         (this.#domains.get(id) ?? []).flatMap((one) => {
-          const isMeant = fits.test(label) && (domain === null || wildcardExpression(domain).test(one.domain ?? ""));
-          const hasStream = one.streams.some((stream) => fitsStream.test(stream));
+          const isMeant = fits(label) && (domain === null || wildcardMatcher(domain)(one.domain ?? ""));
+          const hasStream = one.streams.some(fitsStream);
           return isMeant && hasStream ? `${accountIdentity(id, one.domain)}${name.slice(slash)}` : [];
         }),
       );

@@ -1,6 +1,6 @@
 import { isRelightError } from "../../errors.ts";
 import { isTemporary } from "../../jetstream/restore-leftovers.ts";
-import { wildcardExpression } from "../../text/wildcard.ts";
+import { wildcardMatcher } from "../../text/wildcard.ts";
 import { listReports, type Reports, readIntactReport, readReport } from "./reports.ts";
 /**
  * What the agent promises. It is stored as a report, so that others who have the repository can judge it as the agent
@@ -87,15 +87,15 @@ export function streamMatcher(patterns: readonly string[]): (stream: Named) => b
  * not compared with those that begin with another account.
  */
 export function lastFitFinder(patterns: readonly string[]): (stream: Named) => number {
-  const expressions = patterns.map((pattern, index) => {
+  const matchers = patterns.map((pattern, index) => {
     const start = /^[^*/]*(?=\/)/.exec(pattern)?.[0];
-    return { index, start, isFull: pattern.includes("/"), expression: wildcardExpression(pattern) };
+    return { index, start, isFull: pattern.includes("/"), matches: wildcardMatcher(pattern) };
   });
-  const byStart = Map.groupBy(expressions, ({ start }) => start);
+  const byStart = Map.groupBy(matchers, ({ start }) => start);
   return ({ account, stream }) => {
     const full = `${account}/${stream}`;
     const among = (start: string | undefined): number =>
-      byStart.get(start)?.findLast(({ isFull, expression }) => expression.test(isFull ? full : stream))?.index ?? -1;
+      byStart.get(start)?.findLast(({ isFull, matches }) => matches(isFull ? full : stream))?.index ?? -1;
     return Math.max(among(undefined), among(account.split("/", 1)[0]));
   };
 }

@@ -2,6 +2,7 @@ import type { BucketKind } from "../../../archive/read/bucket-content.ts";
 import { RelightError } from "../../../errors.ts";
 import { SubjectPattern } from "../../../formats/subjects/subject-pattern.ts";
 import { shortNameList } from "../../../text/text.ts";
+import { wildcardMatcher } from "../../../text/wildcard.ts";
 import { entryWord } from "../../plan/keys-plan.ts";
 import type { Refusal } from "../../plan/restore-plan.ts";
 
@@ -17,7 +18,7 @@ export class KeySelection {
   /** Throws USAGE. */
   constructor(kind: BucketKind, patterns: readonly string[] = []) {
     this.#kind = kind;
-    this.#tests = new Map(patterns.map((text) => [text, kind === "objects" ? nameTest(text) : keyTest(text)]));
+    this.#tests = new Map(patterns.map((text) => [text, kind === "objects" ? wildcardMatcher(text) : keyTest(text)]));
     this.#unmatched = new Set(patterns);
   }
 
@@ -56,20 +57,4 @@ function keyTest(text: string): (key: string) => boolean {
   }
   const pattern = new SubjectPattern(text);
   return (key) => pattern.covers(key);
-}
-
-function nameTest(text: string): (name: string) => boolean {
-  const [first = "", ...middle] = text.split("*");
-  const last = middle.pop();
-  if (last === undefined) return (name) => name === text;
-  return (name) => {
-    if (!name.startsWith(first)) return false;
-    let at = first.length;
-    for (const part of middle) {
-      const found = name.indexOf(part, at);
-      if (found < 0) return false;
-      at = found + part.length;
-    }
-    return name.slice(at).endsWith(last);
-  };
 }
