@@ -46,14 +46,19 @@ export function messageJson(
   base64: boolean,
 ): MessageJson {
   const text = base64 ? undefined : decodePayloadText(payload);
-  const fields = [...Map.groupBy(headers, ({ name }) => name)].map(([name, group]) => [name, group.map(fieldValue)]);
   return {
     seq: sequence,
     time: isoTime(time)!,
     subject,
-    ...(headers.length > 0 ? { headers: Object.fromEntries(fields) } : {}),
+    ...(headers.length > 0 ? { headers: headersJson(headers) } : {}),
     ...(text === undefined ? { data_base64: Buffer.from(payload).toString("base64") } : { data: text }),
   };
+}
+
+/** The values of each header, in order. */
+export function headersJson(headers: ArchivedMessage["headers"]): Record<string, readonly string[]> {
+  const fields = [...Map.groupBy(headers, ({ name }) => name)].map(([name, group]) => [name, group.map(fieldValue)]);
+  return Object.fromEntries(fields);
 }
 
 const fieldValue = ({ value }: ArchivedMessage["headers"][number]): string => value;

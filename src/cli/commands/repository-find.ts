@@ -4,9 +4,9 @@ import { isStreamName } from "../../formats/directory/backup-json.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { FoundMessage } from "../../maintenance/inspect/find-everywhere.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
-import { type MessageJson, messageJson, streamContextJson } from "../../results/message-json.ts";
+import { streamContextJson } from "../../results/message-json.ts";
+import { MessageJsonLines } from "../../results/message-json-lines.ts";
 import { countText } from "../../text/text.ts";
-import { visibleJson } from "../../text/visible-text.ts";
 import { beginsWithDate } from "../../time/moment.ts";
 import { addSelectOptions, refuseEmptyRange, selectionFromFlags } from "../options/edit-options.ts";
 import { flagOption } from "../options/flag-option.ts";
@@ -15,7 +15,7 @@ import { addRepositoryOptions, examples } from "../options/repository-options.ts
 import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { messageDetails } from "../output/message-lines.ts";
-import { printNothingFound } from "../output/print-content.ts";
+import { printMessagesJson, printNothingFound } from "../output/print-content.ts";
 import { printMessage, terminalWidth, writeStdout } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
 import { shownNames } from "../output/shown-names.ts";
@@ -96,6 +96,7 @@ async function search(
 }
 
 function foundRenderer(): Renderer<Searched, FoundMessage> {
+  const lines = new MessageJsonLines();
   let last = "";
   return {
     eventText: (found) => {
@@ -103,10 +104,8 @@ function foundRenderer(): Renderer<Searched, FoundMessage> {
       last = found.stream;
       return writeStdout(heading + details(found), terminalWidth());
     },
-    eventJson: ({ stream, snapshots, message }) => {
-      const context = { ...streamContextJson(stream, shownNames()), snapshots };
-      return writeStdout(`${visibleJson({ ...context, ...messageJson(message, false) } satisfies MessageJson)}\n`);
-    },
+    eventJson: ({ stream, snapshots, message }) =>
+      printMessagesJson(lines, [message], { ...streamContextJson(stream, shownNames()), snapshots }),
     text: ({ count }) => {
       if (count === 0) printNothingFound();
     },

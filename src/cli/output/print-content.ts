@@ -5,12 +5,24 @@ import type { ArchivedMessage } from "../../archive/read/message-source.ts";
 import type { StoredValue } from "../../archive/read/read-value.ts";
 import type { ContextJson } from "../../results/message-json.ts";
 import { bucketEntryJson, messageJson } from "../../results/message-json.ts";
+import { MessageJsonLines } from "../../results/message-json-lines.ts";
 import type { Context } from "../../system/context.ts";
 import { visibleJson } from "../../text/visible-text.ts";
 import { keyTable, objectTable } from "./message-lines.ts";
-import { printMessage, printWarnings, terminalWidth, toStreamWarnings, writeEach, writeStdout } from "./print-text.ts";
+import {
+  printMessage,
+  printWarnings,
+  terminalWidth,
+  toStreamWarnings,
+  writeEach,
+  writeStdout,
+  writeStdoutFully,
+} from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { shownNames } from "./shown-names.ts";
+
+/** Slightly less than a pipe holds, so that its reader works on one chunk while the next is prepared. */
+const chunkBytes = 60 * 1024;
 
 /** The content of one stream, which is read while it is printed. */
 export interface Listing {
@@ -40,11 +52,15 @@ export class ContentPrinter {
     let above = heading === undefined ? "" : `${this.#count > 0 ? "\n" : ""}${shownNames().inText(heading)}\n`;
     for await (const content of listing.content) {
       if (content.kind === "messages") {
-        for (const message of content.messages) {
-          await writeStdout(above + line(message), terminalWidth());
+        let text = "";
+        for (const message of this.#counted(content.messages)) {
+          text += above + line(message);
           above = "";
-          this.#count++;
+          if (text.length < chunkBytes) continue;
+          await writeStdout(text, terminalWidth());
+          text = "";
         }
+        if (text) await writeStdout(text, terminalWidth());
       } else {
         if (above) await writeStdout(above);
         await writeEach(
@@ -74,15 +90,24 @@ export const printNothingFound = (): void => printMessage("no matching messages 
 /** Prints a line for each message, key or object.  */
 export async function printContentJson(listing: Listing, base64 = false): Promise<void> {
   const { fields = {} } = listing;
+  const lines = new MessageJsonLines(base64);
   for await (const content of listing.content) {
-    if (content.kind !== "messages") await writeEach(entryLines(content.entries, fields));
-    else {
-      // As bytes, so that an export of many gigabytes is not searched for escapes twice.
-      for (const message of content.messages) {
-        await writeStdout(Buffer.from(`${visibleJson({ ...fields, ...messageJson(message, base64) })}\n`));
-      }
-    }
+    if (content.kind === "messages") await printMessagesJson(lines, content.messages, fields);
+    else await writeEach(entryLines(content.entries, fields));
   }
+}
+
+/** Waits for a slow reader of stdout. Nothing stays buffered in `lines`. */
+export async function printMessagesJson(
+  lines: MessageJsonLines,
+  messages: Iterable<ArchivedMessage>,
+  fields: ContextJson,
+): Promise<void> {
+  for (const message of messages) {
+    lines.add(message, fields);
+    if (lines.length >= chunkBytes) await writeStdoutFully(lines.take());
+  }
+  if (lines.length > 0) await writeStdoutFully(lines.take());
 }
 
 function* entryLines(entries: Iterable<BucketKey | BucketObject>, fields: ContextJson): Generator<string> {

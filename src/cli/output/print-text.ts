@@ -157,6 +157,12 @@ export async function writeStdout(text: string | Uint8Array, width?: number): Pr
   await once(process.stdout, "drain").catch(() => {});
 }
 
+/** Resolves when stdout no longer needs the bytes, so that the caller can reuse their memory. */
+export function writeStdoutFully(bytes: Uint8Array): Promise<void> {
+  // `watchStdout` reports the error.
+  return new Promise((resolve) => void process.stdout.write(bytes, () => resolve()));
+}
+
 /** Writes many short texts in fewer pieces. */
 export async function writeEach(texts: Iterable<string>): Promise<void> {
   const nudge = new GarbageNudge();

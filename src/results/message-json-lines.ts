@@ -1,0 +1,170 @@
+import { isUtf8 } from "node:buffer";
+import type { ArchivedMessage } from "../archive/read/message-source.ts";
+import { isoTime } from "../formats/directory/archive-facts.ts";
+import { visibleJson } from "../text/visible-text.ts";
+import { type ContextJson, headersJson } from "./message-json.ts";
+
+/** An escape such as `\u0001` takes six bytes for one. */
+const maxExpansion = 6;
+const maxCachedSubjects = 4096;
+const nanosecondsPerSecond = 1_000_000_000n;
+
+/** The escapes come from `visibleJson`, so the two cannot disagree. An empty text means that none is needed. */
+function escapeFor(code: number): string {
+  const character = String.fromCharCode(code);
+  const escaped = visibleJson(character).slice(1, -1);
+  return escaped === character ? "" : escaped;
+}
+
+/** By UTF-16 code, filled on first use. */
+const escapes: (string | undefined)[] = new Array(0x10000);
+
+/**
+ * For each byte that becomes one or two bytes of JSON: those in the low 16 bits, and their number above. Else 0.
+ * With this table a quote costs no branch, which the CPU would mispredict many times in every JSON payload.
+ */
+const shortForms = Int32Array.from({ length: 256 }, (_, byte) => {
+  const form = escapeFor(byte) || String.fromCharCode(byte);
+  if (byte >= 0x80 || form.length > 2) return 0;
+  return form.charCodeAt(0) | ((form.charCodeAt(1) || 0) << 8) | (form.length << 16);
+});
+
+/**
+ * Serialises messages as JSON lines, byte for byte as `visibleJson({ ...fields, ...messageJson(message, base64) })`.
+ * It escapes payloads from bytes to bytes. Decoding them, building an object and encoding its JSON took most of the
+ * time of an export.
+ */
+export class MessageJsonLines {
+  readonly #base64: boolean;
+  readonly #subjects = new Map<string, Uint8Array>();
+  #buffer = Buffer.allocUnsafe(0);
+  #view = new DataView(new ArrayBuffer(0));
+  #length = 0;
+  #fields: ContextJson | undefined;
+  /** The line up to the value of `seq`. */
+  #start: Uint8Array = new Uint8Array();
+  #secondStart = 0n;
+  #secondText = secondText(0n);
+
+  constructor(base64 = false) {
+    this.#base64 = base64;
+  }
+
+  /** The number of bytes since the last `take`. */
+  get length(): number {
+    return this.#length;
+  }
+
+  add({ sequence, time, subject, headers, payload }: ArchivedMessage, fields: ContextJson): void {
+    if (fields !== this.#fields) this.#start = Buffer.from(visibleJson({ ...fields, seq: 0 }).slice(0, -"0}".length));
+    this.#fields = fields;
+    const subjectField = this.#subjectField(subject);
+    const headersField = headers.length > 0 ? `,"headers":${visibleJson(headersJson(headers))}` : "";
+    const variableBytes = subjectField.length + 3 * headersField.length + maxExpansion * payload.length;
+    this.#reserve(this.#start.length + variableBytes + 128);
+    const buffer = this.#buffer;
+    let at = writeBytes(buffer, this.#length, this.#start);
+    at = writeAscii(buffer, at, String(sequence));
+    at = this.#writeTime(at, time);
+    at = writeBytes(buffer, at, subjectField);
+    if (headersField) at += buffer.write(headersField, at);
+    const textEnd = this.#base64 ? -1 : writeEscaped(buffer, this.#view, writeAscii(buffer, at, ',"data":"'), payload);
+    at = textEnd >= 0 ? textEnd : writeBase64(buffer, writeAscii(buffer, at, ',"data_base64":"'), payload);
+    this.#length = writeAscii(buffer, at, '"}\n');
+  }
+
+  /** Returns the lines that were added. The next `add` overwrites them. */
+  take(): Uint8Array {
+    const lines = this.#buffer.subarray(0, this.#length);
+    this.#length = 0;
+    return lines;
+  }
+
+  #reserve(bytes: number): void {
+    if (this.#length + bytes <= this.#buffer.length) return;
+    const larger = Buffer.allocUnsafe(2 * this.#length + bytes);
+    this.#buffer.copy(larger, 0, 0, this.#length);
+    this.#buffer = larger;
+    this.#view = new DataView(larger.buffer, larger.byteOffset, larger.length);
+  }
+
+  #subjectField(subject: string): Uint8Array {
+    let field = this.#subjects.get(subject);
+    if (field) return field;
+    if (this.#subjects.size === maxCachedSubjects) this.#subjects.clear();
+    field = Buffer.from(`Z","subject":${visibleJson(subject)}`);
+    this.#subjects.set(subject, field);
+    return field;
+  }
+
+  /** Writes the field up to its last digit. Neighbouring messages usually share the second, so its text is cached. */
+  #writeTime(start: number, time: bigint): number {
+    let fraction = Number(time - this.#secondStart);
+    if (fraction < 0 || fraction >= 1e9) {
+      fraction = Number(((time % nanosecondsPerSecond) + nanosecondsPerSecond) % nanosecondsPerSecond);
+      this.#secondStart = time - BigInt(fraction);
+      this.#secondText = secondText(time);
+    }
+    const buffer = this.#buffer;
+    const digitsAt = writeBytes(buffer, start, this.#secondText);
+    for (let at = digitsAt + 8, rest = fraction | 0; at >= digitsAt; at--, rest = (rest / 10) | 0)
+      buffer[at] = 0x30 + (rest % 10);
+    return digitsAt + 9;
+  }
+}
+
+const secondText = (time: bigint): Uint8Array =>
+  Buffer.from(`,"time":"${isoTime(time).slice(0, -"000000000Z".length)}`);
+
+function writeBytes(target: Buffer, at: number, bytes: Uint8Array): number {
+  target.set(bytes, at);
+  return at + bytes.length;
+}
+
+/** For a few characters, a loop is faster than a call into Node. */
+function writeAscii(target: Buffer, at: number, text: string): number {
+  for (let index = 0; index < text.length; index++) target[at + index] = text.charCodeAt(index);
+  return at + text.length;
+}
+
+function writeBase64(target: Buffer, at: number, payload: Uint8Array): number {
+  return at + target.write(payload.toBase64(), at, "latin1");
+}
+
+/** Writes the content of a JSON string and returns its end, or -1 if the payload is not valid UTF-8. */
+function writeEscaped(target: Buffer, view: DataView, start: number, payload: Uint8Array): number {
+  // In the bundle, the module's constant is a variable that V8 would load again for every byte.
+  const forms = shortForms;
+  const { length } = payload;
+  let isValidated = false;
+  let at = start | 0;
+  for (let index = 0; index < length; index++) {
+    for (; index < length; index++) {
+      const form = forms[payload[index] as number] as number;
+      if (form === 0) break;
+      view.setUint16(at, form, true);
+      at = (at + (form >> 16)) | 0;
+    }
+    if (index === length) break;
+    isValidated ||= isUtf8(payload);
+    if (!isValidated) return -1;
+    const size = characterSize(payload[index] as number);
+    // No character of four bytes is escaped.
+    const escaped = size === 4 ? "" : escapeAt(payload, index, size);
+    if (escaped !== "") at = writeAscii(target, at, escaped);
+    else for (let next = 0; next < size; next++) target[at++] = payload[index + next] as number;
+    index += size - 1;
+  }
+  return at;
+}
+
+/** In UTF-8, the leading ones of the first byte count the bytes of a character. */
+const characterSize = (firstByte: number): number => Math.clz32(~(firstByte << 24)) || 1;
+
+/** The escape for the valid UTF-8 character of `size` bytes at `index`. */
+function escapeAt(payload: Uint8Array, index: number, size: number): string {
+  let code = (payload[index] as number) & (size === 1 ? 0x7f : 0x7f >> size);
+  for (let next = 1; next < size; next++) code = (code << 6) | ((payload[index + next] as number) & 0x3f);
+  escapes[code] ??= escapeFor(code);
+  return escapes[code] as string;
+}
