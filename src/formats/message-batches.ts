@@ -47,20 +47,25 @@ export function copyOfBatch({ kernels, rows, count }: EntryBatch): CopiedBatch {
 }
 
 /** Copies the messages of a batch out of the kernels' memory. */
-export function* messagesOf({ kernels, rows, count }: CopiedBatch): Generator<Message> {
-  for (let row = 0; row < count; row++) {
-    const { bytes } = kernels;
-    const at = rows.offset[row] as number;
-    const border = at + (rows.nameLength[row] as number);
-    const payload = border + (rows.headerLength[row] as number);
-    yield {
-      sequence: rows.sequence[row] as number,
-      time: rows.timestamp[row] as bigint,
-      subject: subjectText(bytes.subarray(at, border)),
-      headers: bytes.slice(border, payload),
-      payload: bytes.slice(payload, payload + (rows.payloadLength[row] as number)),
-    };
+export function* messagesOf(batch: CopiedBatch): Generator<Message> {
+  for (let row = 0; row < batch.count; row++) {
+    const { sequence, time, subject, headers, payload } = messageAt(batch, row);
+    yield { sequence, time, subject, headers: headers.slice(), payload: payload.slice() };
   }
+}
+
+/** One message of a batch. Its headers and payload are views of the batch's memory. */
+export function messageAt({ kernels: { bytes }, rows }: CopiedBatch, row: number): Message {
+  const at = rows.offset[row] as number;
+  const headersAt = at + (rows.nameLength[row] as number);
+  const payloadAt = headersAt + (rows.headerLength[row] as number);
+  return {
+    sequence: rows.sequence[row] as number,
+    time: rows.timestamp[row] as bigint,
+    subject: subjectText(bytes.subarray(at, headersAt)),
+    headers: bytes.subarray(headersAt, payloadAt),
+    payload: bytes.subarray(payloadAt, payloadAt + (rows.payloadLength[row] as number)),
+  };
 }
 
 /** A message whose bytes are valid only during a call. */

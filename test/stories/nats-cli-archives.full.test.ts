@@ -1,5 +1,6 @@
 // Checks that `nats backup validate`, `info` and `edit` agree with Relight about archives, and
 // accept archives that Relight writes. Uses the nats CLI from $NATS_CLI, PATH or the project's cache, or builds it.
+
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
@@ -10,9 +11,13 @@ import { type EditOptions, editArchive } from "../../src/archive/edit/edit-archi
 import { verifyArchive } from "../../src/archive/read/verify-archive.ts";
 import { readBackup } from "../../src/archive/read-backup.ts";
 import { isoTime } from "../../src/formats/directory/archive-facts.ts";
+import { compilePayloadPattern } from "../../src/formats/edit/payload-pattern.ts";
 import { archiveFixture, archiveFixtures } from "../support/fixtures.ts";
 import { NatsCli } from "../support/nats-cli.ts";
+import { archiveV2 } from "../support/natsarc-writer.ts";
+import { awkwardPayloads, goMatches } from "../support/payload-patterns.ts";
 import { readMessages } from "../support/read-messages.ts";
+import { packS2 } from "../support/test-archive.ts";
 import { writeBackup } from "../support/write-backup.ts";
 
 const home = await mkdtemp(join(tmpdir(), "relight-peer-"));
@@ -100,8 +105,8 @@ describe("an edited v2 archive", () => {
     [["--exclude-header", header], { spec: { select: { excludeHeaders: [header] } } }],
     [["--last-per-subject", "2"], { spec: { newest: { count: 2 } } }],
     [["--renumber"], { spec: { renumber: true } }],
-    [["--payload-match", "1"], { spec: { select: { payloads: [/1/] } } }],
-    [["--exclude-payload-match", "1"], { spec: { select: { excludePayloads: [/1/] } } }],
+    [["--payload-match", "1"], { spec: { select: { payloads: [compilePayloadPattern("1")] } } }],
+    [["--exclude-payload-match", "1"], { spec: { select: { excludePayloads: [compilePayloadPattern("1")] } } }],
     [["--kv-compact"], { spec: { newest: { count: 1, dropRemovedKeys: true } } }, "KV_BUCKET"],
     [["--obfuscate", "--obfuscation-key", keyFile], { obfuscate: { keyFile } }],
     [["--obfuscate", "--obfuscation-key", keyFile], { obfuscate: { keyFile } }, "KV_BUCKET"],
@@ -123,4 +128,17 @@ describe("an edited v2 archive", () => {
       assert.ok(await validates(ours));
     });
   }
+});
+
+describe("the table of payload patterns", () => {
+  it("has the matches that the nats CLI finds", async () => {
+    const from = join(home, "patterns");
+    const messages = awkwardPayloads.map((payload, index) => ({ sequence: index + 1, payload }));
+    writeBackup(from, packS2(archiveV2({ messages })), { format: "v2", config: { name: "P", subjects: ["a.>"] } });
+    for (const [number, [pattern, indexes]] of goMatches.entries()) {
+      await backup("edit", from, `${from}-${number}`, `--payload-match=${pattern}`, "--no-progress");
+      const matches = (await messagesIn(`${from}-${number}`)).map(({ sequence }) => sequence - 1);
+      assert.deepEqual(matches, indexes, pattern);
+    }
+  });
 });

@@ -111,8 +111,9 @@ function reasonOf(message: ReadMessage, select: NonNullable<EditSpec["select"]>)
     new RegExp(`\r\n${name}: ${value === undefined ? "" : `${escaped(value)}\r\n`}`, "i").test(text(headers));
   if (select.excludeHeaders?.some((name) => has({ name }))) return "header";
   if (select.headers?.length && !select.headers.some(has)) return "header";
-  if (select.excludePayloads?.some((pattern) => text(payload).match(pattern))) return "payload";
-  if (select.payloads?.length && !select.payloads.some((pattern) => text(payload).match(pattern))) return "payload";
+  if (select.excludePayloads?.some((pattern) => text(payload).match(pattern.source))) return "payload";
+  if (select.payloads?.length && !select.payloads.some((pattern) => text(payload).match(pattern.source)))
+    return "payload";
   return undefined;
 }
 

@@ -1,4 +1,5 @@
 import * as fc from "fast-check";
+import { compilePayloadPattern } from "../../src/formats/edit/payload-pattern.ts";
 import type { EditSpec } from "../../src/formats/edit/run-edit.ts";
 import { encodeConsumerState, pendingAcks, redelivered } from "../../src/formats/filestore/consumer-state.ts";
 import { HighwayHash } from "../../src/formats/filestore/highway-hash.ts";
@@ -202,8 +203,10 @@ const selection = fc
     excludeSubjects: some(fc.array(pattern, { maxLength: 1 })),
     headers: some(fc.constantFrom([{ name: "ID" }], [{ name: "Id", value: "2" }, { name: "kv-operation" }])),
     excludeHeaders: some(fc.constantFrom(["source"], ["KV-Operation"])),
-    payloads: some(fc.constantFrom([/o/], [/ö/, /^$/g])),
-    excludePayloads: some(fc.constantFrom([/words/], [/x{100}/])),
+    payloads: some(
+      fc.constantFrom([compilePayloadPattern("o")], [compilePayloadPattern("ö"), compilePayloadPattern("^$")]),
+    ),
+    excludePayloads: some(fc.constantFrom([compilePayloadPattern("words")], [compilePayloadPattern("x{100}")])),
   })
   // Never select everything, because nothing would be left.
   .chain((all) =>

@@ -1,3 +1,4 @@
+import { mayBacktrack, payloadSources, withoutPayloadFilters } from "../../formats/edit/message-filter.ts";
 import { WrongForecast } from "../../formats/edit/run-edit.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { Context } from "../../system/context.ts";
@@ -34,7 +35,7 @@ export interface EditWatch extends Context {
  * CANCELLED.
  */
 export async function editInWorker(
-  order: Omit<EditOrder, "counters" | "pipe">,
+  order: Omit<EditOrder, "counters" | "pipe" | "payloadSources">,
   { signal, onRead, onWritten, large = false }: EditWatch,
 ): Promise<Done> {
   const counters = new SharedArrayBuffer(EditCounter.size * 4);
@@ -55,7 +56,12 @@ export async function editInWorker(
     if (worthwhile && Atomics.load(shared, EditCounter.madeKiB) * 1024 > muchBytes) pack.start();
   });
   try {
-    const running = pool.run({ ...order, counters, pipe: pack.pipe });
+    const { select } = order.spec;
+    const spec = { ...order.spec, select: select && withoutPayloadFilters(select) };
+    const running = pool.run(
+      { ...order, spec, payloadSources: payloadSources(select), counters, pipe: pack.pipe },
+      mayBacktrack(select) ? signal : undefined,
+    );
     if (worthwhile && large) pack.start();
     const answer = await running.finally(stopLooking);
     // If the edit failed, the compression thread still waits for it.

@@ -1,5 +1,6 @@
 import type { StateAtStart } from "../../formats/archive/losses-at-start.ts";
 import type { EditReport } from "../../formats/edit/archive-edit.ts";
+import type { PayloadSources } from "../../formats/edit/message-filter.ts";
 import type { KeyFile } from "../../formats/edit/obfuscator.ts";
 import type { EditSpec } from "../../formats/edit/run-edit.ts";
 import type { KnownMessages } from "../../formats/edit/with-limits.ts";
@@ -12,6 +13,8 @@ export interface EditOrder {
   /** The file to write, which must not exist yet. Absent: write nothing. */
   readonly out?: string | undefined;
   readonly spec: EditSpec;
+  /** The payload filters, which `spec` lacks because compiled patterns cannot be sent to a thread. */
+  readonly payloadSources?: PayloadSources;
   readonly format: "v1" | "v2";
   readonly config: { readonly name: string; readonly [key: string]: unknown };
   /** Creation time (RFC 3339). Default: from the archive, or else now. */

@@ -4,6 +4,7 @@ import { closeSync, openSync, readSync } from "node:fs";
 import { RelightError } from "../../errors.ts";
 import type { ReadArchive } from "../../formats/archive/archive-sink.ts";
 import { Obfuscator } from "../../formats/edit/obfuscator.ts";
+import { compilePayloadFilters } from "../../formats/edit/payload-pattern.ts";
 import { runEdit, WrongForecast } from "../../formats/edit/run-edit.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
 import { currentDate } from "../../system/context.ts";
@@ -26,7 +27,10 @@ function edit(order: EditOrder): EditAnswer {
       read: reader(path, counters),
       from,
       incomplete: order.salvaged,
-      spec,
+      spec: {
+        ...spec,
+        select: spec.select && { ...spec.select, ...compilePayloadFilters(order.payloadSources ?? {}) },
+      },
       obfuscate,
       lastSequence,
       atStart,

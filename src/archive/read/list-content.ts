@@ -1,4 +1,6 @@
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
+import { headerFields } from "../../formats/header-block.ts";
+import { type CopiedBatch, copyOfBatch, messageAt } from "../../formats/message-batches.ts";
 import type { Context } from "../../system/context.ts";
 import type { BucketObject } from "./bucket-content.ts";
 import {
@@ -9,9 +11,9 @@ import {
   readKeys,
   readObjects,
 } from "./bucket-content.ts";
+import { withInterruptibleFilter } from "./interruptible-filter.ts";
 import type { BucketKey } from "./key-list.ts";
 import type { ArchivedMessage, MessageSource, ReadOptions } from "./message-source.ts";
-import { copiedMessages } from "./message-source.ts";
 import { withWholeBatches } from "./whole-batches.ts";
 
 export interface ContentRequest {
@@ -23,7 +25,7 @@ export interface ContentRequest {
 }
 
 export type Content =
-  | { readonly kind: "messages"; readonly messages: readonly ArchivedMessage[] }
+  | { readonly kind: "messages"; readonly messages: Iterable<ArchivedMessage> }
   | { readonly kind: "keys"; readonly entries: Iterable<BucketKey> }
   | { readonly kind: "objects"; readonly entries: Iterable<BucketObject> }
   /** What was read may differ from what was asked for. */
@@ -32,7 +34,8 @@ export type Content =
 
 /** Yields the selected messages of a stream, a few at a time, or the keys or objects of a bucket. */
 export async function* listContent({ signal }: Context, request: ContentRequest): AsyncGenerator<Content> {
-  const { source, limit, bucket } = request;
+  const { limit, bucket } = request;
+  const source = withInterruptibleFilter(request.source, request.select);
   const { select, note } = await withWholeBatches(source, request.select, signal);
   if (note) yield { kind: "warning", text: note };
   const { config } = source;
@@ -60,14 +63,22 @@ async function* listMessages(
   } = options.select ?? {};
   const objects = isPart || Object.values(filters).some(Boolean) ? undefined : objectListFor(config);
   let left = limit;
-  for await (const messages of copiedMessages(read, options)) {
-    if (messages.length >= left) {
-      yield { kind: "messages", messages: messages.slice(0, left) };
-      return;
+  const batches: CopiedBatch[] = [];
+  for await (const _ of read((batch) => void batches.push(copyOfBatch(batch)), options)) {
+    for (const batch of batches.splice(0)) {
+      yield { kind: "messages", messages: messageViews(batch, Math.min(left, batch.count)) };
+      left -= batch.count;
+      if (left <= 0) return;
+      if (objects) for (const message of messageViews(batch, batch.count)) objects.add(message);
     }
-    left -= messages.length;
-    for (const message of messages) objects?.add(message);
-    yield { kind: "messages", messages };
   }
   for (const text of brokenObjectWarnings(objects?.objects())) yield { kind: "warning", text };
+}
+
+/** Messages share the memory of their batch and are created on demand, which keeps garbage collection cheap. */
+function* messageViews(batch: CopiedBatch, count: number): Generator<ArchivedMessage> {
+  for (let row = 0; row < count; row++) {
+    const { sequence, time, subject, headers, payload } = messageAt(batch, row);
+    yield { sequence, time, subject, headers: headerFields(headers), payload };
+  }
 }

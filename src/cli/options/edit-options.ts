@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
-import type { MessageSelection } from "../../formats/edit/message-filter.ts";
+import type { MessageSelection, PayloadPattern } from "../../formats/edit/message-filter.ts";
 import type { EditSpec } from "../../formats/edit/run-edit.ts";
 import type { SubjectRule } from "../../formats/subjects/subject-map.ts";
 import { Flag } from "../../hints/flag.ts";
@@ -26,8 +26,8 @@ export interface SelectFlags {
   readonly lastSeq?: number;
   readonly header?: readonly { readonly name: string; readonly value?: string }[];
   readonly excludeHeader?: readonly string[];
-  readonly payloadMatch?: readonly RegExp[];
-  readonly excludePayloadMatch?: readonly RegExp[];
+  readonly payloadMatch?: readonly PayloadPattern[];
+  readonly excludePayloadMatch?: readonly PayloadPattern[];
 }
 
 /** Adds the flags with which `archive edit`, `ls`, `find` and `export` select messages. */

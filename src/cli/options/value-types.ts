@@ -1,5 +1,7 @@
 import { InvalidArgumentError } from "commander";
 import { RelightError } from "../../errors.ts";
+import type { PayloadPattern } from "../../formats/edit/message-filter.ts";
+import { compilePayloadPattern } from "../../formats/edit/payload-pattern.ts";
 import { messageIdExamples, tryParseMessageId } from "../../formats/message-id.ts";
 import type { SubjectRule } from "../../formats/subjects/subject-map.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
@@ -98,11 +100,9 @@ function header(text: string, previous: readonly Header[] | undefined): Header[]
   return [...(previous ?? []), one];
 }
 
-/** Accepts flags in front, such as `(?i)`: users of the `nats` CLI write them as Go does. */
-function regex(text: string, previous: readonly RegExp[] | undefined): RegExp[] {
-  const [, flags = "", body = text] = /^\(\?([ims]+)\)(.*)$/s.exec(text) ?? [];
+function regex(text: string, previous: readonly PayloadPattern[] | undefined): PayloadPattern[] {
   try {
-    return [...(previous ?? []), new RegExp(body, `${flags}u`)];
+    return [...(previous ?? []), compilePayloadPattern(text)];
   } catch (error) {
     throw new InvalidArgumentError((error as Error).message);
   }

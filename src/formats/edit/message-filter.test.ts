@@ -4,6 +4,7 @@ import { entryBatch, headersOf, readBatch } from "../../../test/support/entry-ba
 import type { TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
 import type { DropCounts } from "../directory/manifest.ts";
 import { MessageFilter, type MessageSelection } from "./message-filter.ts";
+import { compilePayloadPattern } from "./payload-pattern.ts";
 
 /** The sequences that a selection keeps, and why others are gone. */
 function select(
@@ -41,10 +42,15 @@ describe("a selection of messages", () => {
     ["a header of a value", { headers: [{ name: "Source", value: "till" }] }, [2], { header: 4 }],
     ["any of several headers", { headers: [{ name: "Id" }, { name: "Source", value: "till" }] }, [1, 2], { header: 3 }],
     ["no header of a name", { excludeHeaders: ["id"] }, [2, 3, 4, 5], { header: 1 }],
-    ["a payload", { payloads: [/^t/] }, [2, 3], { payload: 3 }],
-    ["an empty payload", { payloads: [/^$/] }, [4], { payload: 4 }],
-    ["any of several payloads, in any language", { payloads: [/one/, /ü/] }, [1, 5], { payload: 3 }],
-    ["all payloads but some", { excludePayloads: [/o/] }, [3, 4, 5], { payload: 2 }],
+    ["a payload", { payloads: [compilePayloadPattern("^t")] }, [2, 3], { payload: 3 }],
+    ["an empty payload", { payloads: [compilePayloadPattern("^$")] }, [4], { payload: 4 }],
+    [
+      "any of several payloads, in any language",
+      { payloads: [compilePayloadPattern("one"), compilePayloadPattern("ü")] },
+      [1, 5],
+      { payload: 3 },
+    ],
+    ["all payloads but some", { excludePayloads: [compilePayloadPattern("o")] }, [3, 4, 5], { payload: 2 }],
     ["lists that are empty", { subjects: [], headers: [], payloads: [] }, [1, 2, 3, 4, 5], {}],
   ] as const) {
     it(`asks for ${what}`, () => {
@@ -60,17 +66,9 @@ describe("a selection of messages", () => {
       before: 50n,
       excludeSubjects: ["billing", "größe.>"],
       excludeHeaders: ["Source"],
-      payloads: [/four/],
+      payloads: [compilePayloadPattern("four")],
     };
     assert.deepEqual(select(selection, orders).dropped, { sequence: 1, header: 1, payload: 1, subject: 1, time: 1 });
-  });
-
-  it("searches each payload from its start, whatever the flags of an expression", () => {
-    const messages = Array.from({ length: 6 }, () => ({ payload: "xx yes xx yes" }));
-    for (const flags of ["g", "y", "gi"]) {
-      assert.equal(select({ payloads: [new RegExp("xx", flags)] }, messages).kept.length, 6, flags);
-      assert.equal(select({ excludePayloads: [new RegExp("xx", flags)] }, messages).kept.length, 0, flags);
-    }
   });
 
   it("sees a byte order mark where there is one", () => {
@@ -78,7 +76,7 @@ describe("a selection of messages", () => {
       { payload: "\ufeffa", name: "\ufeffa" },
       { payload: "a", name: "a" },
     ];
-    assert.deepEqual(select({ payloads: [/^a$/] }, messages).kept, [2]);
+    assert.deepEqual(select({ payloads: [compilePayloadPattern("^a$")] }, messages).kept, [2]);
     assert.deepEqual(select({ subjects: ["a"] }, messages).kept, [2]);
   });
 
@@ -89,7 +87,7 @@ describe("a selection of messages", () => {
       { name: "$KV.b.k", headers: marker },
       { name: "$KV.b.l", headers: marker },
     ];
-    assert.equal(select({ payloads: [/value/] }, messages).markersDropped, 2);
+    assert.equal(select({ payloads: [compilePayloadPattern("value")] }, messages).markersDropped, 2);
     assert.equal(select({ excludeHeaders: ["KV-Operation"] }, messages).markersDropped, 2);
     assert.equal(select({ subjects: ["$KV.b.l"] }, messages).markersDropped, 0, "another key is not back");
     assert.equal(select({ lastSequence: 1 }, messages).markersDropped, 0, "an earlier state was asked for");

@@ -5,6 +5,15 @@ import { SubjectPattern } from "../subjects/subject-pattern.ts";
 import { SubjectTable } from "../subjects/subject-table.ts";
 import { moveRow } from "./move-row.ts";
 
+/** A regular expression for payloads, from `compilePayloadPattern`. */
+export interface PayloadPattern {
+  readonly source: string;
+  /** Whether the time of a match is linear in the size of the payload. */
+  readonly isLinear: boolean;
+  /** `text`: `bytes` decoded as UTF-8, with replacement characters. */
+  matches(text: string, bytes: Uint8Array): boolean;
+}
+
 /** Which messages to keep. Absent criteria match everything; of a list, one match is enough. */
 export interface MessageSelection {
   readonly firstSequence?: number | undefined;
@@ -17,12 +26,14 @@ export interface MessageSelection {
   readonly excludeSubjects?: readonly string[] | undefined;
   readonly headers?: readonly { readonly name: string; readonly value?: string }[] | undefined;
   readonly excludeHeaders?: readonly string[] | undefined;
-  readonly payloads?: readonly RegExp[] | undefined;
-  readonly excludePayloads?: readonly RegExp[] | undefined;
+  readonly payloads?: readonly PayloadPattern[] | undefined;
+  readonly excludePayloads?: readonly PayloadPattern[] | undefined;
 }
 
 /** How many subjects are cached with their result. */
 const maxSubjects = 64 * 1024;
+
+const payloadDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 const Verdict = { unknown: 0, keep: 1, drop: 2 } as const;
 
@@ -34,11 +45,8 @@ export class MessageFilter {
   readonly #named: ReadonlySet<string>;
   readonly #wanted: readonly SubjectPattern[];
   readonly #unwanted: readonly SubjectPattern[];
-  readonly #payloads: readonly RegExp[];
-  readonly #unwantedPayloads: readonly RegExp[];
   readonly #subjects = new SubjectTable();
   readonly #verdicts = new Uint8Array(maxSubjects);
-  readonly #payloadText = new TextDecoder("utf-8", { ignoreBOM: true });
   readonly #dropped: Record<string, number> = {};
   /** Markers of deleted keys that a header or payload filter dropped. Their keys exist again. */
   markersDropped = 0;
@@ -52,8 +60,6 @@ export class MessageFilter {
     this.#named = new Set(named);
     this.#wanted = wild.map((text) => new SubjectPattern(text));
     this.#unwanted = (selection.excludeSubjects ?? []).map((text) => new SubjectPattern(text));
-    this.#payloads = (selection.payloads ?? []).map(stateless);
-    this.#unwantedPayloads = (selection.excludePayloads ?? []).map(stateless);
   }
 
   get dropped(): DropCounts {
@@ -104,9 +110,9 @@ export class MessageFilter {
   }
 
   #contentReason({ kernels, rows }: EntryBatch, row: number): "header" | "payload" | undefined {
-    const { headers = [], excludeHeaders = [] } = this.#selection;
+    const { headers = [], excludeHeaders = [], payloads = [], excludePayloads = [] } = this.#selection;
     const byHeader = headers.length + excludeHeaders.length > 0;
-    const byPayload = this.#payloads.length + this.#unwantedPayloads.length > 0;
+    const byPayload = payloads.length + excludePayloads.length > 0;
     if (!byHeader && !byPayload) return undefined;
     const at = (rows.offset[row] as number) + (rows.nameLength[row] as number);
     const border = at + (rows.headerLength[row] as number);
@@ -115,15 +121,10 @@ export class MessageFilter {
     if (byHeader && !keepsHeaders(fields, headers, excludeHeaders)) reason = "header";
     else if (byPayload) {
       const payload = kernels.bytes.subarray(border, border + (rows.payloadLength[row] as number));
-      if (!this.#keepsPayload(this.#payloadText.decode(payload))) reason = "payload";
+      if (!keepsPayload(this.#selection, payload)) reason = "payload";
     }
     if (reason && isKeyMarker(fields)) this.markersDropped++;
     return reason;
-  }
-
-  #keepsPayload(text: string): boolean {
-    if (this.#unwantedPayloads.some((pattern) => pattern.test(text))) return false;
-    return this.#payloads.length === 0 || this.#payloads.some((pattern) => pattern.test(text));
   }
 }
 
@@ -144,9 +145,27 @@ function keepsHeaders(
   });
 }
 
-/**
- * Removes the flags `g` and `y`, with which a search continues at the end of the last match, even in another payload.
- */
-function stateless(pattern: RegExp): RegExp {
-  return new RegExp(pattern.source, pattern.flags.replace(/[gy]/g, ""));
+/** The payload filters of a selection, in a form that can be sent to another thread. */
+export interface PayloadSources {
+  readonly payloads?: readonly string[] | undefined;
+  readonly excludePayloads?: readonly string[] | undefined;
+}
+
+export const payloadSources = ({ payloads, excludePayloads }: MessageSelection = {}): PayloadSources => ({
+  payloads: payloads?.map(({ source }) => source),
+  excludePayloads: excludePayloads?.map(({ source }) => source),
+});
+
+/** Whether a single payload can keep the filter busy indefinitely. It must then run in a thread that can be terminated. */
+export const mayBacktrack = ({ payloads = [], excludePayloads = [] }: MessageSelection = {}): boolean =>
+  [...payloads, ...excludePayloads].some(({ isLinear }) => !isLinear);
+
+export const withoutPayloadFilters = ({ payloads, excludePayloads, ...others }: MessageSelection): MessageSelection =>
+  others;
+
+export function keepsPayload({ payloads = [], excludePayloads = [] }: MessageSelection, payload: Uint8Array): boolean {
+  const text = payloadDecoder.decode(payload);
+  for (const pattern of excludePayloads) if (pattern.matches(text, payload)) return false;
+  for (const pattern of payloads) if (pattern.matches(text, payload)) return true;
+  return payloads.length === 0;
 }

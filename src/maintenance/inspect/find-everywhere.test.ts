@@ -5,6 +5,7 @@ import { openShop, orders, user } from "../../../test/support/shop.ts";
 import { createStream, deleteMessage, purgeStream } from "../../../test/support/stream-setup.ts";
 import { copiedMessages } from "../../archive/read/message-source.ts";
 import { isRelightError } from "../../errors.ts";
+import { compilePayloadPattern } from "../../formats/edit/payload-pattern.ts";
 import { streamSource } from "../../source/repository-source.ts";
 import { findStreams } from "../../source/select-streams.ts";
 import { findEverywhere } from "./find-everywhere.ts";
@@ -48,6 +49,13 @@ describe("a search in all snapshots", () => {
       assert.equal(found.has(key), false, `${key} is found twice`);
       found.set(key, one.snapshots);
     }
+    // A lookahead is matched in a worker.
+    const select = { payloads: [compilePayloadPattern("^(?=blue)")] };
+    const matches = await Array.fromAsync(findEverywhere(story.repository, { streams: [], select }));
+    assert.deepEqual(
+      matches.map(({ stream, message, snapshots }) => [stream, message.sequence, snapshots.count]),
+      [["$G/KV_users", 2, 4]],
+    );
     const summed = [...expected].map(
       ([key, ids]) => [key, { count: ids.length, first: ids[0], last: ids.at(-1) }] as const,
     );

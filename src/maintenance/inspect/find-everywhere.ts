@@ -1,6 +1,8 @@
+import { InterruptibleFilter } from "../../archive/read/interruptible-filter.ts";
 import { type ArchivedMessage, archivedMessages } from "../../archive/read/message-source.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
-import { MessageFilter, type MessageSelection } from "../../formats/edit/message-filter.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import type { Change } from "../../repository/log/change.ts";
 import { type LogName, listLog } from "../../repository/log/log-names.ts";
 import { readLog } from "../../repository/log/log-object.ts";
@@ -143,7 +145,7 @@ async function* findInStream(
     }
   }
   const total = [...segments.values()].reduce((sum, { segment }) => sum + segment.length, 0);
-  const filter = new MessageFilter(select);
+  const filter = new InterruptibleFilter(select, signal);
   // Several segments can hold the same message, so it is buffered until the last of them is read.
   const waiting = new Map<string, { readonly message: ArchivedMessage; readonly versions: Set<Version> }>();
   let done = 0;
@@ -152,9 +154,8 @@ async function* findInStream(
     const { owners = [] } = segments.get(pieceLocationKey(segment)) ?? {};
     signal?.throwIfAborted();
     yield* ready(segment.first);
-    const found = reader.read(entries, (batch) => {
-      const count = filter.keep(batch);
-      for (const message of archivedMessages({ ...batch, count })) {
+    const take = (batch: EntryBatch): void => {
+      for (const message of archivedMessages(batch)) {
         const having = owners.filter(([{ live }]) => live.has(message.sequence));
         // A segment of the log has no owner, and the stream once had each of its messages.
         if (having.length === 0 && owners.length > 0) continue;
@@ -163,8 +164,10 @@ async function* findInStream(
         waiting.set(key, known);
         for (const [, version] of having) known.versions.add(version);
       }
-    });
+    };
+    const found = reader.read(entries, (batch) => filter.add(batch, take));
     if (found !== segment.messages) throw damagedSegment(stream, segment);
+    await filter.flush(take);
     done += segment.length;
     onRead?.(stream, done, total);
   }

@@ -1,5 +1,6 @@
 import { basename } from "node:path";
 import { Worker, type WorkerOptions } from "node:worker_threads";
+import { RelightError } from "../../errors.ts";
 import { type TaskError, taskError } from "./worker-task.ts";
 
 /** The bundled program has the code of its workers inside: the one file has no paths, and an upgrade replaces files. */
@@ -9,6 +10,8 @@ declare const bundledWorker: ((name: string) => string) | undefined;
 const keptIdle = 4;
 /** By default V8 reserves so much for each thread's machine code that it aborts under `ulimit -d`. */
 const codeRangeSizeMb = 16;
+
+const cancelled = (): TaskError => taskError(new RelightError("CANCELLED", "cancelled"));
 
 /**
  * Workers for one kind of task. Each waits for an order, carries it out and reports the result. Idle workers do not
@@ -39,12 +42,26 @@ export class WorkerPool<Order, Answer> {
     for (const worker of this.#idle.splice(0)) this.#release(worker);
   }
 
-  /** Runs one task that gives one answer. Never rejects: a crash of the worker becomes an error of the task. */
-  run(order: Order): Promise<Answer | TaskError> {
+  /**
+   * Runs one task that gives one answer. Never rejects: a crash of the worker becomes an error of the task.
+   * `terminateOn` stops a task that cannot check for cancellation itself, without running its cleanup.
+   */
+  run(order: Order, terminateOn?: AbortSignal): Promise<Answer | TaskError> {
+    if (terminateOn?.aborted) return Promise.resolve(cancelled());
     const worker = this.#idle.pop() ?? this.#start();
     worker.ref();
     worker.removeAllListeners();
-    return new Promise((resolve) => {
+    const terminate = (): void => {
+      // An answer that is already queued must not return the worker to the pool.
+      worker.removeAllListeners("message");
+      void worker.terminate();
+    };
+    terminateOn?.addEventListener("abort", terminate, { once: true });
+    return new Promise((settle) => {
+      const resolve = (answer: Answer | TaskError): void => {
+        terminateOn?.removeEventListener("abort", terminate);
+        settle(terminateOn?.aborted ? cancelled() : answer);
+      };
       worker.on("message", (answer: Answer) => {
         this.#release(worker);
         resolve(answer);
