@@ -20,6 +20,7 @@ import { fromS3, noDownload } from "./repository/from-s3.ts";
 import { incremental } from "./repository/incremental.ts";
 import { manyStreams } from "./repository/many-streams.ts";
 import { largeBucket, largeStream } from "./repository/one-stream.ts";
+import { searchAndExport, slowPatterns } from "./repository/read-messages.ts";
 import { memoryOfStreams, smallStreams, toCluster, toFarServer } from "./repository/restores.ts";
 import { smallCommands } from "./repository/small-commands.ts";
 
@@ -45,6 +46,8 @@ const cases: ReadonlyMap<string, BenchCase> = new Map([
   ["many-streams", manyStreams],
   ["incremental", incremental],
   ["agent", agent],
+  ["slow-patterns", slowPatterns],
+  ["export", searchAndExport],
   ["catalogue", catalogue],
   ["far-catalogue", farCatalogue],
   ["wide-catalogue", wideCatalogue],
