@@ -45,9 +45,10 @@ export class SnapshotWitness implements Witness {
     this.#settings = settings;
   }
 
-  async confirm(id: string): Promise<void> {
+  async confirm(id: string, { remember = true } = {}): Promise<void> {
     // The backup is complete without its receipt.
     await writeReceipt(this.#site.store, id).catch(ignoring());
+    if (!remember) return;
     const seen = await this.#readSeen();
     if (id > (seen.newest ?? "")) await this.#writeSeen({ ...seen, newest: id });
   }

@@ -1,7 +1,7 @@
 import { asRelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { lastBackups } from "../../repository/retention/backup-histories.ts";
-import { keepLatest, publishEarlier } from "../../repository/retention/keep-latest.ts";
+import { keepLatest, withOtherStreams } from "../../repository/retention/keep-latest.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -115,15 +115,17 @@ class SetImport {
     // An earlier import skipped the same damaged backups, and already stored the rest.
     if (this.#there.has(snapshot)) return { ...result, status: "there", snapshot };
     const times = streams.map(({ takenAt }) => takenAt).sort();
-    const { addedBytes } = await publishEarlier(run, {
-      id: snapshot,
-      tool: this.#tool,
-      server: "",
-      unexpected: [],
-      streams: entries,
-      started: times[0] as string,
-      finished: times.at(-1) as string,
-    });
+    const { addedBytes } = await run.publish(
+      withOtherStreams(run, {
+        id: snapshot,
+        tool: this.#tool,
+        server: "",
+        unexpected: [],
+        streams: entries,
+        started: times[0] as string,
+        finished: times.at(-1) as string,
+      }),
+    );
     this.#there.add(snapshot);
     return { ...result, status: "imported", snapshot, addedBytes };
   }

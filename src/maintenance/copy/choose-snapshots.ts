@@ -1,7 +1,7 @@
 import type { Repository } from "../../repository/repository.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { findSnapshots } from "../../repository/snapshots/find-snapshots.ts";
-import { newestCover } from "../../repository/snapshots/shard-cover.ts";
+import { newestCover, shardKey } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
 import { lastVerification } from "../../repository/verify/verification-reports.ts";
 import type { PartialCopies } from "./partial-copies.ts";
@@ -64,13 +64,19 @@ export async function chooseSnapshots(
   return { missing, there, near, accepted, leftOut: lacking.length - missing.length };
 }
 
-/** The last of the `candidates` up to each name, and the first one after it. Pure. */
-const findNeighbours = (names: readonly SnapshotName[], candidates: readonly SnapshotName[]): readonly SnapshotName[] =>
-  names.flatMap(({ time, shard }) => {
-    const earlier = candidates.filter((candidate) => candidate.time <= time);
-    const later = candidates.filter((candidate) => candidate.time > time).reverse();
-    return [...newestCover(earlier, shard).items, ...newestCover(later, shard).items];
-  });
+/** The last of the `candidates` up to each name, and the first one after it. Both lists are oldest first. Pure. */
+function findNeighbours(names: readonly SnapshotName[], candidates: readonly SnapshotName[]): readonly SnapshotName[] {
+  const neighboursByGap = new Map<string, readonly SnapshotName[]>();
+  let gap = 0;
+  for (const name of names) {
+    while ((candidates[gap]?.time ?? Number.POSITIVE_INFINITY) <= name.time) gap++;
+    neighboursByGap.getOrInsertComputed(`${gap} ${shardKey(name)}`, () => [
+      ...newestCover(candidates.slice(0, gap), name.shard).items,
+      ...newestCover(candidates.slice(gap).reverse(), name.shard).items,
+    ]);
+  }
+  return [...neighboursByGap.values()].flat();
+}
 
 /** The `newest` snapshots never count, because a copy that lacks the last backup is no success. */
 async function findAcceptedDamage(

@@ -18,6 +18,7 @@ import {
 } from "../../repository/snapshots/stream-record.ts";
 import { withoutWithdrawn } from "../../repository/store/deletions.ts";
 import { listOwn } from "../../repository/store/object-names.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 
 export interface CopiedRecord {
   readonly record: PiecePlace;
@@ -55,6 +56,7 @@ const isAt = (copied: CopiedRecord | undefined, place: PiecePlace): boolean =>
   copied !== undefined && pieceLocationKey(copied.record) === pieceLocationKey(place);
 
 const progressPrefix = `${pendingPrefix}copy-`;
+const concurrency = 16;
 
 /** Finds those of the packs that the target can use. */
 type FindUsable = (packs: ReadonlySet<string>) => Promise<ReadonlySet<string>>;
@@ -74,7 +76,7 @@ export class CopiedPieces {
   readonly marks = new Map<string, string>();
   /** The index pages of each stream's last record in the target, by "ACCOUNT/STREAM". */
   readonly pages = new Map<string, readonly IndexPage[]>();
-  #notes: readonly string[] = [];
+  readonly #notes = new Set<string>();
 
   constructor(source: Repository, target: Repository, findUsable: FindUsable) {
     this.#source = source;
@@ -94,11 +96,11 @@ export class CopiedPieces {
     const copies = new Map(snapshot.streams.map((entry) => [keyOf(entry), entry]));
     // For these, a partial copy repeats other backups than the original has.
     for (const key of partial?.partialCopy?.without ?? []) copies.delete(key);
-    for (const entry of original.streams) {
+    await inParallel(original.streams, concurrency, async (entry) => {
       const copy = copies.get(keyOf(entry));
       if (copy && [copy.record.pack, ...copy.packs].every((pack) => usable.has(pack)))
         await this.#pairBackup(entry.record, copy);
-    }
+    });
   }
 
   async #pairBackup(backup: PiecePlace, copy: CopiedRecord): Promise<void> {
@@ -158,7 +160,7 @@ export class CopiedPieces {
         .catch(ignoring("OBJECT_MISSING", "REPOSITORY_DAMAGED", "FILE_SYSTEM"));
       const { source, segments = [] } = (note ?? {}) as Partial<Progress>;
       if (source !== this.#source.config.id) continue;
-      this.#notes = [...this.#notes, name];
+      this.#notes.add(name);
       const usable = await this.#findUsable(new Set(segments.map(([, { pack }]) => pack)));
       for (const [key, copy, text] of segments.filter(([, { pack }]) => usable.has(pack))) {
         const only = typeof text === "string" ? SequenceRanges.fromBytes(Buffer.from(text, "base64")) : undefined;
@@ -167,8 +169,8 @@ export class CopiedPieces {
     }
   }
 
-  /** Writes a checkpoint of the durable pieces that no snapshot lists yet. */
-  async keep(keys: readonly string[]): Promise<void> {
+  /** Writes a checkpoint of the durable pieces that no snapshot lists yet, and returns its name. */
+  async keep(keys: readonly string[]): Promise<string> {
     const segments = keys.map((key) => {
       const { copy, only } = this.segments.get(key) as CopiedSegment;
       return [key, copy, only ? Buffer.from(only.toBytes()).toString("base64") : null] as const;
@@ -177,11 +179,18 @@ export class CopiedPieces {
     const name = `${progressPrefix}${randomBytes(8).toString("hex")}`;
     const progress: Progress = { packs, source: this.#source.config.id, segments };
     await this.#target.writeNote(name, progress);
-    this.#notes = [...this.#notes, name];
+    this.#notes.add(name);
+    return name;
+  }
+
+  /** Call this when the pieces of a checkpoint are in a snapshot. */
+  async endCheckpoint(name: string): Promise<void> {
+    await endNote(this.#target, name);
+    this.#notes.delete(name);
   }
 
   /** Call this when all copied pieces are in a snapshot. */
   async finish(): Promise<void> {
-    for (const name of this.#notes) await endNote(this.#target, name);
+    await inParallel([...this.#notes], concurrency, (name) => this.endCheckpoint(name));
   }
 }

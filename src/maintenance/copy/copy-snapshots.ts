@@ -1,9 +1,9 @@
 import { defaultCompareWithinMs } from "../../backup/repository/comparison-slice.ts";
-import { ignoring, RelightError } from "../../errors.ts";
+import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { BackupHistories } from "../../repository/retention/backup-histories.ts";
-import { keepLatest, publishEarlier } from "../../repository/retention/keep-latest.ts";
+import { keepLatest, withOtherStreams } from "../../repository/retention/keep-latest.ts";
 import type { ForgetPolicy } from "../../repository/retention/policy.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { isArchived } from "../../repository/runs/usable-packs.ts";
@@ -22,7 +22,9 @@ import { copyLog } from "./copy-log.ts";
 import { copyReleases } from "./copy-releases.ts";
 import { damagedStreamsError, PartialCopies, toPartialCopy } from "./partial-copies.ts";
 import { repackCopy, repackTurns } from "./repack-copy.ts";
+import { SnapshotBatch } from "./snapshot-batch.ts";
 import { type CopiedStreams, copyPieces, planSnapshotCopy, type SnapshotCopyPlan } from "./snapshot-copy.ts";
+import { SourceReader } from "./source-reader.ts";
 import { findWantedBackups } from "./wanted-backups.ts";
 
 export interface CopyOptions extends Context {
@@ -79,10 +81,6 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   const selection = await chooseSnapshots({ source, target, partials }, options, wanted?.snapshots);
   const { missing, there, near, accepted } = selection;
   let { leftOut } = selection;
-  const readWanted = async (name: SnapshotName): Promise<Snapshot> => {
-    const snapshot = await source.readSnapshot(name);
-    return wanted?.filter(snapshot) ?? snapshot;
-  };
   const results: CopiedSnapshot[] = [];
   const settle = (result: CopiedSnapshot): void => {
     if (result.status === "failed" && accepted.has(result.id)) {
@@ -98,14 +96,20 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   });
   for (const { name, partial } of near) await copied.compare(name, partial);
   await copied.continue();
+  const filter = (snapshot: Snapshot): Snapshot => wanted?.filter(snapshot) ?? snapshot;
+  using reader = new SourceReader(source, { names: missing, copied, filter, readsSegments: run !== undefined });
+  const planCopy = async (name: SnapshotName): Promise<SnapshotCopyPlan> =>
+    await planSnapshotCopy(reader, await reader.readSnapshot(name), copied);
   if (run === undefined) {
-    for (const name of missing)
-      await eachSnapshot(source, name, settle, async () => {
-        const plan = await planSnapshotCopy(source, await readWanted(name), copied);
+    for (const name of missing) {
+      const result = await withDamageAsResult(source, name, async () => {
+        const plan = await planCopy(name);
         markAsCopied(copied, plan);
         if (plan.damaged.size > 0) throw damagedStreamsError(plan.damaged, undefined);
         return { id: name.id, status: "planned", streams: plan.snapshot.streams.length, bytes: plan.bytes };
       });
+      if (result) settle(result);
+    }
     return { results, there: there.length, leftOut };
   }
   // If the copy fails, the target's retention still runs.
@@ -119,37 +123,61 @@ export async function copySnapshots(source: Repository, target: Repository, opti
       damagedSites.add(id);
     });
   const sieve = new SegmentSieve(source.hash, target.hash);
-  const context = { source, target, run, copied, sieve, writer: run.messages, signal, noteAfterBytes };
+  const context = { source: reader, target, run, copied, sieve, writer: run.messages, signal, noteAfterBytes };
   const now = run.started.getTime();
   let copiedByOthers = 0;
   const turns = await repackTurns({ source, target }, missing, { now, withinMs: defaultCompareWithinMs });
-  for (const name of missing)
-    await eachSnapshot(source, name, settle, async () => {
-      const { id } = name;
-      const plan = await planSnapshotCopy(source, await readWanted(name), copied);
-      if (plan.snapshot.expired) await target.enablePerStreamRetention();
-      const onBytes = (done: number): void => options.onBytes?.({ id, done, total: plan.bytes });
-      const { snapshot } = plan;
-      let copy = await copyPieces({ ...context, onBytes }, plan);
-      const existing = copy.damaged.size > 0 ? await partials.covering(name, copy.damaged) : undefined;
-      if (existing) return partlyCopied(id, copy, existing);
-      const turn = turns.get(id);
-      if (turn) copy = await repackCopy(context, { snapshot, ...copy }, turn);
-      const isPartial = copy.damaged.size > 0;
-      if (isPartial && (copy.entries.length === 0 || (await isForgotten(source, id))))
-        throw damagedStreamsError(copy.damaged, undefined);
-      const { siteRecord } = snapshot;
-      if (siteRecord !== undefined) await copySites([{ time: name.time, siteRecord }]);
-      if (isPartial) {
-        const partial = await toPartialCopy(context, { name, snapshot }, copy);
-        return partlyCopied(id, copy, await publishEarlier(run, partial, dropped));
-      }
-      // A concurrent copy, such as the agent's, may have stored the snapshot since it was chosen.
-      const publishing = publishEarlier(run, { ...snapshot, streams: copy.entries }, dropped);
-      const published = await publishing.catch(ignoring("OBJECT_EXISTS"));
-      if (!published) copiedByOthers++;
-      return published && { id, status: "copied", streams: copy.entries.length, bytes: published.addedBytes };
-    });
+  const batch = new SnapshotBatch({ run, copied, copySites, onResult: settle, onExists: () => copiedByOthers++ });
+  let hasPerStreamMarker = false;
+  /** Returns a result only for a partial copy. The batch reports the others. */
+  const copySnapshot = async (name: SnapshotName): Promise<CopiedSnapshot | undefined> => {
+    const { id } = name;
+    const plan = await planCopy(name);
+    const { snapshot } = plan;
+    if (snapshot.expired && !hasPerStreamMarker) {
+      await target.enablePerStreamRetention();
+      hasPerStreamMarker = true;
+    }
+    // A snapshot with a turn is a batch by itself. The next copy would skip its repack if a kill left a later snapshot
+    // without it. The newest snapshot has a turn, so it also appears only after all others.
+    const turn = turns.get(id);
+    if (turn) await batch.publish();
+    await batch.makeRoom(name, plan);
+    const onBytes = (done: number): void => options.onBytes?.({ id, done, total: plan.bytes });
+    let copy = await copyPieces({ ...context, onBytes }, plan);
+    const existing = copy.damaged.size > 0 ? await partials.covering(name, copy.damaged) : undefined;
+    if (existing) return partlyCopied(id, copy, existing);
+    if (turn) copy = await repackCopy(context, { snapshot, ...copy }, turn);
+    if (copy.damaged.size === 0) {
+      batch.add(name, plan, withOtherStreams(run, { ...snapshot, streams: copy.entries }, dropped));
+      if (turn) await batch.publish();
+      return undefined;
+    }
+    if (copy.entries.length === 0 || (await isForgotten(source, id)))
+      throw damagedStreamsError(copy.damaged, undefined);
+    // A partial copy repeats earlier backups, which it reads from the target.
+    await batch.publish();
+    const { siteRecord } = snapshot;
+    if (siteRecord !== undefined) await copySites([{ time: name.time, siteRecord }]);
+    const partial = await toPartialCopy(context, { name, snapshot }, copy);
+    await batch.publishAlone(withOtherStreams(run, partial, dropped));
+    return partlyCopied(id, copy, partial);
+  };
+  try {
+    for (const name of missing) {
+      signal?.throwIfAborted();
+      const failure = await withDamageAsResult(source, name, () => copySnapshot(name));
+      if (!failure) continue;
+      // Results are reported in order.
+      await batch.publish();
+      settle(failure);
+    }
+  } catch (error) {
+    // Keep the finished snapshots. Otherwise a copy that always fails at the same point would never store them.
+    await batch.publish().catch(() => {});
+    throw error;
+  }
+  await batch.publish();
   await copyHolds(source, target);
   // An older version copies snapshots without their site records.
   await copySites([...missing, ...there]);
@@ -178,18 +206,16 @@ async function copyCorrections(source: Repository, target: Repository): Promise<
 }
 
 /** A damaged snapshot does not stop the others from being copied. */
-async function eachSnapshot(
+async function withDamageAsResult(
   source: Repository,
   { id }: SnapshotName,
-  settle: (result: CopiedSnapshot) => void,
   copy: () => Promise<CopiedSnapshot | undefined>,
-): Promise<void> {
+): Promise<CopiedSnapshot | undefined> {
   try {
-    const result = await copy();
-    if (result) settle(result);
+    return await copy();
   } catch (error) {
     if (!isDamage(error)) throw error;
-    if (!(await isForgotten(source, id))) settle({ id, status: "failed", error });
+    return (await isForgotten(source, id)) ? undefined : { id, status: "failed", error };
   }
 }
 

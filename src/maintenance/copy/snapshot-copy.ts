@@ -20,6 +20,8 @@ import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { type CopiedPieces, type CopiedRecord, type CopiedSegment, segmentKey } from "./copied-pieces.ts";
 
+type PieceSource = Pick<Repository, "readRecord" | "readPiece">;
+
 /** By "ACCOUNT/STREAM", why a stream's backup cannot be read in the source. */
 export type DamagedStreams = ReadonlyMap<string, RelightError>;
 
@@ -67,13 +69,14 @@ interface WantedSegment {
 const concurrency = 4;
 
 export async function planSnapshotCopy(
-  source: Repository,
+  source: PieceSource,
   snapshot: Snapshot,
   copied: CopiedPieces,
 ): Promise<SnapshotCopyPlan> {
   const records: WantedRecord[] = [];
   const damaged = new Map<string, RelightError>();
   for (const entry of snapshot.streams) {
+    if (copied.backups.has(pieceLocationKey(entry.record))) continue;
     try {
       records.push(...(await findMissingRecords(source, entry, copied)));
     } catch (error) {
@@ -83,16 +86,18 @@ export async function planSnapshotCopy(
   }
   const named = new Map<string, WantedSegment>();
   for (const { stream, record } of records) {
+    const newMarks = record.marks.filter(({ mark }) => !copied.marks.has(mark));
     for (const segment of record.segments) {
       const key = segmentKey(record, segment);
-      const isInside = ({ sequence, mark }: MessageMark): boolean =>
-        sequence >= segment.first && sequence <= segment.last && !copied.marks.has(mark);
+      const known = copied.segments.get(key);
+      const marksInside = newMarks.filter(({ sequence }) => sequence >= segment.first && sequence <= segment.last);
+      // Each record of a stream repeats most segments of the one before.
+      if (known !== undefined && known.only === undefined && marksInside.length === 0) continue;
       const { marks = [], live: earlier } = named.get(key) ?? {};
       const own = sequencesInSegment(segment, record.live);
       const live = earlier?.union(own) ?? own;
-      const known = copied.segments.get(key);
       const isThere = known !== undefined && (known.only === undefined || live.difference(known.only).count === 0);
-      named.set(key, { key, stream, segment, live, isThere, marks: [...marks, ...record.marks.filter(isInside)] });
+      named.set(key, { key, stream, segment, live, isThere, marks: [...marks, ...marksInside] });
     }
   }
   // Sort by pack, so that each pack is read once.
@@ -105,7 +110,7 @@ export async function planSnapshotCopy(
 
 /** The records that a backup needs and the target lacks, oldest first. Throws the source's errors. */
 async function findMissingRecords(
-  source: Repository,
+  source: PieceSource,
   entry: StreamEntry,
   copied: CopiedPieces,
 ): Promise<readonly WantedRecord[]> {
@@ -123,7 +128,7 @@ async function findMissingRecords(
 }
 
 export interface SnapshotCopyContext extends Context {
-  readonly source: Repository;
+  readonly source: PieceSource;
   readonly target: Repository;
   readonly run: Run;
   readonly copied: CopiedPieces;

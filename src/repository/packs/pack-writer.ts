@@ -54,6 +54,7 @@ export class PackWriter {
   readonly #store: Store;
   readonly #getKey: () => Promise<KeyPair>;
   #currentPack: Promise<ObjectWriter> | undefined;
+  #currentPackBytes = 0;
   readonly #uploads = new Set<Promise<void>>();
   /** The memory of uploaded packs. Allocating it for each pack would cost a full garbage collection each time. */
   readonly #spareBlocks: Buffer[] = [];
@@ -84,6 +85,8 @@ export class PackWriter {
       // Race: another call may have closed the pack during the await. Retry with the next one.
       if (this.#currentPack !== opening) continue;
       const range = pack.add(compressed);
+      this.storedBytes += pack.bytes - this.#currentPackBytes;
+      this.#currentPackBytes = pack.bytes;
       if (isLean) freeMemory(compressed);
       if (pack.bytes >= targetPackBytes) this.#startUpload(pack);
       return { pack: pack.name.slice(packPrefix.length), ...range };
@@ -102,7 +105,7 @@ export class PackWriter {
 
   #startUpload(pack: ObjectWriter): void {
     this.#currentPack = undefined;
-    this.storedBytes += pack.bytes;
+    this.#currentPackBytes = 0;
     const upload = this.#store.put(pack.name, pack.finish());
     this.#uploads.add(upload);
     // A failed upload stays in the set, so that it rejects the next call that waits, and every `finish`.

@@ -6,19 +6,19 @@ import { isInShard } from "../snapshots/shard.ts";
 import type { Snapshot, StreamEntry } from "../snapshots/snapshot.ts";
 
 /**
- * Adds a copied or imported snapshot, and includes the entries that other streams had at its time. `latest` and the
+ * Completes a copied or imported snapshot with the entries that other streams had at its time. `latest` and the
  * next backup expect the newest snapshots to list every stream of their shards. `dropped`: the streams that it must not repeat.
  */
-export async function publishEarlier(
+export function withOtherStreams(
   run: Run,
   snapshot: Omit<Snapshot, "addedBytes">,
   dropped: readonly Release[] = [],
-): Promise<Snapshot> {
+): Omit<Snapshot, "addedBytes"> {
   const own = new Set([...snapshot.streams, ...(snapshot.expired ?? [])].map(keyOf));
   const others = [...run.known.values()]
     .filter((entry) => !own.has(keyOf(entry)) && isInShard(entry, snapshot.shard) && entry.takenAt <= snapshot.finished)
     .filter((entry) => !isReleased(dropped, entry));
-  return await run.publish({ ...snapshot, streams: [...snapshot.streams, ...others] });
+  return { ...snapshot, streams: [...snapshot.streams, ...others] };
 }
 
 /** Writes a new snapshot if the newest ones lack the last backup of a given or previously known stream. */

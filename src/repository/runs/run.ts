@@ -25,8 +25,9 @@ import {
 } from "./run-progress.ts";
 import { chooseRunTime, type RunTime, type ServerClock } from "./run-time.ts";
 import { findTrimmedAway, type StoredBackup } from "./trimmed-pieces.ts";
-import { removeTruncatedObjects } from "./truncated-objects.ts";
+import { announceSnapshots, removeTruncatedObjects } from "./truncated-objects.ts";
 import { isArchived, type UsablePacks, usablePacks } from "./usable-packs.ts";
+import { type WriteListener, writeSnapshots } from "./write-snapshots.ts";
 
 /** The sources of a run's last entries. Of several entries of one stream, the run knows only the one with the latest time. */
 export interface Predecessors {
@@ -253,29 +254,47 @@ export class Run implements AsyncDisposable {
    * committed in that case, and the next run stores the data again.
    */
   async publish(content: Omit<Snapshot, "addedBytes">): Promise<Snapshot> {
-    const totalBytes = await this.#finishPacks();
-    const snapshot: Snapshot = { ...content, addedBytes: totalBytes - this.#publishedBytes };
-    // This note protects our packs from prunes that start later. An earlier prune deletes only packs that were already
-    // due, and the check below detects those.
-    const pending = pendingName(this.shard);
-    await this.#repository.writeNote(pending, { packs: [...packsOf(snapshot)], snapshot: snapshot.id });
-    try {
-      await this.#checkPacks(snapshot);
-      await this.#repository.writeSnapshot(snapshot);
-      await this.#repository.witness?.confirm(snapshot.id);
-    } finally {
-      await endNote(this.#repository, pending);
-    }
-    this.#publishedBytes = totalBytes;
-    await this.#checkpoints.commit(snapshot.streams);
+    await this.#finishPacks();
+    const snapshot: Snapshot = { ...content, addedBytes: this.storedBytes - this.#publishedBytes };
+    await this.#publishDurable([snapshot], {});
     return snapshot;
   }
 
-  /** Returns the bytes that the run has stored so far. */
-  async #finishPacks(): Promise<number> {
-    const writers = [this.messages, this.survivors, ...this.#extraWriters, this.records, ...this.pages];
-    for (const writer of writers) await writer.finish();
-    return writers.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
+  /** Like {@link publish} for several snapshots, oldest first. They appear in any order, and a failure may leave any of them. */
+  async publishAll(snapshots: readonly Snapshot[], listener: WriteListener = {}): Promise<void> {
+    await this.#finishPacks();
+    await this.#publishDurable(snapshots, listener);
+  }
+
+  async #publishDurable(snapshots: readonly Snapshot[], listener: WriteListener): Promise<void> {
+    const { storedBytes } = this;
+    const entries = snapshots.flatMap(({ streams }) => streams);
+    const packs = packsOf({ streams: entries });
+    // This note protects our packs from prunes that start later. An earlier prune deletes only packs that were already
+    // due, and the check below detects those.
+    const pending = pendingName(this.shard);
+    await this.#repository.writeNote(pending, { packs: [...packs], ...announceSnapshots(snapshots) });
+    try {
+      await this.#checkPacks(entries, packs);
+      await writeSnapshots(this.#repository, snapshots, listener);
+    } finally {
+      await endNote(this.#repository, pending);
+    }
+    this.#publishedBytes = storedBytes;
+    await this.#checkpoints.commit(snapshots.at(-1)?.streams ?? []);
+  }
+
+  get #writers(): readonly PieceWriter[] {
+    return [this.messages, this.survivors, ...this.#extraWriters, this.records, ...this.pages];
+  }
+
+  /** The size of the run's packs, including unfinished ones. */
+  get storedBytes(): number {
+    return this.#writers.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
+  }
+
+  async #finishPacks(): Promise<void> {
+    for (const writer of this.#writers) await writer.finish();
   }
 
   /**
@@ -320,15 +339,17 @@ export class Run implements AsyncDisposable {
     return (await findTrimmedAway(this.#repository, [{ ...backup, isPinned: true }], this.shard)).size === 0;
   }
 
-  async #checkPacks(snapshot: Snapshot): Promise<void> {
-    const usable = await this.findUsable(packsOf(snapshot));
+  async #checkPacks(entries: readonly StreamEntry[], packs: ReadonlySet<string>): Promise<void> {
+    const usable = await this.findUsable(packs);
     // These entries must be carried forward even if their packs were already missing when the run began.
     const isCarriedForward = (entry: StreamEntry): boolean =>
       mayHaveLoss(entry) || this.#lastEntries.get(keyOf(entry))?.takenAt === entry.takenAt;
-    const required = packsOf({ streams: snapshot.streams.filter((entry) => !isCarriedForward(entry)) });
-    const mayBeMissing = (pack: string): boolean => this.missing.has(pack) && !required.has(pack);
-    const prunedPacks = [...packsOf(snapshot)].filter((pack) => !usable.has(pack) && !mayBeMissing(pack));
-    prunedPacks.push(...(await findTrimmedAway(this.#repository, snapshot.streams, this.shard)));
+    const unusable = [...packs].filter((pack) => !usable.has(pack));
+    const required = packsOf({
+      streams: unusable.length > 0 ? entries.filter((entry) => !isCarriedForward(entry)) : [],
+    });
+    const prunedPacks = unusable.filter((pack) => !this.missing.has(pack) || required.has(pack));
+    prunedPacks.push(...(await findTrimmedAway(this.#repository, entries, this.shard)));
     if (prunedPacks.length === 0) return;
     throw new RelightError(
       "PACKS_PRUNED",

@@ -51,8 +51,11 @@ export interface SnapshotOrder {
 
 /** Keeps evidence of snapshots, so that one cannot vanish unnoticed. */
 export interface Witness {
-  /** Call it when a snapshot is stored. It ignores the store's errors. */
-  confirm(id: string): Promise<void>;
+  /**
+   * Call it when a snapshot is stored. It ignores the store's errors. This host remembers only the highest id, so
+   * `remember` can be false for the others of a batch.
+   */
+  confirm(id: string, options?: { readonly remember?: boolean }): Promise<void>;
   /**
    * Returns the ids of the snapshots that this host misses in the last listing, and records them if it may. It makes no
    * request if the listing has the newest snapshot that this host knows. `newestReceipts` costs one more listing, and

@@ -73,7 +73,7 @@ export async function findAbsences(site: Site, ids: readonly string[]): Promise<
   };
 }
 
-function commonPrefix(ids: readonly string[]): string {
+export function commonPrefix(ids: readonly string[]): string {
   const sorted = ids.toSorted();
   const [first = "", last = ""] = [sorted[0], sorted.at(-1)];
   let length = 0;

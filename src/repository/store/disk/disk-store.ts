@@ -9,6 +9,7 @@ import { isDirectory, makeDirectory } from "../../../system/files/make-directory
 import { placeNewFile } from "../../../system/files/place-new-file.ts";
 import { syncDirectory, writeDurably } from "../../../system/files/staged-directory.ts";
 import { isSystemEntry } from "../../../system/files/system-entries.ts";
+import { sharedRounds } from "../../../system/shared-rounds.ts";
 import { withinSite } from "../site-folder.ts";
 import {
   type ByteRange,
@@ -23,7 +24,7 @@ import {
   type Store,
   type StoredObject,
 } from "../store.ts";
-import { accessOf, giveAccess, giveFolderAccess } from "./disk-access.ts";
+import { accessOf, type DiskAccess, giveAccess, giveFolderAccess } from "./disk-access.ts";
 
 /** The suffix of a file that is being written. Listings skip such files. */
 const partial = ".partial";
@@ -33,10 +34,17 @@ const abandonedMs = 24 * 3_600_000;
 const maxLookedUp = 500;
 const configName = "config";
 
+/** The steps of a write that concurrent writes to one folder share. They are more than half of its system calls. */
+interface WrittenFolder {
+  readonly prepare: () => Promise<DiskAccess>;
+  readonly sync: () => Promise<void>;
+}
+
 /** Objects as files in a directory. New ones get the owner and mode of the repository. */
 export class DiskStore implements Store {
   readonly address: string;
   readonly #tidied = new Set<string>();
+  readonly #writtenFolders = new Map<string, WrittenFolder>();
   /** The first `config` that this store read or wrote. That file never changes, so it identifies the repository. */
   #config: Buffer | undefined;
 
@@ -110,26 +118,36 @@ export class DiskStore implements Store {
   async put(name: string, bytes: Uint8Array, pace?: Pace): Promise<void> {
     const path = join(this.address, name);
     const staged = join(dirname(path), `${randomBytes(8).toString("hex")}${partial}`);
+    const folder = this.#writtenFolders.getOrInsertComputed(dirname(path), (folderPath) => ({
+      prepare: sharedRounds(() => this.#prepareFolder(folderPath, name !== withinSite(name))),
+      sync: sharedRounds(() => syncDirectory(folderPath)),
+    }));
     try {
-      const isNew = !(await isDirectory(dirname(path)));
-      // Check after the lookup, so that an unmount between the two cannot make an existing folder look new.
-      await this.#checkMounted(`cannot write to ${dirname(path)}`);
-      if (isNew) await makeDirectory(dirname(path));
-      const access = await accessOf(this.address);
-      if (isNew) await giveFolderAccess(dirname(path), access);
-      // The folder of a site may be new too.
-      if (isNew && name !== withinSite(name)) await giveFolderAccess(dirname(dirname(path)), access);
-      // Best effort: what is left only takes space.
-      await this.#tidy(dirname(path)).catch(() => {});
+      const access = await folder.prepare();
       await writeDurably(staged, pace ? pacedParts(bytes, pace) : bytes, (file) => giveAccess(file, access));
       if (!(await placeNewFile(staged, path))) throw objectExists(this, name);
-      await syncDirectory(dirname(path));
+      await folder.sync();
       if (name === configName) this.#config ??= Buffer.from(bytes);
     } catch (error) {
       throw this.#error(`cannot write to ${dirname(path)}`, error);
     } finally {
-      await rm(staged, { force: true }).catch(() => {});
+      await unlink(staged).catch(() => {});
     }
+  }
+
+  /** Creates the folder if it is missing, and returns the access for a new file. */
+  async #prepareFolder(path: string, isInSite: boolean): Promise<DiskAccess> {
+    const isNew = !(await isDirectory(path));
+    // Check after the lookup, so that an unmount between the two cannot make an existing folder look new.
+    await this.#checkMounted(`cannot write to ${path}`);
+    if (isNew) await makeDirectory(path);
+    const access = await accessOf(this.address);
+    if (isNew) await giveFolderAccess(path, access);
+    // The folder of a site may be new too.
+    if (isNew && isInSite) await giveFolderAccess(dirname(path), access);
+    // Best effort: what is left only takes space.
+    await this.#tidy(path).catch(() => {});
+    return access;
   }
 
   async delete(name: string): Promise<void> {
