@@ -57,12 +57,10 @@ describe("messages as JSON lines", () => {
     assertSameAsStringify([[{ ...message, payload: Buffer.from(text) }, {}]], false);
   });
 
-  it("hold a payload that grows sixfold, and more subjects than are cached", () => {
-    const subjects = Array.from({ length: 5000 }, (_, index) => `s.${index}`);
-    assertSameAsStringify([[{ ...message, payload: new Uint8Array(100_000) }, {}]], false);
-    assertSameAsStringify(
-      subjects.map((subject) => [{ ...message, subject, payload: new Uint8Array() }, {}]),
-      false,
-    );
+  it("hold a payload, a subject and headers that grow sixfold", () => {
+    const text = "\0".repeat(10_000);
+    const headers = Array.from({ length: 16 }, (_, index) => ({ name: `h${index}`, value: text }));
+    for (const large of [{ payload: Buffer.from(text) }, { subject: text }, { headers }])
+      assertSameAsStringify([[{ ...message, payload: new Uint8Array(), ...large }, {}]], false);
   });
 });

@@ -6,7 +6,6 @@ import { type ContextJson, headersJson } from "./message-json.ts";
 
 /** An escape such as `\u0001` takes six bytes for one. */
 const maxExpansion = 6;
-const maxCachedSubjects = 4096;
 const nanosecondsPerSecond = 1_000_000_000n;
 
 /** The escapes come from `visibleJson`, so the two cannot disagree. An empty text means that none is needed. */
@@ -36,7 +35,6 @@ const shortForms = Int32Array.from({ length: 256 }, (_, byte) => {
  */
 export class MessageJsonLines {
   readonly #base64: boolean;
-  readonly #subjects = new Map<string, Uint8Array>();
   #buffer = Buffer.allocUnsafe(0);
   #view = new DataView(new ArrayBuffer(0));
   #length = 0;
@@ -58,16 +56,17 @@ export class MessageJsonLines {
   add({ sequence, time, subject, headers, payload }: ArchivedMessage, fields: ContextJson): void {
     if (fields !== this.#fields) this.#start = Buffer.from(visibleJson({ ...fields, seq: 0 }).slice(0, -"0}".length));
     this.#fields = fields;
-    const subjectField = this.#subjectField(subject);
-    const headersField = headers.length > 0 ? `,"headers":${visibleJson(headersJson(headers))}` : "";
-    const variableBytes = subjectField.length + 3 * headersField.length + maxExpansion * payload.length;
+    let textLength = subject.length;
+    // The punctuation around a header takes less than two escapes.
+    for (const { name, value } of headers) textLength += name.length + value.length + 2;
+    const variableBytes = maxExpansion * (textLength + payload.length);
     this.#reserve(this.#start.length + variableBytes + 128);
     const buffer = this.#buffer;
     let at = writeBytes(buffer, this.#length, this.#start);
     at = writeAscii(buffer, at, String(sequence));
     at = this.#writeTime(at, time);
-    at = writeBytes(buffer, at, subjectField);
-    if (headersField) at += buffer.write(headersField, at);
+    at = writeString(buffer, writeAscii(buffer, at, 'Z","subject":'), subject);
+    if (headers.length > 0) at = writeHeaders(buffer, writeAscii(buffer, at, ',"headers":'), headers);
     const textEnd = this.#base64 ? -1 : writeEscaped(buffer, this.#view, writeAscii(buffer, at, ',"data":"'), payload);
     at = textEnd >= 0 ? textEnd : writeBase64(buffer, writeAscii(buffer, at, ',"data_base64":"'), payload);
     this.#length = writeAscii(buffer, at, '"}\n');
@@ -86,15 +85,6 @@ export class MessageJsonLines {
     this.#buffer.copy(larger, 0, 0, this.#length);
     this.#buffer = larger;
     this.#view = new DataView(larger.buffer, larger.byteOffset, larger.length);
-  }
-
-  #subjectField(subject: string): Uint8Array {
-    let field = this.#subjects.get(subject);
-    if (field) return field;
-    if (this.#subjects.size === maxCachedSubjects) this.#subjects.clear();
-    field = Buffer.from(`Z","subject":${visibleJson(subject)}`);
-    this.#subjects.set(subject, field);
-    return field;
   }
 
   /** Writes the field up to its last digit. Neighbouring messages usually share the second, so its text is cached. */
@@ -125,6 +115,39 @@ function writeBytes(target: Buffer, at: number, bytes: Uint8Array): number {
 function writeAscii(target: Buffer, at: number, text: string): number {
   for (let index = 0; index < text.length; index++) target[at + index] = text.charCodeAt(index);
   return at + text.length;
+}
+
+/** Writes a JSON string with its quotes. Most subjects and headers need no escape. */
+function writeString(target: Buffer, start: number, text: string): number {
+  const forms = shortForms;
+  let at = start;
+  target[at++] = 0x22;
+  for (let index = 0; index < text.length; index++) {
+    const code = text.charCodeAt(index);
+    const isPlain = code < 0x80 && (forms[code] as number) >> 16 === 1;
+    if (!isPlain) return start + target.write(visibleJson(text), start);
+    target[at++] = code;
+  }
+  target[at++] = 0x22;
+  return at;
+}
+
+function writeHeaders(target: Buffer, start: number, headers: ArchivedMessage["headers"]): number {
+  if (!keepsOrder(headers)) return start + target.write(visibleJson(headersJson(headers)), start);
+  let at = start;
+  for (const { name, value } of headers) {
+    at = writeString(target, writeAscii(target, at, at === start ? "{" : "],"), name);
+    at = writeString(target, writeAscii(target, at, ":["), value);
+  }
+  return writeAscii(target, at, "]}");
+}
+
+/** An object would group repeated names, and put names that are integers first. Long lists are not worth comparing. */
+function keepsOrder(headers: ArchivedMessage["headers"]): boolean {
+  if (headers.length > 16) return false;
+  return headers.every(
+    ({ name }, index) => !/^\d/.test(name) && headers.findIndex((other) => other.name === name) === index,
+  );
 }
 
 function writeBase64(target: Buffer, at: number, payload: Uint8Array): number {
