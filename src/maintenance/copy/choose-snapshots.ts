@@ -23,13 +23,14 @@ export interface ChosenSnapshots {
 
 interface Repositories {
   readonly source: Repository;
-  readonly target: Repository;
+  /** The target's snapshots. */
+  readonly inTarget: readonly SnapshotName[];
   readonly partials: PartialCopies;
 }
 
 /** `kept`: the snapshots that the copy's policy wants. Throws SNAPSHOT_NOT_FOUND and the errors of both stores. */
 export async function chooseSnapshots(
-  { source, target, partials }: Repositories,
+  { source, inTarget, partials }: Repositories,
   {
     snapshots: wanted,
     dryRun,
@@ -37,7 +38,7 @@ export async function chooseSnapshots(
   kept: ReadonlySet<string> | undefined,
 ): Promise<ChosenSnapshots> {
   const all = await source.snapshots();
-  const copies = new Set((await target.snapshots()).map(({ id }) => id));
+  const copies = new Set(inTarget.map(({ id }) => id));
   const named =
     wanted && new Set((await Promise.all(wanted.map((one) => findSnapshots(source, one)))).flat().map(({ id }) => id));
   const chosen = all.filter(({ id }) => (named?.has(id) ?? true) && (kept?.has(id) ?? true));

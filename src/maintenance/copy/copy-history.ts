@@ -4,6 +4,8 @@ import { deleteReplaced, listDailyRecords, readStoredDay } from "../../repositor
 import { addToDailyRecord, oldestKept } from "../../repository/daily/update-daily-records.ts";
 import { writeHistoryRecord } from "../../repository/history/history-record.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
+import { listBack } from "../../repository/snapshots/shard-runs.ts";
 import { type Context, throwIfCancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { listHistory } from "../history/history-records.ts";
@@ -38,8 +40,10 @@ async function recordCopy(
   { name, now }: { readonly name: string | undefined; readonly now: Date },
 ): Promise<void> {
   const snapshots = await source.snapshots();
-  const copied = new Set((await target.snapshots()).map(({ id }) => id));
-  const newest = Number(snapshots.findLast(({ id }) => copied.has(id))?.time ?? 0);
+  const times = new Map(snapshots.map(({ id, time }) => [id, time]));
+  const isCopy = ({ id }: SnapshotName): boolean => times.has(id);
+  const inTarget = await listBack(target, await target.snapshots({ newest: true }), (names) => names.some(isCopy));
+  const newest = Number(times.get(inTarget.findLast(isCopy)?.id ?? "") ?? 0);
   const point = { repository: target.config.id, name, address: target.store.address, at: Number(now), newest };
   const addition = { day: dayOf(now), record: { copies: [point] } };
   // From a read-only source, the copy must still learn where its knowledge ends.

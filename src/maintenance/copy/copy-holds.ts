@@ -13,12 +13,14 @@ export const isCopiedHold = ({ isExtended }: Hold): boolean => !isExtended;
 export async function copyHolds(source: Repository, target: Repository): Promise<void> {
   const holds = (await readHolds(source)).filter(isCopiedHold);
   if (holds.length === 0) return;
-  const present = new Set((await target.snapshots()).map(({ id }) => id));
   const copies = new Map((await readHolds(target)).map((hold) => [hold.snapshot, hold]));
-  for (const { snapshot, streams } of holds) {
+  const lacking = holds.filter(({ snapshot, streams }) => {
     const copy = copies.get(snapshot);
-    const isCovered = copy !== undefined && (copy.until === undefined || streams !== undefined);
-    if (isCovered || !present.has(snapshot)) continue;
+    return copy === undefined || (copy.until !== undefined && streams === undefined);
+  });
+  if (lacking.length === 0) return;
+  const present = new Set((await target.snapshots()).map(({ id }) => id));
+  for (const { snapshot, streams } of lacking.filter((hold) => present.has(hold.snapshot))) {
     const placing = streams ? placeSafetyHold(target, snapshot, streams.map(splitKey)) : holdSnapshot(target, snapshot);
     // Race with the target's retention. The next copy stores the snapshot again.
     await placing.catch(ignoring("SNAPSHOT_NOT_FOUND"));

@@ -110,7 +110,7 @@ async function noteSites(
 
 async function hasNewer(one: Repository, other: Repository): Promise<boolean> {
   const newestOf = async (repository: Repository): Promise<number> =>
-    (await repository.withSetAside.snapshots()).at(-1)?.time.getTime() ?? 0;
+    (await repository.withSetAside.snapshots({ newest: true })).at(-1)?.time.getTime() ?? 0;
   return (await newestOf(one)) > (await newestOf(other));
 }
 

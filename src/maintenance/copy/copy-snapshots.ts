@@ -12,6 +12,7 @@ import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { isDamage, mergeEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { SegmentSieve } from "../../repository/snapshots/segment-sieve.ts";
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
+import { listBack } from "../../repository/snapshots/shard-runs.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
 import type { Context } from "../../system/context.ts";
 import { chooseSnapshots } from "./choose-snapshots.ts";
@@ -77,8 +78,9 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   if (!options.dryRun) await copyCorrections(source, target);
   await using run = options.dryRun ? undefined : await Run.begin(target);
   const wanted = options.policy && (await findWantedBackups(source, options.policy, options.histories));
-  const partials = new PartialCopies(target, await target.snapshots());
-  const selection = await chooseSnapshots({ source, target, partials }, options, wanted?.snapshots);
+  const inTarget = await target.snapshots();
+  const partials = new PartialCopies(target, inTarget);
+  const selection = await chooseSnapshots({ source, inTarget, partials }, options, wanted?.snapshots);
   const { missing, there, near, accepted } = selection;
   let { leftOut } = selection;
   const results: CopiedSnapshot[] = [];
@@ -126,7 +128,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   const context = { source: reader, target, run, copied, sieve, writer: run.messages, signal, noteAfterBytes };
   const now = run.started.getTime();
   let copiedByOthers = 0;
-  const turns = await repackTurns({ source, target }, missing, { now, withinMs: defaultCompareWithinMs });
+  const turns = await repackTurns({ source, inTarget }, missing, { now, withinMs: defaultCompareWithinMs });
   const batch = new SnapshotBatch({ run, copied, copySites, onResult: settle, onExists: () => copiedByOthers++ });
   let hasPerStreamMarker = false;
   /** Returns a result only for a partial copy. The batch reports the others. */
@@ -183,7 +185,9 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   await copySites([...missing, ...there]);
   await copyCorrections(source, target);
   const chosen = new Set([...missing, ...there].map(({ id }) => id));
-  const newest = newestCover((await target.snapshots()).filter(({ id }) => chosen.has(id))).items;
+  const coverOf = (names: readonly SnapshotName[]) => newestCover(names.filter(({ id }) => chosen.has(id)));
+  const listed = await listBack(target, await target.snapshots({ newest: true }), (names) => coverOf(names).isComplete);
+  const newest = coverOf(listed).items;
   const streams = [...mergeEntries(await Array.fromAsync(readableSnapshots(target, newest))).values()];
   if (!options.areSetAside) await keepLatest(run, target, { streams, tool: options.tool, dropped });
   await copied.finish();
@@ -197,8 +201,9 @@ export async function copySnapshots(source: Repository, target: Repository, opti
 
 /** Gives the target's snapshots the times that were corrected in the source, so that both have the same order. */
 async function copyCorrections(source: Repository, target: Repository): Promise<void> {
-  await source.snapshots();
-  const moves = (await target.snapshots()).flatMap((name) => {
+  await source.snapshots({ newest: true });
+  // A short listing is enough to find the corrections that the target infers by itself.
+  const moves = (await target.snapshots({ newest: source.timeline.corrections.isEmpty })).flatMap((name) => {
     const time = source.timeline.corrections.ofId(name.id);
     return time === undefined || time.getTime() === name.time.getTime() ? [] : [{ name, time }];
   });

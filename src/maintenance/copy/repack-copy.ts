@@ -13,7 +13,7 @@ import { type CopiedStreams, copyPieces, planSnapshotCopy, type SnapshotCopyCont
  * those that are due, and the first one since a `backup --repack` all. `missing`: oldest first. Throws the stores' errors.
  */
 export async function repackTurns(
-  { source, target }: { readonly source: Repository; readonly target: Repository },
+  { source, inTarget }: { readonly source: Repository; readonly inTarget: readonly SnapshotName[] },
   missing: readonly SnapshotName[],
   { now, withinMs }: Omit<RepackTurn, "since">,
 ): Promise<ReadonlyMap<string, RepackTurn>> {
@@ -21,9 +21,8 @@ export async function repackTurns(
   if (missing.length === 0) return turns;
   const { corrections } = source.timeline;
   const repacks = (await readRepacks(source)).map(({ snapshot: id }) => Number(corrections.ofId(id) ?? timeOf(id)));
-  const there = await target.snapshots();
   for (const own of Map.groupBy(missing, shardKey).values()) {
-    const since = there.findLast(({ shard }) => overlaps(shard, own[0]?.shard))?.time.getTime() ?? 0;
+    const since = inTarget.findLast(({ shard }) => overlaps(shard, own[0]?.shard))?.time.getTime() ?? 0;
     const later = own.filter(({ time }) => time.getTime() > since);
     for (const { id } of later.slice(-1)) turns.set(id, { since, now, withinMs });
     for (const repack of repacks.filter((time) => time > since)) {

@@ -15,8 +15,11 @@ import { pendingPacks } from "../../repository/runs/prune-notes.ts";
 import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { listExpectedIds } from "../../repository/snapshots/receipts.ts";
 import { packsOf, type Snapshot, snapshotId } from "../../repository/snapshots/snapshot.ts";
+import { changedStore } from "../../repository/store/guarded-store.ts";
 import { verifyRepository } from "../../repository/verify/verify-repository.ts";
+import { sum } from "../../system/sum.ts";
 import { dayMs } from "../../time/duration.ts";
+import { copySite } from "./copy-sites.ts";
 import { copySnapshots } from "./copy-snapshots.ts";
 
 const tool = "relight test";
@@ -64,28 +67,43 @@ describe("a copy in batches", () => {
   after(() => story[Symbol.asyncDispose]());
 
   it("RP-140: writes two objects for each snapshot, and reads and writes them concurrently", async () => {
-    const measure = async (snapshots: readonly string[]) => {
-      const [reads, writes] = [new RoundTrips(), new RoundTrips()];
-      const target = await newTarget();
-      const { results } = await copySnapshots(watched(source, reads.watch), watched(target, writes.watch), { tool });
-      assert.deepEqual(
-        results.map(({ id }) => id),
-        snapshots,
-      );
-      assert.deepEqual(await listExpectedIds(target), snapshots);
-      const addedBytes = (await readSnapshots(target)).reduce((sum, snapshot) => sum + snapshot.addedBytes, 0);
-      assert.equal(
-        addedBytes,
-        (await target.packs()).reduce((sum, { bytes }) => sum + bytes, 0),
-      );
-      return { reads, writes, packs: (await target.packs()).length };
-    };
-    const { reads, writes, packs } = await measure(ids);
-    assert.equal(packs, 4);
+    const [reads, writes] = [new RoundTrips(), new RoundTrips()];
+    const target = await newTarget();
+    const { results } = await copySnapshots(watched(source, reads.watch), watched(target, writes.watch), { tool });
+    assert.deepEqual(
+      results.map(({ id }) => id),
+      ids,
+    );
+    assert.deepEqual(await listExpectedIds(target), ids);
+    const packs = await target.packs();
+    const addedBytes = (await readSnapshots(target)).map((snapshot) => snapshot.addedBytes);
+    assert.equal(sum(addedBytes), sum(packs.map(({ bytes }) => bytes)));
+    assert.equal(packs.length, 4);
     assert.ok(writes.requests.length < 2 * backups + 60, `${writes.requests.length} requests to the target`);
     assert.ok(writes.trips < 60, `${writes.trips} round trips to the target`);
     assert.ok(reads.requests.length < 5 * backups + 30, `${reads.requests.length} requests to the source`);
     assert.ok(reads.trips < 30, `${reads.trips} round trips to the source`);
+  });
+
+  it("lists all snapshots of the target once, and reads none of the source, if there is nothing to copy", async () => {
+    const store = new MemoryStore();
+    const target = await newTarget(store);
+    await copySite(source, target, { tool });
+    let listings = 0;
+    const counted = changedStore(store, {
+      listEnds: (prefix) => store.list(prefix),
+      list: (prefix) => {
+        if (prefix === "snapshots/") listings++;
+        return store.list(prefix);
+      },
+    });
+    const reads = new RoundTrips();
+    await copySite(watched(source, reads.watch), target.through(counted), { tool });
+    assert.equal(listings, 1);
+    assert.deepEqual(
+      reads.requests.filter(({ kind, name }) => kind === "get" && !name.startsWith("daily/")),
+      [],
+    );
   });
 
   it("RP-141: resumes after a crash at any write, and stores no message again once a snapshot was due", async () => {

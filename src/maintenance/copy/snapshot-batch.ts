@@ -1,12 +1,16 @@
+import type { RelightError } from "../../errors.ts";
 import type { Run } from "../../repository/runs/run.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { isDamage } from "../../repository/snapshots/latest-entries.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
 import { dayMs } from "../../time/duration.ts";
 import type { CopiedPieces } from "./copied-pieces.ts";
-import type { CopiedSnapshot } from "./copy-snapshots.ts";
 import type { SnapshotCopyPlan } from "./snapshot-copy.ts";
 import { snapshotWeight } from "./source-reader.ts";
+
+type BatchResult =
+  | { readonly id: string; readonly status: "copied"; readonly streams: number; readonly bytes: number }
+  | { readonly id: string; readonly status: "failed"; readonly error: RelightError };
 
 export interface BatchContext {
   readonly run: Run;
@@ -14,7 +18,7 @@ export interface BatchContext {
   /** Copies the site records that these snapshots name. */
   readonly copySites: (moments: readonly { readonly time: Date; readonly siteRecord: string }[]) => Promise<void>;
   /** Called in the order of the snapshots. */
-  readonly onResult: (result: CopiedSnapshot) => void;
+  readonly onResult: (result: BatchResult) => void;
   /** A concurrent copy, such as the agent's, has stored a snapshot since it was chosen. */
   readonly onExists: () => void;
 }

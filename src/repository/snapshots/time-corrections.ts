@@ -52,6 +52,10 @@ export class TimeCorrections {
     this.#byPack = Map.groupBy(pairs, ({ pack }) => pack);
   }
 
+  get isEmpty(): boolean {
+    return this.#byId.size === 0;
+  }
+
   /** Returns undefined if the time in the snapshot's id counts. */
   ofId(id: string): Date | undefined {
     const correction = this.#byId.get(id);

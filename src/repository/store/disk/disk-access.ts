@@ -26,6 +26,15 @@ export async function accessOf(directory: string): Promise<DiskAccess> {
   };
 }
 
+/**
+ * Whether a file that this process creates in the folder with mode 600 has this access already. Its group is that of the
+ * process or of the folder, depending on the system. Throws the errors of the file system.
+ */
+export async function isDefaultAccess(folder: string, { uid, gid, mode }: DiskAccess): Promise<boolean> {
+  if (mode !== 0o600 || uid !== process.geteuid?.() || gid !== process.getegid?.()) return false;
+  return gid === (await stat(folder)).gid;
+}
+
 /** Best effort: only root may give a file away, and some file systems have no owners. */
 export async function giveAccess(file: FileHandle, { uid, gid, mode }: DiskAccess): Promise<void> {
   await file.chown(uid, gid).catch(() => file.chown(-1, gid).catch(() => {}));

@@ -24,7 +24,7 @@ import {
   type Store,
   type StoredObject,
 } from "../store.ts";
-import { accessOf, type DiskAccess, giveAccess, giveFolderAccess } from "./disk-access.ts";
+import { accessOf, type DiskAccess, giveAccess, giveFolderAccess, isDefaultAccess } from "./disk-access.ts";
 
 /** The suffix of a file that is being written. Listings skip such files. */
 const partial = ".partial";
@@ -36,7 +36,7 @@ const configName = "config";
 
 /** The steps of a write that concurrent writes to one folder share. They are more than half of its system calls. */
 interface WrittenFolder {
-  readonly prepare: () => Promise<DiskAccess>;
+  readonly prepare: () => Promise<DiskAccess | undefined>;
   readonly sync: () => Promise<void>;
 }
 
@@ -124,7 +124,11 @@ export class DiskStore implements Store {
     }));
     try {
       const access = await folder.prepare();
-      await writeDurably(staged, pace ? pacedParts(bytes, pace) : bytes, (file) => giveAccess(file, access));
+      await writeDurably(
+        staged,
+        pace ? pacedParts(bytes, pace) : bytes,
+        access && ((file) => giveAccess(file, access)),
+      );
       if (!(await placeNewFile(staged, path))) throw objectExists(this, name);
       await folder.sync();
       if (name === configName) this.#config ??= Buffer.from(bytes);
@@ -135,8 +139,8 @@ export class DiskStore implements Store {
     }
   }
 
-  /** Creates the folder if it is missing, and returns the access for a new file. */
-  async #prepareFolder(path: string, isInSite: boolean): Promise<DiskAccess> {
+  /** Creates the folder if it is missing, and returns the access for a new file unless that is the default. */
+  async #prepareFolder(path: string, isInSite: boolean): Promise<DiskAccess | undefined> {
     const isNew = !(await isDirectory(path));
     // Check after the lookup, so that an unmount between the two cannot make an existing folder look new.
     await this.#checkMounted(`cannot write to ${path}`);
@@ -147,7 +151,7 @@ export class DiskStore implements Store {
     if (isNew && isInSite) await giveFolderAccess(dirname(path), access);
     // Best effort: what is left only takes space.
     await this.#tidy(path).catch(() => {});
-    return access;
+    return (await isDefaultAccess(path, access)) ? undefined : access;
   }
 
   async delete(name: string): Promise<void> {
