@@ -1,6 +1,7 @@
 // Helpers of the benchmarks: measure a command's time and peak memory, and print two programs side by side.
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { createInterface } from "node:readline";
 
 export interface Measured {
   readonly seconds: number;
@@ -33,10 +34,16 @@ function cpuOf(directory: string): number {
   return (Number(fields[11]) + Number(fields[12])) / 100;
 }
 
+interface MeasureOptions extends Pick<SpawnOptions, "env" | "cwd"> {
+  readonly onStart?: (pid: number) => void;
+  /** Gets each line of stderr. */
+  readonly onLine?: ((line: string) => void) | undefined;
+}
+
 /** Runs a command to its end. The kernel records the peak memory. */
 export async function measure(
   command: readonly string[],
-  { env, cwd, onStart }: Pick<SpawnOptions, "env" | "cwd"> & { readonly onStart?: (pid: number) => void } = {},
+  { env, cwd, onStart, onLine }: MeasureOptions = {},
 ): Promise<Measured> {
   const started = performance.now();
   const [program, ...args] = command;
@@ -53,6 +60,7 @@ export async function measure(
   child.stderr?.on("data", (data) => {
     said = (said + data).slice(-2000);
   });
+  if (onLine && child.stderr) createInterface(child.stderr).on("line", onLine);
   const timer = setInterval(() => {
     const usage = usageOf(pid);
     peak = Math.max(peak, usage?.peak ?? 0);

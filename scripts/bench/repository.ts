@@ -23,6 +23,7 @@ import { largeBucket, largeStream } from "./repository/one-stream.ts";
 import { searchAndExport, slowPatterns } from "./repository/read-messages.ts";
 import { memoryOfStreams, smallStreams, toCluster, toFarServer } from "./repository/restores.ts";
 import { smallCommands } from "./repository/small-commands.ts";
+import { smallObject } from "./repository/small-object.ts";
 
 /** These run if no case is named. Together they take ten minutes. */
 const usual: ReadonlyMap<string, BenchCase> = new Map([
@@ -43,6 +44,7 @@ const cases: ReadonlyMap<string, BenchCase> = new Map([
   ["memory-streams", memoryOfStreams],
   ["large-stream", largeStream],
   ["large-bucket", largeBucket],
+  ["small-object", smallObject],
   ["many-streams", manyStreams],
   ["incremental", incremental],
   ["agent", agent],

@@ -316,6 +316,17 @@ export class Repository implements Catalogue {
     }
   }
 
+  /**
+   * Reads a piece whose content is also stored elsewhere, with one range request. Returns undefined if that fails, and
+   * records no damage: a prune of an earlier release may have trimmed the piece away.
+   */
+  async readRedundantPiece(place: PiecePlace): Promise<Uint8Array | undefined> {
+    const pieces = await Array.fromAsync(this.#packs.readAll([place])).catch(
+      ignoring("OBJECT_MISSING", "REPOSITORY_DAMAGED"),
+    );
+    return pieces?.[0]?.[1];
+  }
+
   /** Reads many pieces in the given order. It is faster than `readPiece`, and throws the same errors. `isShared`: see {@link PackReader.readAll}. */
   async *readPieces<Place extends PiecePlace>(
     places: readonly Place[],

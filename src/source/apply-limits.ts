@@ -1,8 +1,13 @@
+import { bucketKind } from "../archive/read/bucket-content.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
+import type { MessageSelection } from "../formats/edit/message-filter.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import { limitOf, storedBytes } from "../jetstream/limit-of.ts";
+import { allObjectMetadata } from "../repository/snapshots/object-outline.ts";
 import { rollupIn } from "../repository/snapshots/segment-outline.ts";
+import { countIn } from "../repository/snapshots/segment-sieve.ts";
+import type { Segment } from "../repository/snapshots/stream-record.ts";
 
 /** A stream at a moment between two backups. */
 export interface BetweenBackups {
@@ -12,8 +17,10 @@ export interface BetweenBackups {
   readonly added: SequenceRanges;
   /** Messages of the earlier backup that the later one lacks. Only these can have been removed. */
   readonly gone: SequenceRanges;
-  /** Reads some of the messages, in ascending order. */
-  readonly read: (only: SequenceRanges, take: (batch: EntryBatch) => void) => Promise<void>;
+  /** Where the messages are stored, if that is known. Their sizes can show that `max_bytes` was not reached. */
+  readonly segments?: readonly Segment[];
+  /** Reads some of the messages, in ascending order. It may leave out those that `select` does not match. */
+  readonly read: (only: SequenceRanges, take: (batch: EntryBatch) => void, select?: MessageSelection) => Promise<void>;
 }
 
 /** Returns the messages that remain after the added ones have evicted older ones, as they did on the server. */
@@ -44,7 +51,10 @@ export async function overwritten({ config, live, added, gone, read }: BetweenBa
   let allRolledUpAt = 0;
   /** The added messages that a later rollup removed. */
   const rolledUp: number[][] = [];
-  await read(added, (batch) => {
+  // Clients roll up only the metadata of objects, so without a limit no chunk is overwritten.
+  const skipsChunks = bucketKind(config) === "objects" && !Number.isFinite(maxPerSubject);
+  const select = skipsChunks ? { subjects: [allObjectMetadata] } : undefined;
+  const takeAdded = (batch: EntryBatch): void => {
     for (let row = 0; row < batch.count; row++) {
       const subject = subjectOf(batch, row);
       const rollup = config.allow_rollup_hdrs && rollupOf(batch, row);
@@ -55,14 +65,16 @@ export async function overwritten({ config, live, added, gone, read }: BetweenBa
       if (rollup) rolledUp.push(values.newer.splice(0));
       values.newer.push(batch.rows.sequence[row] as number);
     }
-  });
+  };
+  await read(added, takeAdded, select);
   // With a limit of 1, an added message evicts every older one, so the surviving messages need not be read and counted.
   const candidates = maxPerSubject === 1 ? gone : live;
-  await read(candidates.difference(added).above(allRolledUpAt), (batch) => {
+  const takeOlder = (batch: EntryBatch): void => {
     for (let row = 0; row < batch.count; row++) {
       subjects.get(subjectOf(batch, row))?.older.push(batch.rows.sequence[row] as number);
     }
-  });
+  };
+  await read(candidates.difference(added).above(allRolledUpAt), takeOlder, select);
   const removed = [...subjects.values()].flatMap(({ room, older, newer }) => [
     ...older.filter((sequence) => gone.has(sequence)).slice(0, Math.max(0, older.length - room)),
     ...newer.slice(0, -maxPerSubject),
@@ -72,10 +84,10 @@ export async function overwritten({ config, live, added, gone, read }: BetweenBa
 }
 
 /** Finds the messages that `max_bytes` removed. */
-async function overBytes({ config, live, gone, read }: BetweenBackups): Promise<SequenceRanges> {
+async function overBytes({ config, live, gone, read, segments }: BetweenBackups): Promise<SequenceRanges> {
   const removed = new SequenceRanges();
   let excess = -limitOf(config.max_bytes);
-  if (!Number.isFinite(excess)) return removed;
+  if (!Number.isFinite(excess) || (segments && maxStoredBytes(segments, live) + excess <= 0)) return removed;
   await read(live, (batch) => {
     for (let row = 0; row < batch.count; row++) excess += storedBytes(batch, row, config);
   });
@@ -86,6 +98,14 @@ async function overBytes({ config, live, gone, read }: BetweenBackups): Promise<
     }
   });
   return removed;
+}
+
+/** More than a server adds to a message's subject, headers and payload. */
+const maxMessageOverhead = 40;
+
+function maxStoredBytes(segments: readonly Segment[], live: SequenceRanges): number {
+  const used = segments.filter((segment) => countIn(segment, live) > 0);
+  return used.reduce((sum, { bytes, messages }) => sum + bytes + messages * maxMessageOverhead, 0);
 }
 
 /** The lowest `count` sequences. Pure. */
@@ -105,4 +125,12 @@ const subjectOf = ({ kernels, rows }: EntryBatch, row: number): string =>
 function rollupOf({ kernels, rows }: EntryBatch, row: number): ReturnType<typeof rollupIn> {
   const at = (rows.offset[row] as number) + (rows.nameLength[row] as number);
   return rollupIn(kernels.bytes, at, at + (rows.headerLength[row] as number));
+}
+
+/** A limit may have been raised between two backups. The messages that came meanwhile must fit. */
+export function withHigherLimits(config: StreamConfig, later: StreamConfig): StreamConfig {
+  const raised = ["max_msgs", "max_bytes", "max_msgs_per_subject"].filter(
+    (name) => limitOf(later[name]) > limitOf(config[name]),
+  );
+  return { ...config, ...Object.fromEntries(raised.map((name) => [name, later[name]])) };
 }

@@ -1,5 +1,5 @@
 import type { ProvenArchive, ProveOptions } from "../archive/prove-archive.ts";
-import type { ReadOptions } from "../archive/read/message-source.ts";
+import type { ReadOptions, StreamIndex } from "../archive/read/message-source.ts";
 import type { ArchivedConsumer } from "../formats/archive/archive-report.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import type { ArchiveFacts } from "../formats/directory/archive-facts.ts";
@@ -32,6 +32,9 @@ export interface BackupSource {
    * the call, and `take` may change its rows. Throws at the first damage: what was passed before is then useless.
    */
   read(take: (batch: EntryBatch) => void, options: ReadOptions): AsyncGenerator<void, StreamEnd>;
+
+  /** Undefined if every lookup is a scan. */
+  index?(): Promise<StreamIndex | undefined>;
 
   /** Describes the newest backup of the same stream. Undefined: that is this one or is damaged, or the source knows no others. */
   newest?(signal?: AbortSignal): Promise<BackupDescription | undefined>;

@@ -1,5 +1,5 @@
 import { archivedConsumers, rolledBackNotes } from "../archive/captured-state.ts";
-import type { MessageSource, ReadOptions } from "../archive/read/message-source.ts";
+import type { MessageSource, ReadOptions, StreamIndex } from "../archive/read/message-source.ts";
 import { RelightError } from "../errors.ts";
 import type { ArchivedConsumer } from "../formats/archive/archive-report.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
@@ -22,6 +22,7 @@ import type { BackupDescription, BackupSource, ConsumerOutcome } from "./backup-
 import { consumersOfMoment } from "./consumers-of-moment.ts";
 import { momentWarnings, restoreWarnings } from "./moment-warnings.ts";
 import { consumersWithStartFloors } from "./stored-start-floors.ts";
+import { SegmentIndex } from "./stream-index.ts";
 import { type LostMessages, StreamReader } from "./stream-reader.ts";
 import { type LossRelation, plainState, type StreamState } from "./stream-state.ts";
 import { measureTail } from "./tail/measure-tail.ts";
@@ -181,6 +182,11 @@ export class RepositorySource implements BackupSource {
       : end;
   }
 
+  async index(): Promise<StreamIndex | undefined> {
+    if (this.firstSequence > 0) return undefined;
+    return new SegmentIndex(await this.#open(), (lost) => this.#reportDamage(lost));
+  }
+
   async newest(): Promise<BackupDescription | undefined> {
     const { entry: current, until } = this.state;
     const entry = (await this.#latest()).get(keyOf(current));
@@ -296,7 +302,8 @@ export const toMessageSource = (reader: StreamReader, only?: SequenceRanges): Me
   name: keyOf(reader.record),
   config: reader.record.config,
   isPart: only !== undefined,
-  read: (take, options) => reader.read(take, { ...options, only }),
+  index: only ? undefined : new SegmentIndex(reader),
+  read: (take, options) => reader.read(take, { ...options, only: only ?? options.only }),
 });
 
 /** Whether it is from the snapshots that `site move` has taken out of the target site's history. */

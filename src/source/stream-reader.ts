@@ -1,27 +1,31 @@
+import { bucketKind } from "../archive/read/bucket-content.ts";
 import type { ReadOptions } from "../archive/read/message-source.ts";
 import { batchCutAfter } from "../archive/read/whole-batches.ts";
 import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { MessageFilter } from "../formats/edit/message-filter.ts";
 import { moveRow } from "../formats/edit/move-row.ts";
+import { parseRfc3339 } from "../formats/rfc3339.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
-import { limitOf, removesAcknowledged } from "../jetstream/limit-of.ts";
+import { removesAcknowledged } from "../jetstream/limit-of.ts";
 import { partOf } from "../repository/log/chains.ts";
 import { objectOf, type PiecePlace } from "../repository/packs/pack-writer.ts";
 import type { Repository } from "../repository/repository.ts";
 import { isDamage } from "../repository/snapshots/latest-entries.ts";
+import { ObjectSubjects } from "../repository/snapshots/object-outline.ts";
 import { onlySequences, SegmentReader } from "../repository/snapshots/segment-reader.ts";
+import { countIn } from "../repository/snapshots/segment-sieve.ts";
 import {
   isOtherBranch,
   type Segment,
   type StreamRecord,
   withRemovedMessages,
 } from "../repository/snapshots/stream-record.ts";
-import { freeMemory } from "../system/free-memory.ts";
-import { applyLimits, type BetweenBackups } from "./apply-limits.ts";
+import { applyLimits, type BetweenBackups, withHigherLimits } from "./apply-limits.ts";
 import { type BetweenRecords, betweenRecords } from "./between-records.ts";
-
+import { sequencesAfter } from "./messages-after.ts";
 import { probeSegments } from "./probed-segments.ts";
+import { readSegments } from "./read-segments.ts";
 import type { StreamState } from "./stream-state.ts";
 
 export interface ReadStreamOptions extends ReadOptions {
@@ -233,11 +237,12 @@ export class StreamReader {
     };
   }
 
-  #withinLimits(stream: Omit<BetweenBackups, "read">): Promise<SequenceRanges> {
+  #withinLimits(stream: Omit<BetweenBackups, "read" | "segments">): Promise<SequenceRanges> {
     return applyLimits({
       ...stream,
-      read: async (only, take) => {
-        for await (const _segment of this.#read(sharedScanner(), take, { only }));
+      segments: this.segments,
+      read: async (only, take, select) => {
+        for await (const _segment of this.scan(take, { only, select }));
       },
     });
   }
@@ -245,6 +250,11 @@ export class StreamReader {
   /** In ascending order. */
   get segments(): readonly Segment[] {
     return this.#parts.flatMap(({ segments }) => segments);
+  }
+
+  /** Unlike `sequences`, this reads nothing, and so may include messages after the point in time. */
+  get live(): SequenceRanges {
+    return this.#parts.reduce((all, { live }) => all.union(live), new SequenceRanges());
   }
 
   /** No message has a higher sequence. */
@@ -270,6 +280,11 @@ export class StreamReader {
     return this.#read(new SegmentReader(options.kernels), take, options);
   }
 
+  /** Like `read`, with a shared decoder for many short reads. `take` must not read in turn. */
+  scan(take: (batch: EntryBatch) => void, options: ReadStreamOptions): AsyncGenerator<void> {
+    return this.#read(sharedScanner(), take, options);
+  }
+
   async *#read(
     decoder: SegmentReader,
     take: (batch: EntryBatch) => void,
@@ -278,6 +293,8 @@ export class StreamReader {
     const { select = {}, only, signal, onRead, onLost, isProbe, checksHashes } = options;
     const { firstSequence = 0, lastSequence = Number.POSITIVE_INFINITY } = select;
     const filter = new MessageFilter(select);
+    const objects = checksHashes ? undefined : ObjectSubjects.of(select.subjects);
+    const isObjectStore = bucketKind(this.record.config) === "objects";
     let bytes = 0;
     for (const part of this.#parts) {
       const selected = only ? part.live.intersection(only) : part.live;
@@ -285,24 +302,27 @@ export class StreamReader {
         const count = filter.keep(this.#dropAbsentRows(batch, selectedInSegment));
         if (count > 0) take({ ...batch, count });
       };
-      const isWanted = ({ first, last }: Segment): boolean =>
-        last >= firstSequence && first <= lastSequence && selected.countUpTo(last) > selected.countUpTo(first - 1);
+      const isWanted = (segment: Segment): boolean => {
+        const isInRange = segment.last >= firstSequence && segment.first <= lastSequence;
+        return isInRange && countIn(segment, selected) > 0 && (objects?.mayBeIn(segment, selected) ?? true);
+      };
       let segments = part.segments.filter(isWanted);
       // A retry loop. After an error, reading resumes at the segments' new location, or after the damaged segment.
       for (let segmentIndex = 0; segmentIndex < segments.length;) {
         try {
-          const rest = segments.slice(segmentIndex);
-          const pieces = isProbe
-            ? probeSegments(this.#repository, rest)
-            : this.#repository.readPieces(rest, { isShared: true });
-          for await (const [segment, segmentData] of pieces) {
+          const pieces = readSegments(this.#repository, segments.slice(segmentIndex), {
+            objects,
+            isProbe,
+            isObjectStore,
+          });
+          for await (const [segment, segmentData, isMetadataPiece] of pieces) {
             signal?.throwIfAborted();
             if (checksHashes && this.#repository.hash.ofSegment(segmentData) !== segment.name)
               throw damagedSegment(this.record.stream, segment);
             const selectedInSegment = segment.isPart ? selected.above(segment.first - 1).upTo(segment.last) : selected;
             const decodedCount = decoder.read(segmentData, (batch) => takeSelected(batch, selectedInSegment));
-            if (!isProbe) freeMemory(segmentData);
-            if (decodedCount !== segment.messages) throw damagedSegment(this.record.stream, segment);
+            if (decodedCount !== segment.messages && !isMetadataPiece)
+              throw damagedSegment(this.record.stream, segment);
             segmentIndex++;
             bytes += segment.length;
             onRead?.(bytes);
@@ -341,25 +361,23 @@ export class StreamReader {
    * the repository throws.
    */
   async sequences(): Promise<SequenceRanges> {
-    const untilNs = this.#untilNs;
-    let sequences = this.#parts.reduce((all, { live }) => all.union(live), new SequenceRanges());
-    if (untilNs === undefined) return sequences;
-    for (const segment of this.segments.toReversed()) {
-      if (segment.firstTime > Number(untilNs / 1_000_000_000n)) {
-        sequences = sequences.difference(SequenceRanges.from([[segment.first, segment.last]]));
-        continue;
+    const timeNs = this.#untilNs;
+    if (timeNs === undefined) return this.live;
+    const { config, state } = this.record;
+    const lastTimeNs = parseRfc3339(state.last_ts) ?? 0n;
+    const knownEarlier = lastTimeNs > 0n && lastTimeNs <= timeNs ? state.last_seq : 0;
+    const isShared = bucketKind(config) !== "objects";
+    const later = await sequencesAfter(this.segments, { timeNs, knownEarlier }, async (segment) => {
+      const inSegment = new SequenceRanges();
+      for await (const [, entries] of probeSegments(this.#repository, [segment], { isShared })) {
+        sharedScanner().read(entries, ({ rows, count }) => {
+          for (let row = 0; row < count; row++)
+            if ((rows.timestamp[row] as bigint) > timeNs) inSegment.append(rows.sequence[row] as number);
+        });
       }
-      const tooNew = new SequenceRanges();
-      const entries = await this.#repository.readPiece(segment);
-      sharedScanner().read(entries, ({ rows, count }) => {
-        for (let row = 0; row < count; row++) {
-          if ((rows.timestamp[row] as bigint) > untilNs) tooNew.append(rows.sequence[row] as number);
-        }
-      });
-      if (tooNew.count === 0) break;
-      sequences = sequences.difference(tooNew);
-    }
-    return sequences;
+      return inSegment;
+    });
+    return this.live.difference(later);
   }
 
   /** Removes the rows of messages that the stream did not have. */
@@ -373,14 +391,6 @@ export class StreamReader {
       if ((rows.timestamp[row] as bigint) <= untilNs) moveRow(rows, row, count++);
     return { ...batch, count };
   }
-}
-
-/** A limit may have been raised between two backups. The messages that came meanwhile must fit. */
-function withHigherLimits(config: StreamRecord["config"], later: StreamRecord["config"]): StreamRecord["config"] {
-  const raised = ["max_msgs", "max_bytes", "max_msgs_per_subject"].filter(
-    (name) => limitOf(later[name]) > limitOf(config[name]),
-  );
-  return { ...config, ...Object.fromEntries(raised.map((name) => [name, later[name]])) };
 }
 
 export function damagedSegment(stream: string, { first, last, pack }: Segment): RelightError {

@@ -45,6 +45,8 @@ export interface RunOptions {
   readonly program?: string | undefined;
   /** The exit code that the command must have. Default: 0. */
   readonly code?: number;
+  /** Gets each line of the command's stderr. */
+  readonly onLine?: ((line: string) => void) | undefined;
   /** What the servers still have to do after the command. It counts as the command's time. */
   readonly afterwards?: (() => Promise<void>) | undefined;
 }
@@ -168,7 +170,7 @@ export class Bench {
   }
 
   async #measure(command: readonly string[], options: RunOptions): Promise<Run> {
-    const { servers = [], code = 0, afterwards, program } = options;
+    const { servers = [], code = 0, afterwards, program, onLine } = options;
     const serverCpu = (): number => servers.reduce((sum, { pid }) => sum + (usageOf(pid)?.cpu ?? 0), 0);
     // The user's contexts and notes must neither change a run nor be changed by it.
     const kept = Object.entries(process.env).filter(([name]) => !/^(NATS_|RESTIC_|NODE_COMPILE_CACHE)/.test(name));
@@ -186,6 +188,7 @@ export class Bench {
     let temporary = 0;
     const running = measure(command, {
       env,
+      onLine,
       onStart: (started) => {
         pid = started;
       },

@@ -1,5 +1,6 @@
 import { createHash, type Hash } from "node:crypto";
 import { jsonIn } from "../../formats/json/server-json.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { countText } from "../../text/text.ts";
 import { KeyList } from "./key-list.ts";
 import {
@@ -8,6 +9,8 @@ import {
   copiedMessages,
   type MessageSource,
   type ReadOptions,
+  type StreamIndex,
+  type WantedChunks,
 } from "./message-source.ts";
 
 export type BucketKind = "key-value" | "objects";
@@ -44,6 +47,8 @@ export interface BucketObject {
   readonly digest: string | undefined;
   /** What is wrong with the object; undefined if all chunks exist and the digest matches. */
   readonly problem: string | undefined;
+  /** Set if its chunks were counted but not read, so that its size and digest were not checked. */
+  readonly unverified?: true;
   /** Another name of the same chunks, as in the middle of a rename. A client that deletes one destroys both. */
   readonly sharesChunksWith?: string;
 }
@@ -73,6 +78,20 @@ export interface ObjectMeta {
 /** The description of an object; undefined where the message is none. */
 export function objectDescription({ payload }: Pick<ArchivedMessage, "payload">): ObjectMeta | undefined {
   return jsonIn<ObjectMeta>(Buffer.from(payload).toString("utf8"));
+}
+
+/** The chunks that an object's metadata refers to. Undefined if it has none. */
+export function chunksOf(
+  { subject, sequence }: Pick<ArchivedMessage, "subject" | "sequence">,
+  { nuid = "", chunks = 0, size = 0 }: ObjectMeta,
+): WantedChunks | undefined {
+  if (!(chunks > 0)) return undefined;
+  return {
+    subject: subject.replace(/^(\$O\.[^.]+)\..*/s, (_, root) => `${root}.C.${nuid}`),
+    count: chunks,
+    bytes: size,
+    sequence,
+  };
 }
 
 /** Collects the objects of an object store from its messages, and checks their digests. */
@@ -106,7 +125,29 @@ export class ObjectList {
     }
   }
 
-  objects(): readonly BucketObject[] {
+  /** The subjects of all metadata. */
+  get metadataPattern(): string {
+    return `${this.#metaPrefix}>`;
+  }
+
+  /** By subject, how many chunks the metadata announces. NaN, which equals no count, if two objects disagree on it. */
+  expectedChunks(): ReadonlyMap<string, number> {
+    const counts = new Map<string, number>();
+    for (const { meta } of this.#metas.values()) {
+      if (!meta || !hasContent(meta)) continue;
+      const subject = this.#chunkSubject(meta);
+      const count = meta.chunks ?? 0;
+      counts.set(subject, (counts.get(subject) ?? count) === count ? count : Number.NaN);
+    }
+    return counts;
+  }
+
+  #chunkSubject({ nuid = "" }: ObjectMeta): string {
+    return this.#chunkPrefix + nuid;
+  }
+
+  /** `readSubjects`: only the chunks of these objects were added, and the others are known to be complete. */
+  objects(readSubjects?: ReadonlySet<string>): readonly BucketObject[] {
     const used = new Set<string>();
     const owners = new Map<string | undefined, string>();
     const objects = [...this.#metas].map(([subject, { meta, message }]): BucketObject => {
@@ -115,6 +156,7 @@ export class ObjectList {
       const hasChunks = !meta?.deleted && (meta?.chunks ?? 0) > 0;
       const owner = hasChunks ? owners.get(meta?.nuid) : undefined;
       if (hasChunks) owners.set(meta?.nuid, name);
+      const isUnread = meta && hasChunks && hasContent(meta) && readSubjects?.has(this.#chunkSubject(meta)) === false;
       return {
         name,
         bytes: meta?.size ?? 0,
@@ -123,7 +165,8 @@ export class ObjectList {
         sequence: message.sequence,
         time: message.time,
         digest: meta?.digest,
-        problem: meta ? this.#problem(meta) : "object metadata is not valid JSON",
+        problem: isUnread ? undefined : this.#problem(meta),
+        ...(isUnread && { unverified: true }),
         ...(owner !== undefined && { sharesChunksWith: owner }),
       };
     });
@@ -144,8 +187,10 @@ export class ObjectList {
     return objects.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  #problem({ nuid = "", size = 0, chunks = 0, digest, deleted, options }: ObjectMeta): string | undefined {
-    if (deleted || options?.link) return undefined;
+  #problem(meta: ObjectMeta | undefined): string | undefined {
+    if (!meta) return "object metadata is not valid JSON";
+    if (!hasContent(meta)) return undefined;
+    const { nuid = "", size = 0, chunks = 0, digest } = meta;
     const found = this.#chunks.get(nuid);
     if ((found?.count ?? 0) !== chunks) return `expected ${countText(chunks, "chunk")} but found ${found?.count ?? 0}`;
     if ((found?.bytes ?? 0) !== size) return `expected ${size} bytes but found ${found?.bytes ?? 0}`;
@@ -153,6 +198,8 @@ export class ObjectList {
     return matchesDigest(digest, finish(found)) ? undefined : "digest mismatch";
   }
 }
+
+const hasContent = ({ deleted, options }: ObjectMeta): boolean => !deleted && !options?.link;
 
 /** `hash`: SHA-256 in base64url. Some clients pad that text, some do not. */
 export const matchesDigest = (digest: string, hash: string | undefined): boolean =>
@@ -201,15 +248,43 @@ export async function readKeys(
   return list;
 }
 
-/** Reads the objects of an object store, and checks their digests. Throws what reading its messages throws. */
+/**
+ * Lists the objects of an object store. A source with an index only counts the chunks, and any other checks the digests
+ * too. Throws what reading its messages throws.
+ */
 export async function readObjects(
-  { read }: Pick<MessageSource, "read">,
+  { read, index }: Pick<MessageSource, "read" | "index">,
   config: BucketConfig,
   options: ReadOptions = {},
 ): Promise<readonly BucketObject[]> {
+  const isFiltered = Object.values(options.select ?? {}).some((value) => value !== undefined);
+  const listed = index && !isFiltered && (await listByMetadata(read, index, config, options.signal));
+  if (listed) return listed;
   const list = new ObjectList(config);
   for await (const messages of copiedMessages(read, options)) for (const message of messages) list.add(message);
   return list.objects();
+}
+
+/** Reads the chunks of only those objects whose count is wrong. Undefined if the index cannot tell which those are. */
+async function listByMetadata(
+  read: MessageSource["read"],
+  index: StreamIndex,
+  config: BucketConfig,
+  signal: AbortSignal | undefined,
+): Promise<readonly BucketObject[] | undefined> {
+  const list = new ObjectList(config);
+  const metadata = new SequenceRanges();
+  for await (const messages of copiedMessages(read, { select: { subjects: [list.metadataPattern] }, signal })) {
+    for (const message of messages) {
+      list.add(message);
+      metadata.append(message.sequence);
+    }
+  }
+  const suspects = await index.auditChunks(list.expectedChunks(), metadata);
+  if (!suspects) return undefined;
+  for await (const chunks of copiedMessages(read, { only: suspects.sequences, signal }))
+    for (const chunk of chunks) list.add(chunk);
+  return list.objects(suspects.subjects);
 }
 
 export const isBucketName = (stream: string): boolean => /^(?:KV|OBJ)_/.test(stream);

@@ -36,8 +36,36 @@ export interface MessageSource {
   readonly config: (BucketConfig & { readonly allow_atomic?: unknown }) | undefined;
   /** It has only some messages of its stream. */
   readonly isPart?: boolean;
+  /** Without it, every lookup is a scan. */
+  readonly index?: StreamIndex | undefined;
   /** Passes the selected messages to `take`, in ascending order, and yields after each part. */
   readonly read: (take: (batch: EntryBatch) => void, options: ReadOptions) => AsyncGenerator<void>;
+}
+
+/** The chunks of one object. */
+export interface WantedChunks {
+  readonly subject: string;
+  readonly count: number;
+  readonly bytes: number;
+  /** The sequence of the object's metadata. */
+  readonly sequence: number;
+}
+
+/** Shortcuts to keys and objects. Where a method returns undefined, the caller falls back to a scan. */
+export interface StreamIndex {
+  /** The newest message with one of these subjects. Only a scan proves that there is none. */
+  findNewest(subjects: readonly string[], signal?: AbortSignal): Promise<ArchivedMessage | undefined>;
+  /** The sequences of the chunks of these objects, for `ReadOptions.only`. */
+  locateChunks(objects: readonly WantedChunks[], signal?: AbortSignal): Promise<SequenceRanges | undefined>;
+  /**
+   * Compares the number of chunks with the expected one for each subject, without reading them. `metadata`: the
+   * sequences of the other messages. Returns the expected subjects that may differ, and the sequences of their chunks and
+   * of all orphaned ones.
+   */
+  auditChunks(
+    expected: ReadonlyMap<string, number>,
+    metadata: SequenceRanges,
+  ): Promise<{ readonly subjects: ReadonlySet<string>; readonly sequences: SequenceRanges } | undefined>;
 }
 
 /** Yields copies of the selected messages, a few at a time. */

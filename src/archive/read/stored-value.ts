@@ -2,7 +2,7 @@ import { RelightError } from "../../errors.ts";
 import { isoTime } from "../../formats/directory/archive-facts.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
 import { isKeyMarker } from "../../formats/header-block.ts";
-import { bucketKind, ObjectList, objectDescription } from "./bucket-content.ts";
+import { bucketKind, chunksOf, ObjectList, objectDescription } from "./bucket-content.ts";
 import { type ArchivedMessage, type BucketConfig, copiedMessages, type MessageSource } from "./message-source.ts";
 
 /** What a person asks for: a sequence, or the name of a key or an object. */
@@ -17,9 +17,12 @@ export async function findValue(
   wanted: WantedValue,
   signal?: AbortSignal,
 ): Promise<ArchivedMessage> {
-  let found: ArchivedMessage | undefined;
   const select = selectionForValue(source, wanted);
-  for await (const messages of copiedMessages(source.read, { select, signal })) found = messages.at(-1) ?? found;
+  let found = select.subjects && (await source.index?.findNewest(select.subjects, signal));
+  // The index can miss an object that was renamed, also onto a deleted name. For keys it is exact.
+  const isExact = source.index && source.config && bucketKind(source.config) === "key-value" && "name" in wanted;
+  if (!isExact && (!found || isDeletion(found)))
+    for await (const messages of copiedMessages(source.read, { select, signal })) found = messages.at(-1) ?? found;
   const what = "name" in wanted ? `"${wanted.name}"` : `message ${wanted.sequence}`;
   if (!found) throw new RelightError("MESSAGE_NOT_FOUND", `${what} not found in ${source.name}`);
   if ("name" in wanted && isDeletion(found)) {
@@ -30,15 +33,17 @@ export async function findValue(
 
 /** Yields the parts of a described object. Throws ARCHIVE_DAMAGED at the end if they differ from the upload. */
 export async function* objectContent(
-  { name, config, read }: MessageSource,
+  { name, config, read, index }: MessageSource,
   description: ArchivedMessage,
   signal?: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
-  const { nuid = "", chunks = 0, options } = objectDescription(description) ?? {};
-  if (options?.link) throw new RelightError("USAGE", `the requested object in ${name} is a link to another object`);
+  const object = objectDescription(description) ?? {};
+  if (object.options?.link)
+    throw new RelightError("USAGE", `the requested object in ${name} is a link to another object`);
   const list = new ObjectList(config as BucketConfig);
-  const subject = description.subject.replace(/\.M\..*/, `.C.${nuid}`);
-  const parts = chunks > 0 ? copiedMessages(read, { select: { subjects: [subject] }, signal }) : [];
+  const chunks = chunksOf(description, object);
+  const only = chunks && (await index?.locateChunks([chunks], signal));
+  const parts = chunks ? copiedMessages(read, { select: { subjects: [chunks.subject] }, only, signal }) : [];
   for await (const messages of parts) {
     for (const message of messages) {
       list.add(message);

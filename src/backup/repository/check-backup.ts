@@ -6,6 +6,7 @@ import { sequenceDifference } from "../../formats/compare-outlines.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Difference } from "../../repository/reports/differences.ts";
+import { storeSegment } from "../../repository/snapshots/metadata-piece.ts";
 import type { CutSegment } from "../../repository/snapshots/segment-cutter.ts";
 import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -138,8 +139,8 @@ async function compareRanges(
     // `run.survivors` keeps rewritten old messages in separate packs from new ones.
     const writer = repack?.packs.has(stored.pack) ? repack.writer : run.survivors;
     replacements.set(stored, []);
-    for (const { content, marks: _marks, ...metadata } of fromServer) {
-      replacements.get(stored)?.push({ ...metadata, ...(await writer.add(content)) });
+    for (const { marks: _marks, ...segment } of fromServer) {
+      replacements.get(stored)?.push(await storeSegment(writer, segment));
     }
   };
   const onCompared = async (stored: Segment, fromServer: readonly CutSegment[]): Promise<void> => {

@@ -4,6 +4,7 @@
 import { isRelightError } from "../../errors.ts";
 import type { PieceWriter } from "../../repository/snapshots/catalogue.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { storeSegment } from "../../repository/snapshots/metadata-piece.ts";
 import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import { SegmentSieve } from "../../repository/snapshots/segment-sieve.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -162,8 +163,8 @@ async function fromRepository(
   progress.expect(leaving.reduce((sum, { bytes }) => sum + bytes, 0));
   for await (const [segment, stored] of repository.readPieces(leaving, { isShared: true })) {
     signal?.throwIfAborted();
-    const { content, ...metadata } = sieve.keep(segment, stored, record.live);
-    replaced.set(segment, metadata.messages > 0 ? [{ ...metadata, ...(await writer.add(content)) }] : []);
+    const kept = sieve.keep(segment, stored, record.live);
+    replaced.set(segment, kept.messages > 0 ? [await storeSegment(writer, kept)] : []);
     progress.read(segment.bytes);
     await progress.room();
   }

@@ -3,6 +3,7 @@ import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { reuse } from "../../repository/snapshots/build-area.ts";
 import type { PieceWriter } from "../../repository/snapshots/catalogue.ts";
 import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
+import { storeSegment } from "../../repository/snapshots/metadata-piece.ts";
 import { type CutSegment, SegmentCutter } from "../../repository/snapshots/segment-cutter.ts";
 import type { MessageMark, Segment } from "../../repository/snapshots/stream-record.ts";
 import type { ProgressNotes } from "./progress-notes.ts";
@@ -84,13 +85,11 @@ export class SegmentStore {
   }
 
   #store(segment: CutSegment): void {
-    const { content, marks, ...metadata } = segment;
+    const { marks, ...unstored } = segment;
     this.#progress?.read(segment.bytes);
     this.#cutMarks = [...this.#cutMarks.slice(-1), marks];
     const existing = this.#existingByName.get(segment.name);
-    const stored = existing
-      ? Promise.resolve(existing)
-      : this.#writer.add(content).then((place) => ({ ...metadata, ...place }));
+    const stored = existing ? Promise.resolve(existing) : storeSegment(this.#writer, unstored);
     const index = this.#allWrites.push(stored) - 1;
     this.#placed.push(undefined);
     this.#pendingWrites.add(stored);
@@ -98,7 +97,7 @@ export class SegmentStore {
     const settled = stored.then(
       (placed) => {
         this.#pendingWrites.delete(stored);
-        reuse(content);
+        reuse(segment.content);
         this.#placed[index] = { segment: placed, marks };
         if (!existing) this.#progress?.stored(segment.bytes);
       },

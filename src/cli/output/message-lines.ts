@@ -71,14 +71,24 @@ export function keyTable(keys: Iterable<BucketKey>): Iterable<string> {
 export function objectTable(objects: Iterable<BucketObject>): Iterable<string> {
   return renderPages(
     ["Object", "Size", { title: "Chunks", dropOrder: 1 }, { title: "Time", dropOrder: 2 }, "State"],
-    pagesOf(objects, ({ name, bytes, chunks, time, deleted, problem }) => [
+    pagesOf(objects, ({ name, bytes, chunks, time, ...state }) => [
       name,
       formatBytes(bytes),
       String(chunks),
       time === 0n ? "" : (isoTime(time) ?? ""),
-      problem ?? (deleted ? "deleted" : "✓ digest verified"),
+      objectState(state),
     ]),
   );
+}
+
+function objectState({
+  problem,
+  deleted,
+  unverified,
+}: Pick<BucketObject, "problem" | "deleted" | "unverified">): string {
+  if (problem !== undefined) return problem;
+  if (deleted) return "deleted";
+  return unverified ? "✓ all chunks present" : "✓ digest verified";
 }
 
 /** Splits rows into pages. There is always one, which may be empty. */

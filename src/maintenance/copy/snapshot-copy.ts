@@ -6,6 +6,7 @@ import type { Run } from "../../repository/runs/run.ts";
 import type { PieceWriter } from "../../repository/snapshots/catalogue.ts";
 import { hashMessage } from "../../repository/snapshots/keyed-hash.ts";
 import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { storeSegment } from "../../repository/snapshots/metadata-piece.ts";
 import { NeededRecords } from "../../repository/snapshots/needed-records.ts";
 import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import { type SegmentSieve, sequencesInSegment } from "../../repository/snapshots/segment-sieve.ts";
@@ -189,7 +190,7 @@ async function copySegment(
   { key, segment, live, isThere, marks }: WantedSegment,
 ): Promise<void> {
   const stored = await source.readPiece(segment);
-  const { content, ...about } = sieve.keep(segment, stored, live);
+  const kept = sieve.keep(segment, stored, live);
   if (marks.length > 0) {
     const known = new Map(marks.map(({ sequence, mark }) => [sequence, mark]));
     sieve.reader.read(stored, (batch) => {
@@ -200,8 +201,8 @@ async function copySegment(
     });
   }
   if (isThere) return;
-  const copy = { ...about, ...(await writer.add(content)) };
-  copied.segments.set(key, { copy, only: about.messages < segment.messages ? live : undefined });
+  const copy = await storeSegment(writer, kept);
+  copied.segments.set(key, { copy, only: kept.messages < segment.messages ? live : undefined });
 }
 
 async function copyRecord(

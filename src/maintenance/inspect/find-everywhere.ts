@@ -3,6 +3,7 @@ import { type ArchivedMessage, archivedMessages } from "../../archive/read/messa
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { MessageSelection } from "../../formats/edit/message-filter.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { Change } from "../../repository/log/change.ts";
 import { type LogName, listLog } from "../../repository/log/log-names.ts";
 import { readLog } from "../../repository/log/log-object.ts";
@@ -11,6 +12,8 @@ import type { Repository } from "../../repository/repository.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { isDamage, keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import { readWithoutChunks, type SegmentEntries } from "../../repository/snapshots/metadata-piece.ts";
+import { ObjectSubjects } from "../../repository/snapshots/object-outline.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -133,8 +136,12 @@ async function* findInStream(
   { select = {}, signal, onRead }: FindOptions,
 ): AsyncGenerator<FoundMessage> {
   const segments = new Map<string, { readonly segment: Segment; readonly owners: [StreamRecord, Version][] }>();
-  const isSelected = ({ first, last }: Segment): boolean =>
-    last >= (select.firstSequence ?? 0) && first <= (select.lastSequence ?? Number.POSITIVE_INFINITY);
+  const objects = ObjectSubjects.of(select.subjects);
+  const isSelected = (segment: Segment): boolean => {
+    const { first, last } = segment;
+    const isInRange = last >= (select.firstSequence ?? 0) && first <= (select.lastSequence ?? Number.POSITIVE_INFINITY);
+    return isInRange && (objects?.mayBeIn(segment, SequenceRanges.from([[first, last]])) ?? true);
+  };
   for (const segment of followed.filter(isSelected)) segments.set(pieceLocationKey(segment), { segment, owners: [] });
   for (const version of versions) {
     const record = await repository.readRecord(version.place);
@@ -150,7 +157,10 @@ async function* findInStream(
   const waiting = new Map<string, { readonly message: ArchivedMessage; readonly versions: Set<Version> }>();
   let done = 0;
   const inOrder = [...segments.values()].map(({ segment }) => segment).sort((a, b) => a.first - b.first);
-  for await (const [segment, entries] of repository.readPieces(inOrder)) {
+  const pieces: AsyncIterable<SegmentEntries> = objects?.isMetadataOnly
+    ? readWithoutChunks(repository, inOrder)
+    : repository.readPieces(inOrder);
+  for await (const [segment, entries, isMetadataPiece] of pieces) {
     const { owners = [] } = segments.get(pieceLocationKey(segment)) ?? {};
     signal?.throwIfAborted();
     yield* ready(segment.first);
@@ -166,7 +176,7 @@ async function* findInStream(
       }
     };
     const found = reader.read(entries, (batch) => filter.add(batch, take));
-    if (found !== segment.messages) throw damagedSegment(stream, segment);
+    if (found !== segment.messages && !isMetadataPiece) throw damagedSegment(stream, segment);
     await filter.flush(take);
     done += segment.length;
     onRead?.(stream, done, total);

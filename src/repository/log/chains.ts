@@ -152,7 +152,7 @@ function segmentsOf(changes: readonly Change[], held: ReadonlyMap<string, readon
 export function partOf(segment: Segment, first: number, last: number): readonly Segment[] {
   if (segment.last < first || segment.first > last || first > last) return [];
   if (segment.first >= first && segment.last <= last) return [segment];
-  const { slices: _slices, rollups: _rollups, largest: _largest, ...rest } = segment;
+  const { slices: _slices, rollups: _rollups, largest: _largest, chunks: _chunks, ...rest } = segment;
   return [{ ...rest, first: Math.max(first, segment.first), last: Math.min(last, segment.last), isPart: true }];
 }
 

@@ -69,9 +69,13 @@ export class PackWriter {
     this.#getKey = getKey;
   }
 
-  /** Returns the piece's location. The piece is durable only after `finish`. Waits if the store falls behind. */
-  async add(content: Uint8Array): Promise<PiecePlace> {
+  /**
+   * Returns the piece's location. The piece is durable only after `finish`. Waits if the store falls behind.
+   * `companion`: a small second piece that must be in the same pack.
+   */
+  async add(content: Uint8Array, companion?: Uint8Array): Promise<PiecePlace & { readonly companion?: PiecePlace }> {
     const { isLean } = this;
+    const compressedCompanion = companion && compressNow(companion);
     const compressed = isLean ? compressNow(content) : await compress(content);
     // Backpressure: each upload holds a whole pack in memory.
     const maxUploads = isLean ? 1 : concurrency;
@@ -84,12 +88,14 @@ export class PackWriter {
       const pack = await opening;
       // Race: another call may have closed the pack during the await. Retry with the next one.
       if (this.#currentPack !== opening) continue;
-      const range = pack.add(compressed);
+      const id = pack.name.slice(packPrefix.length);
+      const place = { pack: id, ...pack.add(compressed) };
+      const companionRange = compressedCompanion && pack.add(compressedCompanion);
       this.storedBytes += pack.bytes - this.#currentPackBytes;
       this.#currentPackBytes = pack.bytes;
       if (isLean) freeMemory(compressed);
       if (pack.bytes >= targetPackBytes) this.#startUpload(pack);
-      return { pack: pack.name.slice(packPrefix.length), ...range };
+      return companionRange ? { ...place, companion: { pack: id, ...companionRange } } : place;
     }
   }
 

@@ -1,10 +1,12 @@
 import { inParallel } from "../../system/in-parallel.ts";
-import type { PackObject } from "../packs/pack-objects.ts";
+import { type PackObject, readAvailableBytes } from "../packs/pack-objects.ts";
 import { type PackBytes, packBytesOf } from "../packs/trimmed-pack.ts";
 import type { Repository } from "../repository.ts";
 import { pendingPacks } from "../runs/prune-notes.ts";
 import { isArchived } from "../runs/usable-packs.ts";
 import { retryIfForgotten } from "../snapshots/find-snapshot.ts";
+import { unlessOutOfReach } from "../snapshots/latest-entries.ts";
+import { metadataPieceOf } from "../snapshots/metadata-piece.ts";
 import { NeededPieces } from "../snapshots/needed-pieces.ts";
 import { packsOf } from "../snapshots/snapshot.ts";
 
@@ -30,7 +32,17 @@ export function readPackNeeds(repository: Repository, now: Date): Promise<readon
     // A run whose note came too late for this prune checks only the pieces that the last backups lack. So a backup that a
     // concurrent `forget` removes from here on must still count: a deleted snapshot makes this start again.
     const names = new Map([...earlier, ...(await repository.snapshots())].map((name) => [name.id, name]));
-    const pieces = new NeededPieces((place) => repository.readPiece(place));
+    const metadataPieces = new Map<string, PackBytes>();
+    const pieces = new NeededPieces((place) => repository.readPiece(place), {
+      onSegment: (segment) => {
+        const piece = metadataPieceOf(segment);
+        if (piece)
+          metadataPieces.set(
+            piece.pack,
+            packBytesOf(piece).union(metadataPieces.get(piece.pack) ?? packBytesOf(piece)),
+          );
+      },
+    });
     const untouchable = new Set(pending.packs);
     for (const name of names.values()) {
       const { streams } = expired.removeFrom(await repository.readWholeSnapshot(name));
@@ -41,9 +53,15 @@ export function readPackNeeds(repository: Repository, now: Date): Promise<readon
     }
     const header = packBytesOf({ offset: 0, length: await repository.packHeadBytes() });
     const used = new Set(pieces.packs);
-    return packs
+    const trimmable = packs
       .filter((pack) => used.has(pack.id) && !untouchable.has(pack.id) && !isArchived(pack))
-      .filter((pack) => pack.objects !== undefined || +pack.modified < pending.since)
-      .map((pack) => ({ pack, needed: header.union(pieces.bytesIn(pack.id)) }));
+      .filter((pack) => pack.objects !== undefined || +pack.modified < pending.since);
+    return await Array.fromAsync(trimmable, async (pack) => {
+      const needed = header.union(pieces.bytesIn(pack.id));
+      const redundant = metadataPieces.get(pack.id);
+      // An earlier release may have trimmed the metadata pieces away, which must not look like damage.
+      const available = redundant && (await readAvailableBytes(repository.store, pack).catch(unlessOutOfReach));
+      return { pack, needed: redundant && available ? needed.union(redundant.intersection(available)) : needed };
+    });
   });
 }

@@ -24,6 +24,13 @@ export interface SegmentOutline {
   readonly rollups?: readonly number[];
   /** How many of its messages mark a key or an object as deleted by a client. */
   readonly deletions?: number;
+  /**
+   * Set only if every message is an object's chunk or metadata. Three numbers for each run of consecutive chunks with
+   * one subject: the distance of its first sequence from the last one of the run before (or from the start of the
+   * segment), the distance from there to its last sequence, and the CRC-32 of the subject. That subject ends with a
+   * random id, so the hash reveals no name.
+   */
+  readonly chunks?: readonly number[];
 }
 
 interface Outlined extends SegmentOutline {
@@ -51,6 +58,15 @@ export interface Rollup {
   readonly subject: number;
 }
 
+export interface ChunkRun {
+  readonly first: number;
+  last: number;
+  /** The hash of the chunks' subject. */
+  readonly subject: number;
+}
+
+/** A segment with more runs lists none. Its objects are so small that the list would dominate the record. */
+const maxChunkRuns = 1024;
 /** At this count, slices are joined in pairs. A slice stays far smaller than a loss that a backup must detect. */
 const maxSlices = 32;
 /** A stream with more segments stores no slices, because whole segments are precise enough. */
@@ -62,6 +78,7 @@ const dollar = 36;
 const lineFeed = 10;
 const space = 32;
 const dot = 46;
+const letterC = 67;
 const letterM = 77;
 const letterO = 79;
 
@@ -74,6 +91,9 @@ export class OutlineBuilder {
   readonly #rollups: number[] = [];
   #lastRollup = 0;
   #deletions = 0;
+  /** Undefined once the segment has another kind of message, or too many runs. */
+  #chunkRuns: ChunkRun[] | undefined = [];
+  #isInChunkRun = false;
 
   add({ kernels: { bytes }, rows }: EntryBatch, from: number, to: number): void {
     const { sequence, timestamp, offset, nameLength, headerLength, payloadLength } = rows;
@@ -93,7 +113,13 @@ export class OutlineBuilder {
       // The subjects of KV buckets and object stores begin with "$".
       const isOfBucket = bytes[offset[row] as number] === dollar;
       const subjectEnd = (offset[row] as number) + (nameLength[row] as number);
-      const isMetadata = isOfBucket && isObjectMetadata(bytes, offset[row] as number, subjectEnd);
+      const objectToken = isOfBucket ? objectTokenOf(bytes, offset[row] as number, subjectEnd) : undefined;
+      const isMetadata = objectToken === letterM;
+      if (this.#chunkRuns) {
+        if (objectToken === letterC) this.#addChunk(sequence[row] as number, bytes.subarray(offset[row], subjectEnd));
+        else if (!isMetadata) this.#chunkRuns = undefined;
+        this.#isInChunkRun = !isMetadata;
+      }
       if (headerBytes === 0 && !isMetadata) continue;
       const rollup = rollupIn(bytes, subjectEnd, subjectEnd + headerBytes) ?? (isMetadata ? "sub" : undefined);
       // Object metadata is always a rollup, so no other payload needs to be searched.
@@ -109,12 +135,26 @@ export class OutlineBuilder {
   finish(): SegmentOutline {
     const { first = 0, seconds = 0 } = this.#slices[0] ?? {};
     const slices = this.#slices.flatMap((slice) => [slice.first - first, slice.seconds - seconds, slice.bytes]);
+    const chunks = this.#chunkRuns?.flatMap((run, index, runs) => [
+      run.first - (runs[index - 1]?.last ?? first),
+      run.last - run.first,
+      run.subject,
+    ]);
     return {
       largest: this.#largest,
       slices,
       ...(this.#rollups.length > 0 && { rollups: this.#rollups }),
       ...(this.#deletions > 0 && { deletions: this.#deletions }),
+      ...(chunks && this.#messages > 0 && { chunks }),
     };
+  }
+
+  #addChunk(sequence: number, subjectBytes: Uint8Array): void {
+    const subject = crc32(subjectBytes);
+    const run = this.#chunkRuns?.at(-1);
+    if (this.#isInChunkRun && run?.subject === subject) run.last = sequence;
+    else if (this.#chunkRuns?.length === maxChunkRuns) this.#chunkRuns = undefined;
+    else this.#chunkRuns?.push({ first: sequence, last: sequence, subject });
   }
 
   #joinSlicePairs(): void {
@@ -147,12 +187,12 @@ export function rollupIn(bytes: Uint8Array, from: number, to: number): "sub" | "
   return value === "all" || value === "sub" ? value : undefined;
 }
 
-/** Whether a subject that begins with "$" is `$O.<bucket>.M.<name>`. */
-function isObjectMetadata(bytes: Uint8Array, from: number, to: number): boolean {
-  if (bytes[from + 1] !== letterO || bytes[from + 2] !== dot) return false;
+/** The letter in `$O.<bucket>.<letter>.<rest>`, for a subject that begins with "$": M for metadata, C for a chunk. */
+function objectTokenOf(bytes: Uint8Array, from: number, to: number): number | undefined {
+  if (bytes[from + 1] !== letterO || bytes[from + 2] !== dot) return undefined;
   let at = from + 3;
   while (at < to && bytes[at] !== dot) at++;
-  return at + 2 < to && bytes[at + 1] === letterM && bytes[at + 2] === dot;
+  return at + 2 < to && bytes[at + 2] === dot ? bytes[at + 1] : undefined;
 }
 
 /** A deleted key has a KV-Operation header. A deleted object has a field in its JSON metadata, which follows the headers. */
@@ -179,6 +219,17 @@ export function rollupsOf({ first, rollups = [] }: Outlined): readonly Rollup[] 
   return rollups.map((number) => {
     sequence += Math.floor(number / 512);
     return { sequence, isAll: number % 512 >= 256, subject: number % 256 };
+  });
+}
+
+/** Undefined if the outline does not list the chunks. */
+export function chunkRunsOf({ first, chunks }: Outlined): readonly ChunkRun[] | undefined {
+  if (!chunks) return undefined;
+  let last = first;
+  return Array.from({ length: chunks.length / 3 }, (_, index) => {
+    const [distance = 0, span = 0, subject = 0] = chunks.slice(3 * index, 3 * index + 3);
+    last += distance + span;
+    return { first: last - span, last, subject };
   });
 }
 

@@ -66,14 +66,17 @@ export class SegmentSieve {
     });
     const built = this.#area.takeView();
     if (decodedCount !== metadata.messages) throw damaged();
+    const newOutline = outline.finish();
     if (messages === decodedCount) {
       return {
         ...metadata,
+        // This gives a segment of an earlier release its list of chunks.
+        ...(newOutline.chunks && newOutline),
         content,
         name: this.#targetHash === this.#sourceHash ? metadata.name : this.#targetHash.ofSegment(content),
       };
     }
     const name = this.#targetHash.ofSegment(built);
-    return { first, last, firstTime, messages, bytes: built.length, name, ...outline.finish(), content: built.slice() };
+    return { first, last, firstTime, messages, bytes: built.length, name, ...newOutline, content: built.slice() };
   }
 }

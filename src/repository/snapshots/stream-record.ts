@@ -21,6 +21,8 @@ export interface Segment extends PiecePlace, SegmentOutline {
   readonly bytes: number;
   /** Keyed hash of the entries: the same messages have the same name. */
   readonly name: string;
+  /** A copy of its messages without the chunks of objects, in the same pack. Read it with `metadataPieceOf`. */
+  readonly metadata?: PiecePlace;
   /** Only in a followed state, never stored: the piece also has messages outside `first` to `last`, which do not count. */
   readonly isPart?: true;
 }

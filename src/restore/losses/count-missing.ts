@@ -59,7 +59,12 @@ export async function countMissing(context: Context, session: Session, compariso
   const states = repositoryStates(backups);
   const wanted = { backups: backups.map((source) => ({ source })), deletions: deletionsIn(states), select };
   const { signal } = context;
-  const { plan } = await prepareKeys(session.api, stream, { ...wanted, signal, dedicate: session.dedicate });
+  const { plan } = await prepareKeys(session.api, stream, {
+    ...wanted,
+    isCountOnly: true,
+    signal,
+    dedicate: session.dedicate,
+  });
   const count = plan.keys.filter(({ action }) => action !== "expired").length;
   const revisions = count === 0 ? await countLostRevisions(context, session, comparison) : 0;
   return revisions > 0 ? { count: revisions, unit: "message", isRevisions: true } : { count, unit: entryWord(kind) };

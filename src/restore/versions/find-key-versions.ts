@@ -9,10 +9,13 @@ import { isInSpans } from "../../repository/log/log-spans.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { snapshotsWithStream } from "../../repository/snapshots/kept-backups.ts";
 import { isUnreadable, keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
+import { metadataPieceOf } from "../../repository/snapshots/metadata-piece.ts";
+import { ObjectSubjects } from "../../repository/snapshots/object-outline.ts";
 import { onlySequences, SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { earlierStreams } from "../../source/backups-at.ts";
+import { readSegments } from "../../source/read-segments.ts";
 import { type Context, throwIfCancelled } from "../../system/context.ts";
 import { hourMs } from "../../time/duration.ts";
 import { KeySelection } from "../merge/keys/key-selection.ts";
@@ -145,10 +148,10 @@ class BackupSearch {
   }
 
   async #readMessages({ segments }: StreamRecord, sequences: SequenceRanges): Promise<void> {
+    const objects = this.#kind === "objects" ? ObjectSubjects.allMetadata : undefined;
     const unread = segments.flatMap((segment) => {
-      const { pack, offset, first, last, largest, rollups } = segment;
-      const hasOnlyChunks = this.#kind === "objects" && largest !== undefined && !rollups?.length;
-      if (hasOnlyChunks) return [];
+      const { pack, offset, first, last } = segment;
+      if (objects?.mayBeIn(segment, sequences) === false) return [];
       const id = `${pack} ${offset}`;
       const done = this.#read.get(id) ?? new SequenceRanges();
       const wanted = sequences
@@ -158,9 +161,10 @@ class BackupSearch {
       this.#read.set(id, done.union(wanted));
       return wanted.count > 0 ? { ...segment, wanted } : [];
     });
-    for await (const [{ wanted, length }, content] of this.#repository.readPieces(unread)) {
+    for await (const [segment, content, isMetadataPiece] of readSegments(this.#repository, unread, { objects })) {
+      const { wanted } = segment;
       throwIfCancelled(this.#context);
-      this.#bytes += length;
+      this.#bytes += ((isMetadataPiece && metadataPieceOf(segment)) || segment).length;
       this.#reader.read(content, (batch) =>
         takeRows(onlySequences(batch, wanted), (message) => this.#list.addStored(message)),
       );

@@ -66,7 +66,7 @@ export class BucketContents {
   readonly chunks = new Map<string, number>();
   /** The nuids of objects that Relight has replaced or deleted. */
   readonly replaced = new Set<string>();
-  readonly sequences = new SequenceRanges();
+  sequences = new SequenceRanges();
   /** The sequence of the first message after the moment. */
   firstLater = Number.POSITIVE_INFINITY;
   /** The time of the last entry, kept or not, in nanoseconds since 1970. */
@@ -90,20 +90,14 @@ export class BucketContents {
   /** Takes the messages in ascending order, and keeps none of their bytes. A chunk needs no payload. */
   add(passing: PassingMessage): void {
     const { sequence, time } = passing;
-    const isAfterMoment = this.#isAfterMoment(passing);
+    const isAfterMoment = this.noteTime(passing);
     this.sequences.append(sequence);
-    if (sequence <= (this.origin.backupEnd ?? sequence) && time > this.timeAtBackupEnd) this.timeAtBackupEnd = time;
-    if (isAfterMoment) this.firstLater = Math.min(this.firstLater, sequence);
     if (this.#kept?.keeps(passing, isAfterMoment) === false) {
       if (time > this.lastWrite) this.lastWrite = time;
       return;
     }
     const message = { ...passing, subject: subjectText(passing.subject) };
-    const nuid = nuidOf(message.subject);
-    if (nuid !== undefined) {
-      this.chunks.set(nuid, (this.chunks.get(nuid) ?? 0) + 1);
-      if (!this.#firstChunks.has(nuid)) this.#firstChunks.set(nuid, sequence);
-    }
+    this.#countChunk(message.subject, sequence);
     const entry = entryOf(this.#kind, message);
     if (!entry) return;
     if (time > this.lastWrite) this.lastWrite = time;
@@ -117,6 +111,28 @@ export class BucketContents {
     if (!isAfterMoment) this.atMoment.set(entry.name, entry);
     const replaced = entry.object && fieldOf(message.headers, replacesHeader);
     if (replaced) this.replaced.add(replaced);
+  }
+
+  /** Takes a chunk that `add` has not seen. Those of one object must come in ascending order. */
+  addChunk(chunk: PassingMessage): void {
+    this.noteTime(chunk);
+    this.#countChunk(subjectText(chunk.subject), chunk.sequence);
+  }
+
+  /** Takes only the time of a message, in any order. Returns whether the message is after the moment. */
+  noteTime(message: PassingMessage): boolean {
+    const { sequence, time } = message;
+    const isAfterMoment = this.#isAfterMoment(message);
+    if (sequence <= (this.origin.backupEnd ?? sequence) && time > this.timeAtBackupEnd) this.timeAtBackupEnd = time;
+    if (isAfterMoment) this.firstLater = Math.min(this.firstLater, sequence);
+    return isAfterMoment;
+  }
+
+  #countChunk(subject: string, sequence: number): void {
+    const nuid = nuidOf(subject);
+    if (nuid === undefined) return;
+    this.chunks.set(nuid, (this.chunks.get(nuid) ?? 0) + 1);
+    if (!this.#firstChunks.has(nuid)) this.#firstChunks.set(nuid, sequence);
   }
 
   #isAfterMoment(message: PassingMessage): boolean {

@@ -30,6 +30,7 @@ export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "on
   readonly to?: Date | undefined;
   /** Patterns; see {@link KeySelection}. Default: all keys. */
   readonly keys?: readonly string[] | undefined;
+  readonly isCountOnly?: ContentsOptions["isCountOnly"];
   readonly revision?: KeysSituation["revision"];
   /** The mass deletions to undo. Other deleted keys stay deleted. */
   readonly deletions?: KeysSituation["deletions"];
@@ -225,10 +226,12 @@ export class BucketReader {
   }
 
   #scanOptions(filter: KeptKeys | undefined): ContentsOptions {
-    const { kind, signal, revision } = this.#options;
+    const { kind, signal, revision, keys, isCountOnly } = this.#options;
+    const selection = new KeySelection(kind, keys);
+    const isSelected = selection.isAll && !isCountOnly ? undefined : (name: string): boolean => selection.has(name);
     const moment = revision
       ? { sequence: revision.sequence, time: parseRfc3339(revision.writtenAt) }
       : this.#pointInTimeNs;
-    return { kind, signal, moment, kept: this.#memory.watching(filter) };
+    return { kind, signal, moment, isSelected, isCountOnly, kept: this.#memory.watching(filter) };
   }
 }

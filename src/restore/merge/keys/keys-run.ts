@@ -1,7 +1,11 @@
+import { chunksOf } from "../../../archive/read/bucket-content.ts";
+import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
+import type { BackupSource } from "../../../source/backup-source.ts";
 import type { Context } from "../../../system/context.ts";
 import type { BucketContents } from "./bucket-contents.ts";
+import { type BucketEntry, chunkPrefix } from "./bucket-entry.ts";
 import type { BucketWriter, NotWritten } from "./bucket-writer.ts";
 import type { KeyWrite } from "./keys-situation.ts";
 import type { PreparedKeys } from "./prepare-keys.ts";
@@ -37,6 +41,24 @@ export function* byOrigin(
     const stream = prepared.mirrors.get(from) ?? info;
     const history = { ...stream, state: { ...stream.state, first_seq: firstSequence, last_seq: lastSequence } };
     const select = { firstSequence, lastSequence };
-    yield [source ? backupFeed(source, { signal, select }) : liveFeed(api, history, { signal }), group];
+    if (!source) yield [liveFeed(api, history, { signal }), group];
+    else if (prepared.plan.kind === "objects") yield [chunkFeed({ signal }, source, from, entries), group];
+    else yield [backupFeed(source, { signal, select }), group];
   }
 }
+
+/** Skips the segments between the objects. */
+const chunkFeed =
+  ({ signal }: Context, source: BackupSource, from: BucketContents, entries: readonly BucketEntry[]): MessageFeed =>
+  (use) => {
+    const only = new SequenceRanges();
+    for (const entry of entries.toSorted((a, b) => from.startOf(a) - from.startOf(b)))
+      if (entry.sequence > only.last) only.appendRun(Math.max(from.startOf(entry), only.last + 1), entry.sequence);
+    const { name, mirror } = from.origin.config;
+    const subject = chunkPrefix(mirror?.name ?? name);
+    const subjects = entries.flatMap(
+      ({ sequence, object = {} }) => chunksOf({ subject, sequence }, object)?.subject ?? [],
+    );
+    const select = { subjects, firstSequence: only.first, lastSequence: only.last };
+    return backupFeed(source, { signal, select, only })(use);
+  };

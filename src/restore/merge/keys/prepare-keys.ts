@@ -107,7 +107,7 @@ export async function subjectsOfKeys(
   };
   const kept = kind === "key-value" ? { keeps } : undefined;
   for (const source of backups) {
-    const { newest } = await readBackupContents({ source }, { kind, signal, kept });
+    const { newest } = await readBackupContents({ source }, { kind, signal, kept, isSelected: () => false });
     for (const { name, tail, object } of newest.values()) {
       if (!selection.has(name)) continue;
       subjects.add(entryPrefix(kind, stream) + tail);

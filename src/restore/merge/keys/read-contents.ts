@@ -25,6 +25,7 @@ import { readAhead } from "../../../system/in-parallel.ts";
 import { BucketContents, type BucketOrigin, type Cutoff, type KeptKeys } from "./bucket-contents.ts";
 import { nuidOf } from "./bucket-entry.ts";
 import { isPlainNuid, ObjectChunks } from "./object-chunks.ts";
+import { readSelectedObjects } from "./read-object-backup.ts";
 
 /** Passes copies of messages to `use` in ascending order, and waits for each call before it reads more. */
 export type MessageFeed = (use: (messages: readonly Message[]) => Promise<void> | void) => Promise<void>;
@@ -137,6 +138,10 @@ export interface ContentsOptions extends Pick<ReadOptions, "select" | "signal" |
   readonly moment?: Cutoff | undefined;
   /** Default: all keys. */
   readonly kept?: KeptKeys | undefined;
+  /** Only these objects of a backup need their chunks counted. Default: all. */
+  readonly isSelected?: ((name: string) => boolean) | undefined;
+  /** The plan will not be executed, so a backup's chunks need not be readable. */
+  readonly isCountOnly?: boolean | undefined;
 }
 
 export interface LiveOptions extends ContentsOptions, Pick<CaptureOptions, "dedicate"> {
@@ -189,10 +194,13 @@ export interface BucketBackup {
   readonly isOfMoment?: true | undefined;
 }
 
-/** Reads the whole backup, so that damage shows before anything is written. Throws what the source throws. */
+/**
+ * Reads the whole backup, or at least the selected objects, so that damage shows before anything is written. Throws what
+ * the source throws.
+ */
 export async function readBackupContents(
   { source, ...backupFacts }: BucketBackup,
-  { kind, moment, kept, ...reading }: ContentsOptions,
+  { kind, moment, kept, isSelected, isCountOnly, ...reading }: ContentsOptions,
 ): Promise<BucketContents> {
   const { signal } = reading;
   const described = await source.describe(signal);
@@ -209,6 +217,16 @@ export async function readBackupContents(
   const cutoff = backupFacts.takenAt !== undefined && parseRfc3339(backupFacts.takenAt) === moment ? undefined : moment;
   const contents = new BucketContents(kind, { ...origin, takenAt: undefined, ...backupFacts }, cutoff, kept);
   using borrowed = borrowKernels();
+  const { live, lastBefore } = described;
+  // A backup that may have missed keys is judged by its number of subjects, which takes all chunks to count.
+  const skipsChunks = kind === "objects" && isSelected && !reading.select && backupFacts.subjects === undefined;
+  const index = skipsChunks && (await source.index?.());
+  if (index && live) {
+    const wanted = { isSelected, isCountOnly, cutoffNs: typeof cutoff === "bigint" ? cutoff : undefined };
+    const options = { ...reading, kernels: borrowed.kernels };
+    await readSelectedObjects({ source, index, live, lastBefore }, contents, wanted, options);
+    return contents;
+  }
   await drain(
     source.read((batch) => takeRows(batch, (message) => contents.add(message)), {
       ...reading,

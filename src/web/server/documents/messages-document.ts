@@ -11,6 +11,7 @@ import { isoTime } from "../../../formats/directory/archive-facts.ts";
 import { formatMessageId } from "../../../formats/message-id.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { Repository } from "../../../repository/repository.ts";
+import { allObjectMetadata } from "../../../repository/snapshots/object-outline.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
 import { momentWarnings } from "../../../source/moment-warnings.ts";
 import { toMessageSource } from "../../../source/repository-source.ts";
@@ -44,7 +45,8 @@ export async function messagesDocument(repository: Repository, wanted: WantedMes
   const warnings = [...momentWarnings(state, reader)];
   const kind = bucketKind(reader.record.config);
   const all = kind ? await presentValues(reader, kind, { signal, warnings }) : await reader.sequences();
-  const select = subject === undefined ? {} : { subjects: [subject] };
+  const pattern = subject ?? (kind === "objects" ? allObjectMetadata : undefined);
+  const select = pattern === undefined ? {} : { subjects: [pattern] };
   let left = all.upTo(before - 1);
   let found: ArchivedMessage[] = [];
   for (let count = subject === undefined ? limit : firstSearched; found.length < limit && left.count > 0; count *= 8) {
