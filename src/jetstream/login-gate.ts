@@ -1,5 +1,6 @@
 import { type NatsConnection, RequestError } from "@nats-io/nats-core";
 import { RelightError } from "../errors.ts";
+import { connectionLost } from "./connection-lost.ts";
 import type { Asked } from "./landing.ts";
 
 /** Tells one login of a connection from the next. */
@@ -99,6 +100,8 @@ export class LoginGate {
     const isRefused = cause instanceof Error && /authori[sz]ation|authentication/i.test(cause.message);
     const why =
       this.#refusal?.message ?? (isRefused && `the server no longer accepts the credentials (${cause.message})`);
+    if (!why && cause instanceof Error)
+      throw connectionLost(`connection lost during request to ${subject}`, cause, { subject });
     if (!why) return;
     const hint = this.#refusal?.hint ?? "Check whether the user or account has expired, been revoked or been deleted.";
     const options = { cause: this.#refusal ?? cause, hint, context: { subject } };

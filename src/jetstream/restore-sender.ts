@@ -4,6 +4,7 @@ import { type Context, clockOf } from "../system/context.ts";
 import { groupDigits } from "../text/text.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { ApiErrorBody, StreamConfig, StreamInfo } from "./api-types.ts";
+import { withCloseReason } from "./connection-lost.ts";
 import { hintFor } from "./error-hints.ts";
 import { IdleTimer } from "./idle-timer.ts";
 import { permissionDenied, subscriptionError } from "./permission-denied.ts";
@@ -88,7 +89,8 @@ export class RestoreSender {
     options.signal?.addEventListener("abort", this.#onAbort, { once: true });
     connection.closed().then((reason) => {
       if (this.#closed) return;
-      const message = `connection lost while restoring "${options.config.name}"; the stream may or may not have been created`;
+      const lost = withCloseReason(`connection lost while restoring "${options.config.name}"`, reason);
+      const message = `${lost}; the stream may or may not have been created`;
       this.#fail(new RelightError("CONNECTION_LOST", message, { cause: reason ?? undefined }));
     });
   }

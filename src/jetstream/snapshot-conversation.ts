@@ -2,6 +2,7 @@ import { RelightError } from "../errors.ts";
 import type { Context } from "../system/context.ts";
 import { BlockQueue, blockBytes } from "./block-queue.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
+import { connectionLost } from "./connection-lost.ts";
 import { IdleTimer } from "./idle-timer.ts";
 import { permissionDenied, subscriptionError } from "./permission-denied.ts";
 import { onRefusedPublish, type Wire, type WireMessage } from "./wire/wire.ts";
@@ -82,12 +83,8 @@ export class SnapshotConversation {
     });
     options.signal?.addEventListener("abort", this.#onAbort, { once: true });
     connection.closed().then((reason) => {
-      this.stop(
-        new RelightError("CONNECTION_LOST", `connection lost during the snapshot of "${stream}"`, {
-          cause: reason ?? undefined,
-          context: { stream, bytes: this.#bytes },
-        }),
-      );
+      const context = { stream, bytes: this.#bytes };
+      this.stop(connectionLost(`connection lost during the snapshot of "${stream}"`, reason, context));
     });
   }
 

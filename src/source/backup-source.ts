@@ -56,6 +56,8 @@ export interface BackupDescription {
   readonly facts: ArchiveFacts;
   /** The sequences of the messages, if they are known. */
   readonly live?: SequenceRanges | undefined;
+  /** The largest recorded size of a message with its subject. That message may have been deleted since. */
+  readonly largestStored?: number | undefined;
   /** How many bytes `read` reports for all messages. */
   readonly storedBytes: number;
   /** The last sequence that is certainly older than a time in nanoseconds since 1970, or 0. */

@@ -150,6 +150,10 @@ export class RepositorySource implements BackupSource {
       cluster: record.cluster,
       facts: factsOfSequences(live, declared, consumers),
       live,
+      largestStored: reader.segments.reduce(
+        (max, { last, largest = 0 }) => (live.count > 0 && last >= live.first ? Math.max(max, largest) : max),
+        0,
+      ),
       storedBytes: reader.storedBytesFrom(this.firstSequence),
       lastBefore: lastBeforeIn(reader, all),
       storedBy: this.state.next ? undefined : backupTimeNs(record),

@@ -37,6 +37,8 @@ const summaries: Readonly<Record<RemarkCode, string>> = {
   "ephemeral-consumer": "ephemeral consumers will be deleted unless a client subscribes in time",
   "idle-consumer": `idle consumers will be deleted and will lose their positions (inactive_threshold). Pass ${Flag.liftInactiveThreshold} to prevent this`,
   "max-age": `max_age will delete messages immediately. Pass ${Flag.liftMaxAge} to keep them`,
+  "max-payload":
+    "messages may exceed the server's max_payload. Applications cannot publish messages of that size, and delivering one over a leaf node connection closes the connection. Raise max_payload in the server configuration",
   "message-ttl": "messages with an expired per-message TTL will be dropped",
   "ordered-consumers": "restart ordered consumers and watchers after the restore, or they will skip new messages",
   redeliveries: "consumers may receive duplicate messages",

@@ -122,6 +122,8 @@ export interface ArchiveReport {
   readonly expired: number;
   /** Live messages with a time to live of their own. */
   readonly ttlMessages: number;
+  /** Bytes of headers and payload in the largest live message. Unset if that is small or unknown. */
+  readonly largestMessage?: number | undefined;
   readonly problems: readonly ArchiveProblem[];
   /** v1, if `reasons` was set. */
   readonly gone?: GoneSequences | undefined;

@@ -33,6 +33,7 @@ export function judgeV1(evidence: V1Evidence, reasons = false): Verdict {
     consumers: evidence.consumers,
     expired: evidence.ages.expired.intersection(live).count,
     ttlMessages: evidence.ages.withTtl.intersection(live).count,
+    ...evidence.largest.among(live),
     ...(reasons && { gone: goneSequences(evidence, live) }),
     problems: [...evidence.problems, ...findArchiveLosses(evidence, live, matches)],
     resurrects: index === "idx" ? 0 : stored.count - live.count,

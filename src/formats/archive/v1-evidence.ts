@@ -10,6 +10,7 @@ import { SequenceSetBuilder } from "../sequence-set-builder.ts";
 import { AgeCount } from "./age-count.ts";
 import type { ArchivedConsumer, ArchiveProblem, InspectOptions } from "./archive-report.ts";
 import type { RecordBatch, V1Sink } from "./archive-sink.ts";
+import { LargestMessage } from "./largest-message.ts";
 import { MessageTimes } from "./message-times.ts";
 
 /** A block in the archive. */
@@ -26,6 +27,7 @@ export interface SeenBlock {
 export class V1Evidence implements V1Sink {
   readonly times = new MessageTimes();
   readonly ages: AgeCount;
+  readonly largest = new LargestMessage();
   readonly consumers: ArchivedConsumer[] = [];
   readonly problems: ArchiveProblem[] = [];
   readonly blocks = new Map<number, SeenBlock>();
@@ -138,6 +140,7 @@ export class V1Evidence implements V1Sink {
       const payload = payloadLength[row] as number;
       const subject = subjectLength[row] as number;
       this.storedBytes += 30 + subject + headers + payload;
+      this.largest.add(next, headers + payload);
       if ((flag & RowFlag.headers) !== 0) {
         this.storedBytes += 4;
         this.#checkHeaders(batch, rows.offset[row] as number, subject, headers, payload);

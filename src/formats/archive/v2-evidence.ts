@@ -6,10 +6,12 @@ import { AgeCount } from "./age-count.ts";
 import type { ArchivedConsumer, ArchiveProblem, InspectOptions } from "./archive-report.ts";
 import type { EntryBatch, V2Sink } from "./archive-sink.ts";
 import type { Verdict } from "./judge-v1.ts";
+import { LargestMessage } from "./largest-message.ts";
 
 /** Collects what a v2 archive holds: every message in it is live. */
 export class V2Evidence implements V2Sink {
   readonly ages: AgeCount;
+  readonly largest = new LargestMessage();
   readonly consumers: ArchivedConsumer[] = [];
   readonly problems: ArchiveProblem[] = [];
   readonly live = new SequenceRanges();
@@ -49,6 +51,7 @@ export class V2Evidence implements V2Sink {
       const headers = headerLength[row] as number;
       seen |= flags[row] as number;
       this.bytes += 30 + (nameLength[row] as number) + headers + (payloadLength[row] as number) + (headers > 0 ? 4 : 0);
+      this.largest.add(next, headers + (payloadLength[row] as number));
       if (next !== last + 1) {
         this.live.appendRun(runFirst, last);
         runFirst = next;
@@ -99,6 +102,7 @@ export function judgeV2(evidence: V2Evidence): Verdict {
     consumers: evidence.consumers,
     expired: ages.expired.count,
     ttlMessages: ages.withTtl.count,
+    ...evidence.largest.among(live),
     problems: [...evidence.problems, ...(state ? compare(evidence, state) : [])],
     resurrects: 0,
     liveWithoutIndexDiffers: false,

@@ -35,6 +35,8 @@ export interface ArchiveFacts {
   readonly largestGap: number;
   /** Messages with their own time to live. */
   readonly ttlMessages: number;
+  /** Bytes of headers and payload in the largest message. Absent if that is at most 64 KiB, or not known. */
+  readonly largestMessage?: number | undefined;
   /** Deleted messages that a server before 2.10 would restore. */
   readonly resurrects: number;
   /** The last sequence that a server before 2.10 would restore, as it does not see where a purge is stored. */
@@ -95,6 +97,7 @@ export function archiveFacts(report: ArchiveReport): ArchiveFacts {
     streamLastSequence: report.lastSequence,
     largestGap: largestGap(report.live.ranges, report.lastSequence),
     ttlMessages: report.ttlMessages,
+    ...(report.largestMessage !== undefined && { largestMessage: report.largestMessage }),
     resurrects: report.resurrects,
     lastSequenceBefore210: report.lastSequenceBefore210,
     needsIndex: needsIndex(report),

@@ -3,6 +3,7 @@ import { Flag } from "../../hints/flag.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { pause, until } from "../../system/until.ts";
 import type { StreamInfo } from "../api-types.ts";
+import { connectionLost } from "../connection-lost.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import { timings } from "../timings.ts";
 import { averageMessageBytes } from "./answer-budget.ts";
@@ -159,18 +160,18 @@ function interruptionOf(error: unknown, next: number): CaptureEnd {
 /** Whether the server answers again in time. Checks that it is still the same stream. */
 async function comesBack(context: Context, api: JetStreamApi, info: StreamInfo, withinMs: number): Promise<boolean> {
   const { name } = info.config;
-  const refuseClosed = (): void => {
+  const refuseClosed = async (): Promise<void> => {
     if (api.connection.isClosed()) {
-      throw new RelightError("CONNECTION_LOST", `connection lost while reading stream "${name}"`);
+      throw connectionLost(`connection lost while reading stream "${name}"`, await api.connection.closed());
     }
   };
   const answers = async (): Promise<boolean> => {
     const now = await api.streamInfo(name).catch(ignoring(...passing));
     if (now) checkSameStream(info, now);
-    else refuseClosed();
+    else await refuseClosed();
     return now !== undefined;
   };
-  refuseClosed();
+  await refuseClosed();
   if (withinMs <= 0) return false;
   // A server that answers may still interrupt the next reading at once.
   await pause(context, timings.comingBack.everyMs);

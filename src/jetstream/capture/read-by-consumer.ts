@@ -3,6 +3,7 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import type { Deliveries } from "../../formats/kernels/kernels.ts";
 import { clockOf } from "../../system/context.ts";
 import type { ConsumerInfo } from "../api-types.ts";
+import { describeClose } from "../connection-lost.ts";
 import { IdleTimer } from "../idle-timer.ts";
 import { overwritesMessages } from "../limit-of.ts";
 import { permissionDenied } from "../permission-denied.ts";
@@ -26,6 +27,8 @@ const inactiveNs = { standalone: 1_000_000, unknown: 500_000_000, cluster: 2_000
 /** After this many heartbeats without the message that is due, we assume that the server cannot read it. */
 const heartbeatsToGiveUp = 8;
 const longestPauseMs = 1_000;
+/** Pings and server updates are shorter than this. */
+const maxControlBytes = 64 * 1024;
 
 /**
  * Reads through an ordered consumer: ephemeral, in memory, without acknowledgements, with numbered deliveries. The
@@ -165,6 +168,8 @@ class OrderedReading {
   receiveMany(bytes: Uint8Array, sid: number): number {
     const { signal, sink, through } = this.#range;
     if (this.#stopped || signal?.aborted) return 0;
+    // A large message is still arriving. It may exceed `max_payload`, and so take longer than `transferMs` allows.
+    if (bytes.length > maxControlBytes) this.#silence.heard();
     const wanted = (): Deliveries => ({ sid, due: this.#delivery, through: this.#stopped ? -1 : through });
     this.#scanner ??= new DeliveryScanner();
     return this.#scanner.scan(bytes, wanted, (batch, pending) => {
@@ -287,7 +292,7 @@ class OrderedReading {
   #check(tooLong: boolean): void {
     const { api, signal } = this.#range;
     if (signal?.aborted) this.#interrupt("cancelled");
-    else if (this.#connection.isClosed()) this.#interrupt("the connection was closed");
+    else if (this.#connection.isClosed()) void describeClose(this.#connection).then((why) => this.#interrupt(why));
     else if (tooLong && this.#silence.ms > transferMs(api)) this.#interruptIfSilent();
     else if (tooLong && !this.#isDraining) {
       this.#isDraining = true;

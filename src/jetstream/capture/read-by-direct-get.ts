@@ -1,5 +1,6 @@
 import { createInbox, type Msg, RequestError } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
+import { describeClose } from "../connection-lost.ts";
 import { IdleTimer } from "../idle-timer.ts";
 import { permissionDenied } from "../permission-denied.ts";
 import { transferMs } from "../slow-link.ts";
@@ -57,7 +58,7 @@ async function readBatch(range: CaptureRange, reading: Reading): Promise<BatchEn
     silenceMs,
     (tooLong) => {
       if (signal?.aborted) done.resolve({ problem: "cancelled" });
-      else if (nc.isClosed()) done.resolve({ problem: "the connection was closed" });
+      else if (nc.isClosed()) done.resolve(describeClose(nc).then((problem) => ({ problem })));
       else if (tooLong) done.resolve({ problem: `no data received for ${silenceMs / 1000} s` });
     },
     range,

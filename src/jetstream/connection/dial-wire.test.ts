@@ -250,6 +250,22 @@ describe("a connection without garbage", () => {
     assert.match(String(await wire.closed()), /stopped responding/);
   });
 
+  it("says in the error of a request why the connection was closed", async () => {
+    for (const [says, message] of [
+      ["-ERR 'Slow Consumer'\r\n", /request to a: Slow Consumer$/],
+      ["MSG b 1 2000000000\r\n", /request to a: message is too large \(2000000000 bytes\)$/],
+    ] as const) {
+      await using listener = createServer((socket) => {
+        socket.on("error", () => {}).once("data", () => socket.end(says));
+        socket.write('INFO {"max_payload":1024}\r\n');
+      });
+      await once(listener.listen(0, "127.0.0.1"), "listening");
+      const wire = new WireConnection();
+      await wire.attach(connect({ port: (listener.address() as AddressInfo).port, host: "127.0.0.1" }));
+      await assert.rejects(wire.request("a", "", { timeout: answerMs }), { code: "CONNECTION_LOST", message });
+    }
+  });
+
   it("gives up on a server that says nothing, nonsense, or that it wants TLS", async () => {
     for (const says of ["", "SSH-2.0-OpenSSH\r\n", "INFO {not json}\r\n", 'INFO {"tls_available":true}\r\n']) {
       const listener = createServer((socket) => {

@@ -97,7 +97,7 @@ describe("ProtocolReader", () => {
     );
   });
 
-  it("rejects invalid protocol, and never allocates more than the server announced", () => {
+  it("rejects invalid protocol, and never allocates more than its limit", () => {
     const max = { maxMessage: 1_000 };
     for (const text of [
       "HTTP/1.1 400 Bad Request\r\n",

@@ -18,7 +18,7 @@ export interface ProtocolHandler {
   error(text: string): void;
 }
 
-/** The server broke the protocol, or sent more than it announced. */
+/** The server broke the protocol, or sent an impossibly large message. */
 export class ProtocolError extends Error {
   override readonly name = "ProtocolError";
 }

@@ -3,6 +3,8 @@ import { TLSSocket } from "node:tls";
 import { createInbox } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import { noResponders } from "../api-error.ts";
+import { connectionLost } from "../connection-lost.ts";
+import { messageGetBytes } from "../link-limit.ts";
 import { refusedSubject, subscriptionError } from "../permission-denied.ts";
 import { BulkSubscriptions } from "./bulk-subscriptions.ts";
 import { Heartbeat } from "./heartbeat.ts";
@@ -31,6 +33,8 @@ interface Subscription {
 
 /** Extra room for control lines, headers and servers that exceed their own limit a little. */
 const slack = 64 * 1024;
+/** The highest `max_payload` that nats-server documents. */
+const highestMaxPayload = 64 * 1024 * 1024;
 const noMessage: WireMessage = { subject: "", data: new Uint8Array() };
 
 /**
@@ -112,7 +116,8 @@ export class WireConnection implements Wire {
     socket.setKeepAlive(true, 30_000);
     if (!reads) socket.on("data", (bytes: Buffer) => this.#guard(() => this.#reader.push(bytes)));
     const lost = (why: string): void => this.#end(this.#refusal ?? new Error(why));
-    socket.on("error", (error) => this.#end(error));
+    // A server that closes with unread data causes a reset, which says less than its -ERR.
+    socket.on("error", (error) => this.#end(this.#refusal ?? error));
     socket.on("end", () => lost("the server closed the connection"));
     socket.on("close", () => {
       lost("the connection was closed");
@@ -219,9 +224,7 @@ export class WireConnection implements Wire {
       options.timeout,
     );
     this.closed().then((cause) => {
-      answer.reject(
-        new RelightError("CONNECTION_LOST", `connection lost during request to ${subject}`, { cause, context }),
-      );
+      answer.reject(connectionLost(`connection lost during request to ${subject}`, cause, context));
     });
     try {
       this.publish(subject, Buffer.from(text), { reply });
@@ -256,7 +259,9 @@ export class WireConnection implements Wire {
 
   #greeted(greeting: Greeting): void {
     this.#info = greeting;
-    this.#reader.maxMessage = (greeting.max_payload ?? 0) + slack;
+    // `max_payload` limits only what clients publish now. A stream may hold larger messages, from before the limit was
+    // lowered or from a restore. So this bound only keeps a broken server from exhausting the memory.
+    this.#reader.maxMessage = messageGetBytes(Math.max(greeting.max_payload ?? 0, highestMaxPayload)) + slack;
     this.#greeting.resolve(greeting);
   }
 

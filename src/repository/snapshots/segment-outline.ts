@@ -1,5 +1,6 @@
 import { crc32 } from "node:zlib";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { largeMessageBytes } from "../../formats/archive/largest-message.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 
@@ -240,10 +241,9 @@ export function withNeededOutlines<Segment extends SegmentOutline>(
 ): readonly Segment[] {
   const hasLimits = Number.isFinite(Math.min(limitOf(config.max_age), limitOf(config.max_bytes)));
   if (hasLimits && segments.length <= maxSlicedSegments) return segments;
-  if (hasLimits || config.allow_rollup_hdrs)
-    return segments.map(({ slices: _slices, ...segment }) => segment as Segment);
-  return segments.map(
-    ({ slices: _slices, largest: _largest, rollups: _rollups, deletions: _deletions, ...segment }) =>
-      segment as Segment,
-  );
+  return segments.map(({ slices: _slices, ...outlined }) => {
+    const { largest = 0, rollups: _rollups, deletions: _deletions, ...plain } = outlined;
+    // A restore's plan warns of messages above the target's `max_payload`.
+    return (hasLimits || config.allow_rollup_hdrs || largest > largeMessageBytes ? outlined : plain) as Segment;
+  });
 }

@@ -186,6 +186,8 @@ export function isOptimised({ plan, target }: PreparedRestore): boolean {
 function toRestoreSource({ backup, edit, options, live: onServer }: RestoreInputs, content: Content): RestoreSource {
   return {
     ...content,
+    largestMessage: content.largestMessage ?? (edit ? undefined : content.facts.largestMessage),
+    largestStored: backup.largestStored ?? backup.facts.largestMessage,
     config: edit?.config ?? backup.config,
     isStreamed: backup.archive === undefined || edit !== undefined,
     unarchived: edit ? [] : backup.archive?.unarchived,

@@ -80,7 +80,7 @@ export class ContentSurvey {
   #acknowledged: AcknowledgedCounter | undefined;
   #unpublishable: Refusal | undefined;
   #hasMessageIds: boolean | undefined;
-  #largestMessage: number | undefined;
+  #largestMessage = 0;
 
   constructor(prepared: PreparedRestore) {
     const { backup, edit } = prepared;
@@ -102,10 +102,8 @@ export class ContentSurvey {
       this.#evidence.messages(batch);
       this.#acknowledged?.messages(batch);
       if (storage === "memory") this.#unpublishable ??= unpublishable(batch, target.maxPayload);
-      if (mayStayCompressed) {
-        this.#hasMessageIds ||= hasMessageId(batch);
-        this.#largestMessage = Math.max(this.#largestMessage ?? 0, largestMessageIn(batch));
-      }
+      if (mayStayCompressed) this.#hasMessageIds ||= hasMessageId(batch);
+      this.#largestMessage = Math.max(this.#largestMessage, largestMessageIn(batch));
       if (this.#objects) for (const message of archivedMessages(batch)) this.#objects.add(message);
     };
   };

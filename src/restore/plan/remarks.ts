@@ -7,6 +7,7 @@ export type RemarkCode =
   | "ephemeral-consumer"
   | "idle-consumer"
   | "max-age"
+  | "max-payload"
   | "message-ttl"
   | "ordered-consumers"
   | "redeliveries"

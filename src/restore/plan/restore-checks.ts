@@ -13,6 +13,7 @@ import { bytesBeyondMaxBytes, duplicatesUntil, sequencesRestart } from "./choose
 import { configRefusals, sourceRefusals } from "./config-refusals.ts";
 import { ConsumerFit } from "./consumer-fit.ts";
 import { checkPlacement } from "./find-placement.ts";
+import { oversizedWarnings } from "./oversized-messages.ts";
 import { gapBytes, messageRefusals, messageWarnings } from "./plan-by-message.ts";
 import { checkAges, checkCopying, checkTtl, type Findings, type PlanChecks } from "./plan-checks.ts";
 import { copiedAgainWarnings } from "./receiving-streams.ts";
@@ -274,6 +275,8 @@ export const restoreChecks: PlanChecks<RestoreCase> = {
     (one) => placement(one).warnings,
     (one) => codedRemarks(ages(one)),
     ({ source }) => checkTtl(source.facts.ttlMessages),
+    // Messages that must be republished cause a refusal instead.
+    ({ source, target }) => (source.unpublishable ? [] : oversizedWarnings(source, target.maxPayload)),
     ({ consumers }) => consumers,
     ({ config }) => checkCopying(config, "it is restored"),
     ({ config, target, source, outcome }) =>

@@ -81,6 +81,8 @@ export interface RestoreSource {
   readonly hasMessageIds?: boolean | undefined;
   /** The headers and payload of the largest message, in bytes. Undefined: the messages have not been checked. */
   readonly largestMessage?: number | undefined;
+  /** What the backup records instead. The restore may leave that message out. */
+  readonly largestStored?: number | undefined;
   /** The version of the server that made the backup, if the manifest says it. */
   readonly serverVersion?: string | undefined;
   /** The names of the live consumers that have workers. A swap looks after those. */

@@ -139,7 +139,7 @@ async function deleteOwnConsumers(api: JetStreamApi, { plan, facts }: PreparedRe
 /** Reads sample messages, because matching counters do not show that the server can serve them. */
 async function checkSamples(
   api: JetStreamApi,
-  { plan, facts }: PreparedRestore,
+  { plan, facts, content }: PreparedRestore,
   { info, outcome }: ReadBack,
 ): Promise<ReadBack> {
   const unreadable: number[] = [];
@@ -148,7 +148,8 @@ async function checkSamples(
   };
   const samples = facts.samples.filter((seq) => seq >= info.state.first_seq);
   // Concurrency hides latency, but is bounded because each sample may have the maximum size.
-  const concurrency = messagesInBudget(Math.min(largestPossible(info), maxPayloadOf(api)));
+  const maxBytes = Math.max(maxPayloadOf(api), content.largestMessage ?? facts.largestMessage ?? 0);
+  const concurrency = messagesInBudget(Math.min(largestPossible(info), maxBytes));
   try {
     await inParallel(samples, concurrency, read);
   } catch (error) {

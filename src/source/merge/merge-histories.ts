@@ -173,6 +173,7 @@ export function applyMerge(merge: Merge, newer: History): Merged {
     created: newer.description.created ?? older.description.created,
     facts: factsOfSequences(sequences, said, consumers.map(consumerFacts)),
     live: sequences,
+    largestStored: older.description.largestStored ?? older.description.facts.largestMessage,
     storedBytes: share(older, returning.count, older.description.storedBytes) + newer.description.storedBytes,
     warnings: warningsOfMessages(older),
     inexact: [],

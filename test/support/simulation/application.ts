@@ -203,8 +203,8 @@ export class Application implements AsyncDisposable {
     await this.request(stream, "UPDATE", { ...streamConfig(stream), max_msgs: -1 });
   }
 
-  #messagesOf({ name, kind, isLarge }: StreamSpec, id: number): Outgoing[] {
-    const payload = payloadOf(id, isLarge ? 100_000 : 24);
+  #messagesOf({ name, kind, isLarge, payloadBytes }: StreamSpec, id: number): Outgoing[] {
+    const payload = payloadOf(id, payloadBytes ?? (isLarge ? 100_000 : 24));
     const bucket = name.replace(/^(?:KV|OBJ)_/, "");
     if (kind === "kv") return [{ subject: `$KV.${bucket}.key${id % keyCount}`, payload }];
     if (kind === "objects") return objectMessages(bucket, id, payload);

@@ -124,6 +124,13 @@ export async function playRoutineStep(installation: Installation, step: RoutineS
     case "upgrade":
       await servers.upgrade(step.pick);
       return await afterRestart(installation);
+    case "lower-max-payload": {
+      const ledger = installation.ledgers.get(step.stream);
+      if (ledger?.view) ledger.published(await application.publish({ ...ledger.spec, payloadBytes: 1_000_000 }, 4));
+      await installation.observe();
+      await servers.lowerMaxPayload();
+      return await afterRestart(installation);
+    }
     case "copy-disks":
       await servers.copyDisks();
       return await afterRestart(installation);

@@ -25,6 +25,8 @@ export interface StreamSpec {
   readonly isCompressed?: boolean;
   /** Its messages have 100 KB, so that it crosses the size thresholds of Relight and the servers. */
   readonly isLarge?: boolean;
+  /** Overrides the size of the messages. */
+  readonly payloadBytes?: number;
   readonly maxAgeSeconds?: number;
   readonly maxMessages?: number;
   /** It matches `expect_deletions`. */
@@ -91,6 +93,8 @@ export type ApplicationStep =
 export type RoutineStep =
   | { readonly do: "restart" | "upgrade"; readonly pick: number }
   | { readonly do: "elect" }
+  /** A standalone server stores messages of 1 MB in the stream, and then restarts with a far lower `max_payload`. */
+  | { readonly do: "lower-max-payload"; readonly stream: string }
   /** Backups are attempted while the servers or the repository are away. A long outage exceeds the agent's RPO. */
   | { readonly do: "outage"; readonly of: "nats" | "store"; readonly attempts: number; readonly isLong?: boolean }
   /** The agent stays down until the next backup. */

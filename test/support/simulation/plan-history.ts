@@ -61,7 +61,19 @@ export function planHistory(seed: number, number: number, options: PlanOptions =
   const overlapped = incidentDice.chance(30) ? withOverlap(incidentDice, planned, options) : planned;
   const isRepeatedSoon = !options.isRoutine && incidentDice.chance(25);
   const withIncident = isRepeatedSoon ? withRepeatedAccident(incidentDice, overlapped) : overlapped;
-  return withFindings(findingDice, withIncident, options);
+  return withLowerMaxPayload(withFindings(findingDice, withIncident, options));
+}
+
+/** Only the final audit follows these steps, because nobody can publish a large message after them. */
+function withLowerMaxPayload(history: History): History {
+  const { setup, steps } = history;
+  const large = setup.streams.filter((spec) => spec.isLarge);
+  const [stream] = large;
+  // A memory stream may have to be restored by publishing its messages.
+  const isPossible = setup.topology === "single" && large.every((spec) => !spec.isInMemory && !spec.isTenant);
+  if (!stream || !isPossible || steps.length > 90) return history;
+  const lower: Step = { do: "lower-max-payload", stream: streamKey(stream) };
+  return { ...history, steps: steps.toSpliced(-1, 0, { do: "start-application" }, lower, { do: "backup" }) };
 }
 
 /** Adds trims, and one or two accidents that are too small for a loss, each with the backup that must report it. */

@@ -150,6 +150,7 @@ function playStep(installation: Installation, step: Step): Promise<void> {
       return playApplicationStep(installation, step);
     case "restart":
     case "upgrade":
+    case "lower-max-payload":
     case "elect":
     case "outage":
     case "stop-agent":

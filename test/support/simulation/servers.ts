@@ -21,6 +21,7 @@ export class Servers implements AsyncDisposable {
   #nodes: LocalServer[] = [];
   #cluster: LocalCluster | undefined;
   #leafPort = 0;
+  #isMaxPayloadLowered = false;
   #lastRestarted: readonly LocalServer[] = [];
   /** The servers that a step has stopped, and has not started again yet. */
   #stopped: readonly LocalServer[] = [];
@@ -60,7 +61,7 @@ export class Servers implements AsyncDisposable {
       accounts: [account(this.accountName, "app"), account("SHOP", "shop")],
       systemAccount: true,
       encryptionKey: isEncrypted ? "encryption-key" : undefined,
-      maxPayload: hasSmallPayloads ? 16_384 : undefined,
+      maxPayload: hasSmallPayloads || this.#isMaxPayloadLowered ? 16_384 : undefined,
     };
   }
 
@@ -149,6 +150,11 @@ export class Servers implements AsyncDisposable {
   async upgrade(pick: number): Promise<void> {
     const current = serverVersions.findIndex((minor) => this.#node(pick).version.startsWith(`${minor}.`));
     await this.#replace(pick, serverVersions[current + 1] ?? (serverVersions[current] as string));
+  }
+
+  async lowerMaxPayload(): Promise<void> {
+    this.#isMaxPayloadLowered = true;
+    await this.#replace(0, this.#node(0).version);
   }
 
   async renameAccount(): Promise<void> {
