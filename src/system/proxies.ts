@@ -1,4 +1,4 @@
-import { request as plainRequest } from "node:http";
+import { Agent as PlainAgent, request as plainRequest } from "node:http";
 import { Agent, type RequestOptions, request as secureRequest } from "node:https";
 import { BlockList, isIP } from "node:net";
 import { unescape as unescapeUrl } from "node:querystring";
@@ -58,8 +58,15 @@ export function proxyHeaders({ username, password }: URL): Readonly<Record<strin
   return { "proxy-authorization": `Basic ${Buffer.from(pair).toString("base64")}` };
 }
 
+export const proxyFailureCode = "PROXY_FAILED";
+
+export const proxyHint =
+  "Check the proxy URL and credentials in HTTPS_PROXY or HTTP_PROXY, or add the host to NO_PROXY.";
+
 /** A proxy that cannot be reached, or that refuses a request with `status`. */
 export class ProxyFailure extends Error {
+  /** The Azure and Google clients wrap the error, and keep only its code and its message. */
+  readonly code = proxyFailureCode;
   readonly status: number | undefined;
 
   constructor(proxy: URL, reason: number | NodeJS.ErrnoException) {
@@ -117,4 +124,20 @@ export class TunnelAgent extends Agent {
     tunnel.end();
     return undefined;
   }
+}
+
+const agents = new Map<string, PlainAgent>();
+
+/**
+ * The agent that reaches `target` directly or through its proxy. A client that is given an agent does not apply its own
+ * reading of NO_PROXY, which differs from client to client. Throws USAGE.
+ */
+export function agentFor(target: URL): PlainAgent {
+  const proxy = proxyFor(target);
+  return agents.getOrInsertComputed(`${target.protocol} ${proxy?.href}`, () => {
+    // Like Node's global agents, these close a connection that has been idle for this long.
+    const options = { keepAlive: true, timeout: 5_000 };
+    if (target.protocol === "https:") return proxy ? new TunnelAgent() : new Agent(options);
+    return new PlainAgent({ ...options, ...(proxy && { proxyEnv: { HTTP_PROXY: proxy.href } }) });
+  });
 }

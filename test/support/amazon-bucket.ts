@@ -23,6 +23,7 @@ export interface Stored {
   readonly id: string;
   readonly isMarker?: boolean;
   lockedUntil?: Date | undefined;
+  lockMode?: string | undefined;
   storageClass?: "GLACIER" | "GLACIER_IR" | "DEEP_ARCHIVE" | "INTELLIGENT_TIERING" | undefined;
   /** The tier of an object that Intelligent-Tiering has archived. */
   accessTier?: "ARCHIVE_ACCESS" | "DEEP_ARCHIVE_ACCESS" | undefined;
@@ -58,6 +59,7 @@ export class AmazonBucket {
   isVersioned = false;
   /** The default retention. It implies versions. */
   lockedDays: number | undefined;
+  lockMode: "COMPLIANCE" | "GOVERNANCE" = "COMPLIANCE";
   /** Objects cannot be deleted or overwritten until they are this old, as under a bucket lock of R2. */
   keptDays: number | undefined;
   /** No delete marker may hide a locked object, as at Google without versions. */
@@ -175,6 +177,7 @@ export class AmazonBucket {
   #add(key: string, content: Omit<Stored, "id" | "modified">): Stored {
     const stored = {
       ...content,
+      lockMode: content.lockedUntil && this.lockMode,
       modified: this.#clock(),
       id: this.#keepsVersions ? randomBytes(8).toString("hex") : "null",
     };
@@ -199,7 +202,7 @@ export class AmazonBucket {
 
   #lockConfiguration(): Answer {
     if (this.lockedDays === undefined) return s3Error(404, "ObjectLockConfigurationNotFoundError");
-    const rule = `<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>${this.lockedDays}</Days></DefaultRetention></Rule>`;
+    const rule = `<Rule><DefaultRetention><Mode>${this.lockMode}</Mode><Days>${this.lockedDays}</Days></DefaultRetention></Rule>`;
     return xml(
       `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>${rule}</ObjectLockConfiguration>`,
     );
@@ -264,16 +267,20 @@ function read(found: Stored, { method, headers }: S3Request): Answer {
 
 /** `wanted`: the body of a PUT. */
 function retention(found: Stored, wanted: string | undefined): Answer {
-  const { lockedUntil } = found;
+  const { lockedUntil, lockMode = "COMPLIANCE" } = found;
   if (wanted === undefined) {
     if (!lockedUntil) return s3Error(404, "NoSuchObjectLockConfiguration");
     return xml(
-      `<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>${lockedUntil.toISOString()}</RetainUntilDate></Retention>`,
+      `<Retention><Mode>${lockMode}</Mode><RetainUntilDate>${lockedUntil.toISOString()}</RetainUntilDate></Retention>`,
     );
   }
   const until = new Date(/<RetainUntilDate>(.*?)</.exec(wanted)?.[1] ?? "");
   if (lockedUntil && until < lockedUntil) return s3Error(403, "AccessDenied");
-  found.lockedUntil = until;
+  const mode = /<Mode>(.*?)</.exec(wanted)?.[1];
+  // This is MinIO's answer.
+  if (lockedUntil && mode !== lockMode)
+    return s3Error(400, "InvalidRequest", "", "Object is WORM protected and cannot be overwritten");
+  Object.assign(found, { lockedUntil: until, lockMode: mode });
   return { status: 200 };
 }
 

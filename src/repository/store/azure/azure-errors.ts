@@ -48,7 +48,7 @@ export function azureFailure(cause: unknown, account: AzureAccount): RemoteFailu
     const hint = `Check the container name, or create the container. If it belongs to another storage account, update ${account.source}.`;
     return new RemoteFailure("no bucket", `container not found at ${account.endpoint ?? server.origin}`, hint);
   }
-  const common = networkFailure(server, { code, status, words });
+  const common = networkFailure(server, { code, status, words: status === undefined ? firstLine(message) : words });
   if (common) return common;
   // The client reports a body that ends early in these two ways.
   if (name === "AbortError" || /^Data corruption failure/.test(message)) return brokenConnection(server);

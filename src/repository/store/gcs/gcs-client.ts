@@ -1,5 +1,6 @@
 import type { Storage } from "@google-cloud/storage";
 import { RelightError } from "../../../errors.ts";
+import { agentFor } from "../../../system/proxies.ts";
 import type { Server } from "../remote/network-failure.ts";
 import { tokenFailure } from "./gcs-errors.ts";
 import type { GcsSettings } from "./gcs-settings.ts";
@@ -13,8 +14,26 @@ export interface Answer<Data> {
   readonly headers: Headers;
 }
 
+let proxiesInstalled: Promise<void> | undefined;
+
 /**
- * Sends requests of the JSON API through Google's client, which finds credentials, renews tokens and uses proxies. Its
+ * Makes all requests of Google's libraries choose their proxy with {@link agentFor}. No option reaches the clients that
+ * they create for the metadata server and for token exchanges, so this wraps the class that all of them share. The
+ * package bundles its own copy of that class. `keyed` has an API key, and so yields a client without any request.
+ */
+async function installProxies(keyed: Storage): Promise<void> {
+  const { transporter } = await keyed.storageTransport.authClient.getClient();
+  const prototype: typeof transporter = Object.getPrototypeOf(transporter);
+  const { request } = prototype;
+  prototype.request = function (this: typeof transporter, options = {}) {
+    // Mutual TLS comes with an agent or a certificate of its own.
+    const { agent, cert } = { ...this.defaults, ...options };
+    return request.call(this, agent || cert ? options : { ...options, agent: agentFor });
+  } as typeof request;
+}
+
+/**
+ * Sends requests of the JSON API through Google's client, which finds credentials and renews tokens. Its
  * `File` and `Bucket` are not used: their requests cannot be aborted, and an upload through them cannot be slowed down.
  */
 export class GcsClient {
@@ -35,6 +54,8 @@ export class GcsClient {
       ? serverAt(emulator, "http", "STORAGE_EMULATOR_HOST")
       : serverAt(gsEndpoint || "storage.googleapis.com", "https", "--gs-endpoint");
     const { Storage } = await import("@google-cloud/storage");
+    proxiesInstalled ??= installProxies(new Storage({ projectId: "unused", apiKey: "none" }));
+    await proxiesInstalled;
     const { storageTransport } = new Storage({
       // No request needs a project. Without one, the client would ask gcloud and the metadata server for it.
       projectId: "unused",

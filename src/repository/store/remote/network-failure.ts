@@ -1,3 +1,4 @@
+import { proxyFailureCode, proxyHint } from "../../../system/proxies.ts";
 import { RemoteFailure } from "./remote-service.ts";
 
 /** A server, for messages. */
@@ -16,6 +17,9 @@ const broken = /^(?:ECONNRESET|ECONNABORTED|EPIPE|ERR_STREAM_PREMATURE_CLOSE|REQ
 /** Whether the same request may succeed later. Cloudflare answers 520 to 524 for trouble with the server behind it. */
 export const isBusyStatus = (status = 0): boolean =>
   [408, 429, 500, 502, 503, 504].includes(status) || (status >= 520 && status <= 524);
+
+export const outOfSpaceHint =
+  "Free up disk space on the storage server, or add disks. Until then, prune can only delete data that an earlier prune has marked.";
 
 export const foreignAnswer = ({ origin, product, setting }: Server): RemoteFailure =>
   new RemoteFailure(
@@ -37,6 +41,11 @@ export function networkFailure(
   { code = "", status, words }: { readonly code?: string; readonly status: number | undefined; readonly words: string },
 ): RemoteFailure | undefined {
   const { origin, setting } = server;
+  if (code === proxyFailureCode || status === 407) {
+    const [why = "the proxy returned HTTP 407"] = /proxy \S+ (?:returned|failed) .*/.exec(words) ?? [];
+    const reason = /HTTP 4/.test(why) ? "other" : "transient";
+    return new RemoteFailure(reason, `${origin} is unreachable: ${why}`, proxyHint);
+  }
   if (unreachable.test(code)) {
     return new RemoteFailure(
       "transient",
@@ -50,6 +59,7 @@ export function networkFailure(
     const hint = "If you use a proxy or a private CA, set NODE_EXTRA_CA_CERTS to the CA certificate file.";
     return new RemoteFailure("other", `the TLS certificate of ${origin} is not trusted (${code})`, hint);
   }
+  if (status === 507) return new RemoteFailure("other", `${origin} is out of disk space (${words})`, outOfSpaceHint);
   if (!isBusyStatus(status)) return undefined;
   return new RemoteFailure(
     "transient",

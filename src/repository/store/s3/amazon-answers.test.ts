@@ -79,6 +79,28 @@ describe("an S3 store with Amazon's answers", () => {
     assert.ok(Number(server.objects.get(pack)?.lockedUntil) > Date.now() + dayMs);
   });
 
+  for (const [before, after] of [
+    ["GOVERNANCE", "COMPLIANCE"],
+    ["COMPLIANCE", "GOVERNANCE"],
+  ] as const) {
+    it(`renews each lock in its own mode after the default has changed from ${before} to ${after}`, async () => {
+      await using server = await UnrulyS3.start();
+      Object.assign(server.amazon, { lockedDays: 1, lockMode: before });
+      await open(server).put(pack, Buffer.from("old"));
+      server.amazon.lockMode = after;
+      await open(server).put("config", Buffer.from("new"));
+      const renew = (days: number): Promise<RenewedLocks> =>
+        open(server).renewLocks(() => true, new Date(Date.now() + days * dayMs));
+      assert.deepEqual(await renew(1), { renewed: 2 });
+      assert.equal(server.objects.get(pack)?.lockMode, before);
+      assert.ok(Number(server.objects.get(pack)?.lockedUntil) > Date.now() + dayMs);
+      // Without the old mode, the other objects are still renewed.
+      server.amazon.denied.add("s3:GetObjectRetention");
+      const failure = { code: "LOCKS_NOT_RENEWED", hint: /s3:GetObjectRetention/, context: { renewed: 1 } };
+      await assert.rejects(renew(2), failure);
+    });
+  }
+
   it("names the permission that it lacks to renew locks, and fails only if locks are left to end", async () => {
     await using server = await UnrulyS3.start();
     const renew = (...denied: readonly string[]): Promise<RenewedLocks> => {

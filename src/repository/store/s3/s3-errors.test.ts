@@ -176,6 +176,18 @@ describe("a rejected upload", () => {
     });
   }
 
+  it("still tells the time and deletes when the server's disks are full, as a prune requires", async () => {
+    await using server = await UnrulyS3.start();
+    const store = await openStore(address, { s3Endpoint: server.endpoint });
+    await store.put("packs/1", Buffer.from("1"));
+    server.fault = ({ method }) => (method === "PUT" ? s3Error(507, "XMinioStorageFull") : undefined);
+    const failure = { message: /out of disk space/, hint: /^Free up disk space/ };
+    await assert.rejects(store.put("packs/2", Buffer.from("2")), failure);
+    assert.ok(Math.abs(Number(await store.now()) - Date.now()) < 60_000);
+    await store.delete("packs/1");
+    assert.deepEqual(await store.list("packs/"), []);
+  });
+
   it("names only the code of an error that has no message", async () => {
     for (const name of ["QuotaExceeded", "AccessDenied"]) {
       await assert.rejects(upload(s3Error(403, name, "", "")), { message: new RegExp(`\\(${name}\\)`) });

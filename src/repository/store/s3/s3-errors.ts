@@ -1,8 +1,8 @@
 import type { S3ServiceException } from "@aws-sdk/client-s3";
 import { Flag } from "../../../hints/flag.ts";
-import { ProxyFailure } from "../../../system/proxies.ts";
+import { ProxyFailure, proxyHint } from "../../../system/proxies.ts";
 import { redactUrl } from "../../../text/redact-url.ts";
-import { firstLine, isBusyStatus } from "../remote/network-failure.ts";
+import { firstLine, isBusyStatus, outOfSpaceHint } from "../remote/network-failure.ts";
 import { type Reason, RemoteFailure } from "../remote/remote-service.ts";
 import { type Encryption, encryptionForms } from "./s3-encryption.ts";
 
@@ -100,10 +100,14 @@ export const isRetainedObjectError = (error: unknown): boolean =>
   !isForeign(error as Failure) &&
   !/^(?:AllAccessDisabled|AccountProblem|RequestTimeTooSkewed)$/.test((error as Failure).name);
 
+/** The server's disks are full. MinIO says so with "XMinioStorageFull", and Ceph with "InsufficientCapacity". */
+const isOutOfSpace = (error: unknown): boolean => statusOf(error) === 507;
+
 /** S3 has no standard code for a full bucket. Garage and Backblaze B2 send "AccessDenied" and explain it in the message. */
 export function isOverQuota(error: unknown): boolean {
   const { name, message = "", upload } = error as Failure;
   if (!upload || !isDeclined(error)) return false;
+  if (isOutOfSpace(error)) return true;
   return name.endsWith("QuotaExceeded") || /\b(?:quota|storage cap) (?:is )?(?:exceeded|reached)/i.test(message);
 }
 
@@ -132,7 +136,6 @@ const lacksRegion = ({ message, $metadata }: Failure): boolean =>
   $metadata === undefined && /^(?:Region (?:is missing|not accepted)|Invalid region)/i.test(message);
 
 const checkKeys = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE.";
-const checkProxy = "Check the proxy URL and credentials in HTTPS_PROXY or HTTP_PROXY, or add the host to NO_PROXY.";
 const checkCertificate =
   "Check the server's hostname and certificate. If you use a private CA, set AWS_CA_BUNDLE to the CA certificate file.";
 const setRegion =
@@ -154,7 +157,7 @@ function credentialsFailure(cause: Failure): RemoteFailure {
 
 function credentialsHint(error: Failure): string {
   const { name, message, code = "" } = error;
-  if (error instanceof ProxyFailure) return checkProxy;
+  if (error instanceof ProxyFailure) return proxyHint;
   if (certificate.test(code)) return checkCertificate;
   if (lacksRegion(error)) return setRegion;
   if (isTransient(error))
@@ -251,7 +254,7 @@ function diagnoseClientSettings(error: Failure, endpoint: string): Diagnosis | u
 function diagnoseProxyOrTls(error: Failure, endpoint: string): Diagnosis | undefined {
   const { message, code = "" } = error;
   if (error instanceof ProxyFailure) {
-    return diagnosis("unusable", `${endpoint} is unreachable: ${message}`, checkProxy);
+    return diagnosis("unusable", `${endpoint} is unreachable: ${message}`, proxyHint);
   }
   if (certificate.test(code)) {
     // After a semicolon Node recommends one of its own flags.
@@ -286,6 +289,8 @@ function diagnoseEncryption(error: Failure): Diagnosis | undefined {
 function diagnoseRefusal(error: Failure): Diagnosis | undefined {
   const { name, message } = error;
   const status = statusOf(error);
+  if (isOutOfSpace(error))
+    return diagnosis("other", `the S3 server is out of disk space (${replyText(error)})`, outOfSpaceHint);
   if (isOverQuota(error)) {
     const hint =
       "Raise the storage quota of the bucket or account first, because pruning also writes to the bucket. Then delete old snapshots and prune to free up space.";

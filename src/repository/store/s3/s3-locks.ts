@@ -1,5 +1,11 @@
 import type { ObjectLockMode, ObjectLockRetention } from "@aws-sdk/client-s3";
-import type { Lock, LockSigns, ObjectKey, OriginalKey } from "../remote/remote-service.ts";
+import {
+  type Lock,
+  type LockSigns,
+  type ObjectKey,
+  type OriginalKey,
+  RemoteFailure,
+} from "../remote/remote-service.ts";
 import type { S3Call } from "./s3-client.ts";
 import { isDeclined, isRetainedObjectError, isUnsupported, statusOf } from "./s3-errors.ts";
 import { isVersionId } from "./s3-listings.ts";
@@ -22,7 +28,7 @@ export async function lockRule({
   return Mode && { ms: (Days + 365 * Years) * dayMs, isFinal: Mode === "COMPLIANCE" };
 }
 
-/** A longer lock that the object has already stays. */
+/** A longer lock that the object has already stays, and so does the mode of its lock. */
 export async function lockObject(
   call: S3Call,
   { key, version, isOverwritten }: OriginalKey,
@@ -32,16 +38,28 @@ export async function lockObject(
   // versitygw does not find the version "null" of an object that is older than the bucket's versions.
   const object = { key, version: isOverwritten ? version : undefined };
   const Retention = { Mode: lockMode(lock), RetainUntilDate: lock.until };
+  const extend = (Retention: ObjectLockRetention): Promise<unknown> =>
+    send(new sdk.PutObjectRetentionCommand({ Bucket, Key: object.key, VersionId: object.version, Retention }));
   try {
-    await send(new sdk.PutObjectRetentionCommand({ Bucket, Key: object.key, VersionId: object.version, Retention }));
+    await extend(Retention);
   } catch (error) {
     // It was deleted since it was listed. 405 is the answer for a delete marker.
     if (statusOf(error) === 404 || statusOf(error) === 405) return;
     if (!isDeclined(error)) throw error;
+    const current = await retentionOf(call, object);
     // A lock cannot be shortened.
-    if (Number((await retentionOf(call, object))?.RetainUntilDate ?? 0) < Number(lock.until) - 1_000) throw error;
+    if (Number(current?.RetainUntilDate ?? 0) >= Number(lock.until) - 1_000) return;
+    // Nor can its mode be changed. The bucket's default may have changed since, and listings do not show the mode.
+    if (current?.Mode && current.Mode !== Retention.Mode) await extend({ ...Retention, Mode: current.Mode });
+    else throw (error as Error).name === "InvalidRequest" ? refusedExtension(error as Error) : error;
   }
 }
+
+/** MinIO's refusal, for which others say "AccessDenied". It concerns only this object. */
+const refusedExtension = (cause: Error): RemoteFailure =>
+  new RemoteFailure("permission", `the lock cannot be extended (${cause.name}: ${cause.message})`, undefined, {
+    cause,
+  });
 
 /** Implements `RemoteLocks.signs`. */
 export async function signsOfLocks(call: S3Call, key: string, spareKey: string): Promise<LockSigns> {
