@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { stateDirectory } from "../system/state-directory.ts";
+import { findStatePath, stateDirectory } from "../system/state-directory.ts";
 import type { Store } from "./store/store.ts";
 
 const markerPath = ({ address }: Store): string =>
@@ -19,4 +19,5 @@ export async function rememberLocation(store: Store): Promise<void> {
 }
 
 /** Whether the location was remembered. Nothing else tells an unmounted volume from a new or mistyped location. */
-export const isKnownLocation = (store: Store): boolean => existsSync(markerPath(store));
+export const isKnownLocation = (store: Store): boolean =>
+  findStatePath("repositories") !== undefined && existsSync(markerPath(store));

@@ -2,7 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileSystemError } from "../system/files/file-system-error.ts";
-import { stateDirectory } from "../system/state-directory.ts";
+import { findStatePath, stateDirectory } from "../system/state-directory.ts";
 
 /** The repository that this host writes to at a location. */
 export interface TrustRecord {
@@ -30,6 +30,7 @@ export async function readTrustRecord(location: string): Promise<TrustRecord | u
 
 /** Skips unreadable records. */
 export async function listTrustRecords(): Promise<readonly TrustRecord[]> {
+  if (findStatePath("repositories") === undefined) return [];
   const names = await readdir(directory()).catch(() => []);
   const records = await Array.fromAsync(
     names.filter((name) => name.endsWith(".json")),
@@ -49,8 +50,8 @@ function parseRecord(text: string): TrustRecord | undefined {
 }
 
 /** Replaces the record atomically, because a torn one would trust any repository. Throws FILE_SYSTEM. */
-export const writeTrustRecord = (record: TrustRecord): Promise<void> =>
-  replaceStateFile(pathOf(record.location), record);
+export const writeTrustRecord = async (record: TrustRecord): Promise<void> =>
+  await replaceStateFile(pathOf(record.location), record);
 
 /** Writes JSON atomically. Throws FILE_SYSTEM. */
 export async function replaceStateFile(path: string, record: object): Promise<void> {

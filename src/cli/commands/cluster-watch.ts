@@ -103,7 +103,7 @@ async function watchAsTyped(
 ): Promise<WatchSummary> {
   const { auto = false } = flags;
   const { watchCluster } = await import("../../cluster/watch/watch-cluster.ts");
-  const { checkLedger, openLedger } = await import("../../cluster/ledger/open-ledger.ts");
+  const { checkLedger, openLedger, optionalLedger } = await import("../../cluster/ledger/open-ledger.ts");
   const { tellNewLedger } = await import("../../cluster/status/probe-request.ts");
   await checkLedger(flags.ledger);
   const open = (told?: readonly string[]): Promise<ClusterSession> => connectCluster(command, signal, told);
@@ -115,7 +115,8 @@ async function watchAsTyped(
       hint: `Pass ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`,
     });
   }
-  const ledger = await openLedger(flags.ledger, first.system ?? first.account?.connection);
+  const choice = auto ? flags.ledger : optionalLedger(flags.ledger);
+  const ledger = await openLedger(choice, first.system ?? first.account?.connection);
   if (auto && ledger.path === null) {
     throw new RelightError("USAGE", `${Flag.auto} requires a cluster, but the server is standalone`);
   }

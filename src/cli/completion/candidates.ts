@@ -1,8 +1,8 @@
 import { type Dirent, readdirSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
 import type { Command, Option } from "commander";
 import { contextNames } from "../../jetstream/connection/nats-context.ts";
+import { homeDirectory } from "../../system/home-directory.ts";
 import { commandPath, subcommand } from "../command-path.ts";
 
 /** What a shell offers for a word. It finds files and directories itself; words and paths are listed here. */
@@ -116,7 +116,7 @@ export function findBackupPaths(typed: string): readonly (readonly [path: string
   const slash = typed.lastIndexOf("/") + 1;
   const parent = typed.slice(0, slash);
   const name = typed.slice(slash);
-  const directory = parent.replace(/^~(?=\/)/, homedir()) || ".";
+  const directory = parent.replace(/^~(?=\/)/, homeDirectory() ?? "~") || ".";
   const entries = entriesOf(directory);
   if (name === "" && entries.some((entry) => backupFile.test(entry.name))) return [];
   const found = entries

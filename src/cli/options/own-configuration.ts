@@ -1,14 +1,18 @@
 import { accessSync, constants, existsSync, realpathSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
-import { homeDirectory } from "../../jetstream/connection/file-reference.ts";
+import { dirname, resolve } from "node:path";
+import { xdgPath } from "../../system/home-directory.ts";
 
-/** Where `relight setup` puts the agent's file. */
-export const ownConfiguration = (): string =>
-  join(process.env.XDG_CONFIG_HOME || join(homeDirectory(process.env), ".config"), "relight", "relight.yaml");
+/** Where `relight setup` puts the agent's file. Undefined without a home directory. */
+export const ownConfiguration = (): string | undefined => xdgPath("XDG_CONFIG_HOME", "relight/relight.yaml");
+
+function existingOwnConfiguration(): string | undefined {
+  const file = ownConfiguration();
+  return file && existsSync(file) ? file : undefined;
+}
 
 /** That file, if it is there. An empty RELIGHT_CONFIG switches it off. */
 export const foundConfiguration = (): string | undefined =>
-  process.env.RELIGHT_CONFIG === undefined && existsSync(ownConfiguration()) ? ownConfiguration() : undefined;
+  process.env.RELIGHT_CONFIG === undefined ? existingOwnConfiguration() : undefined;
 
 /** The image and the systemd units name this file, also where no agent runs and it is not there. */
 export const systemConfiguration = "/etc/relight/relight.yaml";
@@ -18,7 +22,8 @@ const namesMissingSystemFile = (): boolean =>
 
 /** In a container with a read-only root, setup has written the user's own file. That then counts as named. */
 export function preferOwnToMissing(): void {
-  if (namesMissingSystemFile() && existsSync(ownConfiguration())) process.env.RELIGHT_CONFIG = ownConfiguration();
+  const file = namesMissingSystemFile() && existingOwnConfiguration();
+  if (file) process.env.RELIGHT_CONFIG = file;
 }
 
 /** The file that setup writes unless a flag names one. Commands find it by themselves. */
@@ -26,9 +31,12 @@ export function fileForSetup(): string {
   const directory = dirname(systemConfiguration);
   if (process.env.RELIGHT_CONFIG && (!namesMissingSystemFile() || canWrite(directory)))
     return resolve(process.env.RELIGHT_CONFIG);
+  const file = ownConfiguration();
+  // The agent also looks for this name in its working directory.
+  if (file === undefined) return resolve("relight.yaml");
   // The deb and the rpm link the directory of their user to the system's.
-  const own = dirname(ownConfiguration());
-  return existsSync(own) && realpathSync(own) === directory ? systemConfiguration : resolve(ownConfiguration());
+  const own = dirname(file);
+  return existsSync(own) && realpathSync(own) === directory ? systemConfiguration : resolve(file);
 }
 
 function canWrite(directory: string): boolean {

@@ -1,4 +1,4 @@
-import { homeDirectory } from "../../jetstream/connection/file-reference.ts";
+import { homeDirectory } from "../../system/home-directory.ts";
 
 /** What a command has taken from the configuration file. */
 export interface UsedSettings {
@@ -13,9 +13,10 @@ const maxWidth = 80;
 export function settingsLine(
   file: string,
   { repository, connections }: UsedSettings,
-  home: string = homeDirectory(process.env),
+  home: string | undefined = homeDirectory(),
 ): string {
-  const shorten = (path: string): string => (path.startsWith(`${home}/`) ? `~${path.slice(home.length)}` : path);
+  const shorten = (path: string): string =>
+    home && path.startsWith(`${home}/`) ? `~${path.slice(home.length)}` : path;
   const connection = connections.length > 1 ? `${connections.length} accounts` : connections[0];
   const details = [repository, connection].flatMap((detail) => (detail ? shorten(detail) : []));
   const start = `Using ${shorten(file)}`;

@@ -9,9 +9,9 @@ import { signersOf } from "../../jetstream/accounts/jwt-signers.ts";
 import { findSigningKeys } from "../../jetstream/accounts/signing-keys.ts";
 import type { SiteAccount } from "../../jetstream/accounts/site.ts";
 import { mayBeClustered } from "../../jetstream/clustering.ts";
-import { homeDirectory } from "../../jetstream/connection/file-reference.ts";
 import { siteFactsOf } from "../../maintenance/overview/site-facts.ts";
 import type { Context } from "../../system/context.ts";
+import { homeDirectory, xdgPath } from "../../system/home-directory.ts";
 import type { Wishes } from "./answers.ts";
 import type { Questions } from "./questions.ts";
 
@@ -59,8 +59,7 @@ export const isCluster = (context: Context, settings: AgentSettings): Promise<bo
 
 /** Where `nsc` and `nats auth` keep their keys. */
 function keysOfNsc(): string | undefined {
-  const { NKEYS_PATH, XDG_DATA_HOME } = process.env;
-  const home = homeDirectory(process.env);
-  const data = XDG_DATA_HOME || join(home, ".local", "share");
-  return [NKEYS_PATH, join(data, "nats", "nsc", "keys"), join(home, ".nkeys")].find((path) => path && existsSync(path));
+  const home = homeDirectory();
+  const paths = [process.env.NKEYS_PATH, xdgPath("XDG_DATA_HOME", "nats/nsc/keys"), home && join(home, ".nkeys")];
+  return paths.find((path) => path && existsSync(path));
 }

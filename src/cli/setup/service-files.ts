@@ -50,7 +50,7 @@ export function serviceName(file: string): string {
   const installed = join("/etc/systemd/system", usualName);
   const isSecond = existsSync(installed)
     ? !startOf(installed).includes(file)
-    : [ownConfiguration(), systemConfiguration].some((other) => other !== file && existsSync(other));
+    : [ownConfiguration(), systemConfiguration].some((other) => other && other !== file && existsSync(other));
   return isSecond ? `relight_${shortHash(file)}.service` : usualName;
 }
 

@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
 import { appendFile, readFile } from "node:fs/promises";
-import { userInfo } from "node:os";
 import { dirname, join } from "node:path";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { asRelightError, ignoring } from "../../errors.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { writePrivate } from "../../system/files/write-private.ts";
+import { hostUser } from "../../system/host-user.ts";
 import { readAccess } from "../../web/server/access/access-settings.ts";
 import { readUsers, userLine } from "../../web/server/access/passwords.ts";
 import { ensureToken, tokenPath, urlWithToken } from "../../web/server/access/token-file.ts";
@@ -38,7 +38,7 @@ export async function findWebUi(
 /** Creates the token where the agent will look for it. Undefined if that fails, or if the agent runs as another user. */
 async function serviceToken(service: Service | undefined): Promise<string | undefined> {
   try {
-    if (service?.unit === packagedUnit && userInfo().username !== "relight") return undefined;
+    if (service?.unit === packagedUnit && hostUser() !== "relight") return undefined;
     const { HOME, XDG_STATE_HOME } = service ? await serviceVariables(service) : process.env;
     const stateHome = XDG_STATE_HOME || (HOME && service && join(HOME, ".local", "state"));
     return await ensureToken(tokenPath({ XDG_STATE_HOME: stateHome }), warnOnce);

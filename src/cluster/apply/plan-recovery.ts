@@ -4,7 +4,13 @@ import type { Context } from "../../system/context.ts";
 import { timestamp } from "../../system/timestamp.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
-import { checkLedger, type LedgerChoice, type OpenedLedger, openLedger } from "../ledger/open-ledger.ts";
+import {
+  checkLedger,
+  type LedgerChoice,
+  type OpenedLedger,
+  openLedger,
+  optionalLedger,
+} from "../ledger/open-ledger.ts";
 import { readClusterState } from "../observe/observe-cluster.ts";
 import type { ClusterPlan } from "../plan/cluster-plan.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
@@ -69,7 +75,7 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
         "To restore a lost stream, run: relight stream restore <backup>",
     });
   }
-  const storedLedger = await openLedger(request.ledger, connection, request.repository);
+  const storedLedger = await openLedger(optionalLedger(request.ledger), connection, request.repository);
   const allBackups =
     storedLedger.path === null
       ? requestedBackups

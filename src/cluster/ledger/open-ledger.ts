@@ -3,6 +3,7 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { listReports, readReport, writeReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { deleteSpare } from "../../repository/store/deletions.ts";
+import { findStatePath } from "../../system/state-directory.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { pendingStreams } from "../state/pending-work.ts";
 import { withSharedLosses } from "../state/shared-losses.ts";
@@ -13,6 +14,10 @@ import { takeOverChanges } from "./take-over-changes.ts";
 
 /** The ledger to use: a file path, false for none, or the cluster's default. */
 export type LedgerChoice = string | boolean | undefined;
+
+/** For callers that can work without a ledger. A user without a home directory has no default one. */
+export const optionalLedger = (choice: LedgerChoice): LedgerChoice =>
+  typeof choice === "string" || findStatePath("clusters") !== undefined ? choice : false;
 
 /** The ledger of one run. */
 export interface OpenedLedger {

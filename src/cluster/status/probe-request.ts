@@ -5,7 +5,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { Context } from "../../system/context.ts";
 import type { ClusterSession } from "../apply/cluster-session.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
-import { type LedgerChoice, type OpenedLedger, openLedger } from "../ledger/open-ledger.ts";
+import { type LedgerChoice, type OpenedLedger, openLedger, optionalLedger } from "../ledger/open-ledger.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
 
@@ -69,7 +69,7 @@ export async function openClusterMemory(
     if (!isRelightError(error) || typeof choice === "string") throw error;
     if (system) notify({ text: `cluster ledger not updated: ${error.message}`, hint: error.hint });
   };
-  const ledger = await openLedger(choice, system ?? account?.connection, repository).catch(orTell);
+  const ledger = await openLedger(optionalLedger(choice), system ?? account?.connection, repository).catch(orTell);
   return {
     before: ledger?.before,
     remember: async (clusterState) => {

@@ -50,8 +50,9 @@ async function canWrite(directory: string): Promise<boolean> {
 
 /** Other users can create directories there too, so this accepts only one that nobody else can write to. */
 async function ownTemporaryDirectory(): Promise<string> {
-  const { uid, username } = userInfo();
-  const directory = join(tmpdir(), `relight-cache-${uid < 0 ? username : uid}`);
+  // Windows has no UID, and a container's user may have no name.
+  const uid = process.getuid?.() ?? -1;
+  const directory = join(tmpdir(), `relight-cache-${uid < 0 ? userInfo().username : uid}`);
   await mkdir(directory, { mode: 0o700 }).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "EEXIST") throw error;
   });

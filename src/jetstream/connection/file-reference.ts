@@ -1,7 +1,7 @@
-import { homedir } from "node:os";
 import { RelightError } from "../../errors.ts";
 import { readLimited } from "../../system/files/read-limited.ts";
 import { isContent, requirePath } from "../../system/files/require-path.ts";
+import { homeDirectory } from "../../system/home-directory.ts";
 
 /** Environment variables, as in `process.env`. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -12,11 +12,6 @@ export interface Sourced<T> {
   readonly origin: string;
 }
 
-/** Returns the user's home directory: HOME if it is set. */
-export function homeDirectory(environment: Environment): string {
-  return environment.HOME || homedir();
-}
-
 /** Replaces `$NAME`, `${NAME}` and a leading `~`, as contexts may contain them. Unset variables become empty. */
 export function expandPath(path: string, environment: Environment): string {
   const expanded = path.replace(/\$(?:\{(\w+)\}|(\w+))/g, (_match, braced, bare) => environment[braced ?? bare] ?? "");
@@ -25,7 +20,7 @@ export function expandPath(path: string, environment: Environment): string {
 
 /** Replaces a leading `~`, which no shell has done for a path from a file. */
 export const expandHome = (path: string, environment: Environment = process.env): string =>
-  path.replace(/^~(?=$|[/\\])/, () => homeDirectory(environment));
+  path.replace(/^~(?=$|[/\\])/, () => homeDirectory(environment) ?? "~");
 
 /**
  * Reads the content that a setting refers to: a path, `file://path`, `env://NAME` or `data:;base64,...`. `what` is its

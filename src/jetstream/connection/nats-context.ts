@@ -5,7 +5,8 @@ import { readEditedJson } from "../../formats/json/read-edited-json.ts";
 import { Flag } from "../../hints/flag.ts";
 import { readLimitedSync } from "../../system/files/read-limited.ts";
 import { requirePath } from "../../system/files/require-path.ts";
-import { type Environment, fileProblem, homeDirectory } from "./file-reference.ts";
+import { xdgPath } from "../../system/home-directory.ts";
+import { type Environment, fileProblem } from "./file-reference.ts";
 
 /** The fields of a context that Relight uses, named as in the file. Empty fields are left out. */
 export type ContextFields = { readonly [Field in (typeof textFields)[number]]?: string } & {
@@ -47,9 +48,12 @@ const unsupported: Readonly<Record<string, string>> = {
 
 const contextFile = { kind: "a context", code: "CONTEXT_INVALID" } as const;
 
-/** Returns the folder of `context/<name>.json` and `context.txt`, below XDG_CONFIG_HOME or else ~/.config. */
+/** Returns the folder of `context/<name>.json` and `context.txt`, below XDG_CONFIG_HOME or else ~/.config. Throws CONTEXT_INVALID without a home directory. */
 export function contextFolder(environment: Environment): string {
-  return join(environment.XDG_CONFIG_HOME || join(homeDirectory(environment), ".config"), "nats");
+  const folder = xdgPath("XDG_CONFIG_HOME", "nats", environment);
+  if (folder !== undefined) return folder;
+  const hint = "Set XDG_CONFIG_HOME or HOME, or pass the path of the context's .json file.";
+  throw invalid("cannot look up a context by name: this user has no home directory", hint);
 }
 
 /** Returns the context that `nats context select` has selected, or undefined. */

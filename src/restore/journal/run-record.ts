@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import type { ErrorCode, RelightError } from "../../errors.ts";
 import { type ConnectedAs, isSameServer } from "../../jetstream/connected-as.ts";
 import { isOtherSite } from "../../jetstream/site-of.ts";
@@ -7,7 +6,7 @@ import { ageOf } from "../../repository/snapshots/times.ts";
 import { isWithheld } from "../../repository/store/store.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { hostMark, isAlive, ownProcess } from "../../system/process-mark.ts";
-import { stateDirectory } from "../../system/state-directory.ts";
+import { findStatePath } from "../../system/state-directory.ts";
 import { hourMs } from "../../time/duration.ts";
 import { runFiles } from "./run-files.ts";
 import { runObjects } from "./run-objects.ts";
@@ -170,8 +169,9 @@ export class RunRecord implements LineWriter, AsyncDisposable {
 
 /** The best one first. */
 function placesOf(context: Context, { repository, directory }: RecordRequest): readonly RunPlace[] {
-  const files = runFiles(context, directory ?? join(stateDirectory(process.env), "restores"));
-  return repository ? [runObjects(context, repository), files] : [files];
+  const path = directory ?? findStatePath("restores");
+  const files = path === undefined ? [] : [runFiles(context, path)];
+  return repository ? [runObjects(context, repository), ...files] : files;
 }
 
 function isOf(head: RunHead, { server, account, site }: RunTarget): boolean {

@@ -1,7 +1,9 @@
 import { createHash, X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
+import { devNull } from "node:os";
 import type { S3Client, S3ClientConfig } from "@aws-sdk/client-s3";
 import { RelightError } from "../../../errors.ts";
+import { homeDirectory } from "../../../system/home-directory.ts";
 import { ProxyFailure, proxyFor, proxyHeaders, TunnelAgent } from "../../../system/proxies.ts";
 import type { Encryption } from "./s3-encryption.ts";
 import { CredentialsFailure } from "./s3-errors.ts";
@@ -60,6 +62,9 @@ export async function openClient(settings: ClientSettings, region?: string): Pro
   const { endpoint, profile, isPathStyle, encryption } = settings;
   const sdk = await import("@aws-sdk/client-s3");
   const { env } = process;
+  // The SDK throws without a home directory, and has no option for that. It reads these two variables of Windows on every
+  // system, and then finds no default files. Unlike HOME, they mean nothing to other programs.
+  if (homeDirectory() === undefined) Object.assign(env, { HOMEDRIVE: devNull, HOMEPATH: "/" });
   const ofProfile = await readProfile(profile);
   // Most other servers accept any region.
   const named = region || env.AWS_REGION || env.AWS_DEFAULT_REGION || ofProfile.region || (endpoint && "us-east-1");

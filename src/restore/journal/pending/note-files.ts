@@ -1,7 +1,7 @@
 import { readdir, readFile, realpath } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import { backupJsonName } from "../../../formats/directory/backup-json.ts";
-import { stateDirectory } from "../../../system/state-directory.ts";
+import { findStatePath } from "../../../system/state-directory.ts";
 import { type PendingRestore, parseNote } from "./pending-restore.ts";
 
 /** The suffix of a note, which lies next to its safety backup. */
@@ -10,8 +10,8 @@ const noteEnd = ".bring-back.txt";
 export const notePath = (safetyBackup: string): string => `${safetyBackup}${noteEnd}`;
 
 /** The second place for notes, for runs that do not see the directory: `$XDG_STATE_HOME/relight/owed`. */
-export function defaultNotesDirectory(environment: NodeJS.ProcessEnv = process.env): string {
-  return join(stateDirectory(environment), "owed");
+export function defaultNotesDirectory(environment: NodeJS.ProcessEnv = process.env): string | undefined {
+  return findStatePath("owed", environment);
 }
 
 /** A restore, and the files that contain its note. */

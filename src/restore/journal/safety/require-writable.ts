@@ -1,12 +1,12 @@
-import { join } from "node:path";
+import { resolve } from "node:path";
 import { asRelightError, isRelightError, RelightError } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { writeMergeNotes } from "../../../repository/restores/merge-notes.ts";
-import { stateDirectory } from "../../../system/state-directory.ts";
+import { findStatePath } from "../../../system/state-directory.ts";
 
 /** For hints. Unlike the current directory, it is private, and writable in a container. */
-const suggestedSafetyDirectory = (): string => join(stateDirectory(), "safety");
+const suggestedSafetyDirectory = (): string => findStatePath("safety") ?? resolve("safety");
 
 /** Stores do not report their permissions, so this writes an empty journal entry and deletes it. */
 export async function tryWriting(repository: Repository): Promise<void> {

@@ -5,6 +5,7 @@ import { observeCluster } from "../../../cluster/observe/observe-cluster.ts";
 import { clusterStateOf } from "../../../cluster/state/cluster-state.ts";
 import { emptyLedger } from "../../../cluster/state/ledger.ts";
 import type { Clock } from "../../../system/clock.ts";
+import { findStatePath } from "../../../system/state-directory.ts";
 import type { ClusterPicture, LiveClusterPicture } from "../api.ts";
 import { standaloneDocument } from "../documents/cluster-document.ts";
 import { clusterPicture } from "../documents/cluster-picture.ts";
@@ -70,7 +71,7 @@ export class ClusterProbes {
     const server = (session.system ?? session.account?.connection)?.info;
     if (!server?.cluster) return { servers: server ? standaloneDocument(server).servers : [] };
     const probe = await observeCluster({ ...observersOf(session), signal });
-    const ledger = await readLedgerFile(await findLedgerPath(server.cluster));
+    const ledger = findStatePath("clusters") ? await readLedgerFile(await findLedgerPath(server.cluster)) : undefined;
     return clusterPicture(clusterStateOf(probe, null), ledger ?? emptyLedger);
   }
 }
