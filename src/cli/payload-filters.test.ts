@@ -32,6 +32,8 @@ const jsonLines = (stdout: string): Record<string, unknown>[] =>
 /** Takes exponential time in a run of x, and its lookahead keeps it from the linear engine. */
 const endlessPattern = "^first|(?=x)(x+)+y";
 const endless = { payload: "x".repeat(100) };
+/** Puts `endless` into a later batch, so that output or progress shows when the filter is about to reach it. */
+const filler = Array.from({ length: 25 }, () => ({ payload: crypto.getRandomValues(new Uint8Array(60_000)) }));
 
 describe("a payload filter that needs backtracking", () => {
   it("selects messages, keys and the content of an edit", async () => {
@@ -48,8 +50,6 @@ describe("a payload filter that needs backtracking", () => {
   });
 
   it("does not keep a search from stopping at Ctrl-C", async (context) => {
-    // The filler puts the two messages into different batches, so the first is printed.
-    const filler = Array.from({ length: 40 }, () => ({ payload: crypto.getRandomValues(new Uint8Array(60_000)) }));
     const backup = backupOf("FIND", [{ payload: "first" }, ...filler, endless]);
     const { child, ended } = startRelight(home, ["archive", "find", backup, "--payload-match", endlessPattern]);
     context.after(() => void child.kill("SIGKILL"));
@@ -60,13 +60,15 @@ describe("a payload filter that needs backtracking", () => {
   });
 
   it("does not keep an edit from stopping, which leaves no files", async () => {
-    const [stored = assert.fail()] = await readBackup(backupOf("EDIT", [endless]));
+    const [stored = assert.fail()] = await readBackup(backupOf("EDIT", [...filler, endless]));
     const parent = mkdtempSync(join(home, "out-"));
+    const controller = new AbortController();
     const editing = editArchive(stored, {
       spec: { select: { payloads: [compilePayloadPattern(endlessPattern)] } },
       target: join(parent, "edited"),
       tool: "relight test",
-      signal: AbortSignal.timeout(1500),
+      signal: controller.signal,
+      onRead: (bytes) => void (bytes > 0 && setTimeout(() => controller.abort(), 500)),
     });
     await assert.rejects(editing, { code: "CANCELLED" });
     assert.deepEqual(readdirSync(parent), []);
